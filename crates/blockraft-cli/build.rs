@@ -4,7 +4,7 @@ use std::env;
 
 fn main() {
     println!("cargo::rerun-if-env-changed=ROCKSDB_LIB_DIR");
-    let is_prebuilt = env::var("ROCKSDB_LIB_DIR").is_ok_and(|folder| folder.ends_with("-prebuilt/link"));
+    let is_prebuilt = env::var("ROCKSDB_LIB_DIR").is_ok_and(|dir| dir.ends_with("-prebuilt/link"));
     if is_prebuilt && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
         println!(
             "cargo::warning=this program will need a slower, shared RocksDB in your cache folder; for production, run \

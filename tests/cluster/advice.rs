@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
-use blockraft_protocol::health::{NextStep, HealthState};
+use blockraft_protocol::health::{HealthState, NextStep};
 use blockraft_tests::bucket::{Fault, block, put_all};
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, StoreFault, virtual_time};
@@ -87,13 +87,13 @@ async fn a_majority_that_is_down_is_started_one_voter_after_the_other() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_full_disk_gets_space_and_a_stalled_one_is_checked() {
-    for trouble in [StoreFault::Full, StoreFault::Stalled] {
+    for fault in [StoreFault::Full, StoreFault::Stalled] {
         let cluster = Cluster::start_tuned(3, calm).await;
         let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
         all_advise(&cluster, None).await;
-        cluster.member(follower).store.set(trouble);
+        cluster.member(follower).store.set(fault);
         put_all(leader, [0]).await;
-        let step = if trouble == StoreFault::Full { NextStep::FreeSpace } else { NextStep::CheckDisk };
+        let step = if fault == StoreFault::Full { NextStep::FreeSpace } else { NextStep::CheckDisk };
         all_advise(&cluster, Some(step(follower))).await;
         cluster.member(follower).store.set(StoreFault::None);
         ends_healthy(cluster).await;

@@ -5,10 +5,10 @@ use blockraft_node::{
     BucketError, BucketOperation, BucketPhase, Consistency, MembersError, MembersObstacle, Outcome, ReadError,
 };
 use blockraft_objects::ObjectStore;
-use blockraft_protocol::client::{DumpResult, DumpOperation};
+use blockraft_protocol::client::{DumpOperation, DumpResult};
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, attach, block, brisk, put_all, read_all, until, until_evicted};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 /// A cluster whose first blocks, of `count`, are only in the bucket.
@@ -61,7 +61,7 @@ async fn no_bucket_is_attached_unless_every_member_can_use_the_same_one() {
         cluster.bucket.set([other], Some(fault));
         let error = attach_to("s3://a").await.unwrap_err();
         assert!(
-            matches!(&error, BucketError::Unusable { node, trouble } if *node == other && trouble.contains(cause)),
+            matches!(&error, BucketError::Unusable { node, failure } if *node == other && failure.contains(cause)),
             "{error}"
         );
         assert_eq!(node.bucket_status().phase, BucketPhase::None);
@@ -76,7 +76,7 @@ async fn no_bucket_is_attached_unless_every_member_can_use_the_same_one() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_second_attachment_marks_the_folder_again_but_never_another_server() {
+async fn a_second_attachment_marks_the_prefix_again_but_never_another_server() {
     let cluster = cold(Cluster::start(1).await, 8).await;
     let node = cluster.node(NodeId(1));
     cluster.bucket.set(cluster.ids(), Some(Fault::OtherServer));
@@ -115,7 +115,7 @@ async fn an_outage_fails_only_cold_reads_and_evicts_no_unpacked_block() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn failed_cold_reads_leave_most_places_for_repairs_free() {
+async fn failed_cold_reads_leave_most_repair_slots_free() {
     let cluster = cold(Cluster::start_tuned(3, hasty).await, 364).await;
     let node = cluster.node(cluster.follower().await);
     cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
@@ -133,7 +133,7 @@ async fn a_pack_that_is_read_back_with_other_bytes_takes_no_block() {
     cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = core::time::Duration::MAX);
     cluster.bucket.set(cluster.ids(), Some(Fault::Garbling));
     put_all(node, 8..100).await;
-    let differs = |trouble: &String| trouble.contains("differs from what was just written");
+    let differs = |failure: &String| failure.contains("differs from what was just written");
     let status = until(node, "the upload fails", |it| it.members[0].trouble.as_ref().is_some_and(differs)).await;
     assert_eq!(status.cold_blocks, 8);
     cluster.bucket.set(cluster.ids(), None);
@@ -210,25 +210,25 @@ async fn the_bucket_repairs_a_copy_that_is_damaged_on_every_member() {
     for id in cluster.ids() {
         let node = cluster.node(id);
         read_all(node, [3]).await;
-        eventually("the copy is whole", PATIENCE, || (node.scrub_status().repaired == 1).then_some(())).await;
+        eventually("the copy is whole", TEST_TIMEOUT, || (node.scrub_status().repaired == 1).then_some(())).await;
         assert!(cluster.member(id).blocks.get(*block(3).multihash()).await.unwrap() == Lookup::Present(block(3)));
     }
     cluster.stop().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_detachment_waits_for_room_and_leaves_every_block_on_every_member() {
+async fn a_detachment_waits_for_space_and_leaves_every_block_on_every_member() {
     let cluster = cold(Cluster::start_tuned(3, hasty).await, 200).await;
     let (node, full) = (cluster.node(cluster.leader().await), cluster.follower().await);
-    assert!(matches!(node.bucket(BucketOperation::Detach).await, Err(BucketError::NoRoom { .. })));
+    assert!(matches!(node.bucket(BucketOperation::Detach).await, Err(BucketError::NoSpace { .. })));
     cluster.bucket.tune(cluster.running(), |policy| policy.local_bytes = None);
     assert!(cluster.member(full).blocks.damage(block(199).multihash()));
     cluster.member(full).store.set(StoreFault::Full);
     node.bucket(BucketOperation::Detach).await.unwrap();
-    let lacks_room = |member: &blockraft_node::BucketMember| {
-        member.node == full && member.trouble.as_ref().is_some_and(|trouble| trouble.contains("no room"))
+    let lacks_space = |member: &blockraft_node::BucketMember| {
+        member.node == full && member.trouble.as_ref().is_some_and(|failure| failure.contains("no room"))
     };
-    let status = until(node, "the full member says so", |status| status.members.iter().any(lacks_room)).await;
+    let status = until(node, "the full member says so", |status| status.members.iter().any(lacks_space)).await;
     assert_eq!(status.phase, BucketPhase::Detaching);
     cluster.member(full).store.set(StoreFault::None);
     until(node, "the bucket is detached", |status| status.phase == BucketPhase::None).await;

@@ -6,7 +6,7 @@ use blockraft_catalog::{Catalog, Label, Reserved, Table};
 use blockraft_node::{BucketError, BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{Fault, attach, block, put_all, read_all, until};
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::{ChainDigest, GroupId, NodeId};
 use tokio::time::timeout;
 
@@ -18,13 +18,13 @@ fn key(cluster: &Cluster, name: &str) -> String {
     format!("{}/{name}", packs.keys().next().and_then(|key| key.split('/').next()).expect("a pack exists"))
 }
 
-async fn plant(cluster: &Cluster, name: &str) -> String {
+async fn inject(cluster: &Cluster, name: &str) -> String {
     let key = key(cluster, name);
     cluster.bucket.objects.put(&key, "bytes".into()).await.expect("the put succeeds");
     key
 }
 
-async fn plant_newer_point(cluster: &Cluster) {
+async fn inject_newer_point(cluster: &Cluster) {
     let marker = cluster.bucket.objects_in("/cluster").into_keys().next().expect("the prefix has a marker");
     let point = marker.replace("/cluster", "/points/29990101T000000Z-00000000");
     cluster.bucket.objects.put(&point, "bytes".into()).await.expect("the put succeeds");
@@ -40,9 +40,9 @@ async fn until_reported(node: &Node, text: &str) {
 
 /// Deletes the objects that the bucket failures in the node's status name.
 pub(crate) async fn delete_named_objects(cluster: &Cluster, node: &Node) {
-    for trouble in node.bucket_status().members.into_iter().filter_map(|member| member.trouble) {
-        assert!(!trouble.contains('…'), "shortened: {trouble}");
-        let Some((_, patterns)) = trouble.rsplit_once("delete ") else { continue };
+    for failure in node.bucket_status().members.into_iter().filter_map(|member| member.trouble) {
+        assert!(!failure.contains('…'), "shortened: {failure}");
+        let Some((_, patterns)) = failure.rsplit_once("delete ") else { continue };
         for pattern in patterns.split([' ', ',']).filter(|word| word.contains('/')) {
             let (start, end) = pattern.split_once('*').unwrap_or((pattern, ""));
             for key in cluster.bucket.objects_in(start).into_keys().filter(|key| key.ends_with(end)) {
@@ -75,7 +75,7 @@ async fn a_replaced_cluster_refuses_writes_after_restarts_without_the_bucket_unt
         let [first, absent] = [1, 3].map(NodeId);
         // This member never sees the takeover itself, and its log lacks the record.
         cluster.crash(absent).await;
-        let rival = plant(&cluster, "holders/other").await;
+        let rival = inject(&cluster, "holders/other").await;
         cluster.bucket.objects.delete(&key(&cluster, "cluster")).await.unwrap();
         until_recorded(cluster.node(first), true).await;
 
@@ -94,7 +94,7 @@ async fn a_replaced_cluster_refuses_writes_after_restarts_without_the_bucket_unt
         }
 
         cluster.bucket.objects.delete(&rival).await.unwrap();
-        plant(&cluster, "cluster").await;
+        inject(&cluster, "cluster").await;
         cluster.bucket.set([first], None);
         for node in cluster.running() {
             until_recorded(node, false).await;
@@ -109,7 +109,7 @@ async fn a_replaced_cluster_refuses_writes_after_restarts_without_the_bucket_unt
 #[tokio::test(crate = "virtual_time")]
 async fn a_forced_recovery_does_not_inherit_the_record_of_a_replacement() {
     let (mut cluster, id) = (cold(Cluster::start(3).await, 8).await, NodeId(1));
-    plant(&cluster, "holders/other").await;
+    inject(&cluster, "holders/other").await;
     cluster.bucket.objects.delete(&key(&cluster, "cluster")).await.unwrap();
     until_recorded(cluster.node(id), true).await;
     for id in cluster.ids() {
@@ -126,7 +126,7 @@ async fn a_forced_recovery_does_not_inherit_the_record_of_a_replacement() {
 async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_state_is_gone() {
     let (mut cluster, id) = (cold(Cluster::start(1).await, 8).await, NodeId(1));
     cluster.crash(id).await;
-    let (point, pack) = (plant(&cluster, "points/29990101T000000Z-00000000").await, plant(&cluster, ORPHAN).await);
+    let (point, pack) = (inject(&cluster, "points/29990101T000000Z-00000000").await, inject(&cluster, ORPHAN).await);
     let manifests = cluster.bucket.objects_in("/manifests/");
     cluster.restart(id).await;
     let node = cluster.node(id);
@@ -154,7 +154,7 @@ async fn the_first_write_waits_for_the_bucket_check_if_only_the_log_has_the_atta
     let catalog = Catalog::open(cluster.member(id).table.copy(), GroupId(0), ChainDigest::from_bytes([0; 16])).unwrap();
     assert!(catalog.reader().tier().unwrap().value.is_none(), "the crash has undone the attachment");
 
-    plant_newer_point(&cluster).await;
+    inject_newer_point(&cluster).await;
     cluster.restart(id).await;
     assert_refuses_writes(cluster.node(id)).await;
     cluster.stop().await;
@@ -176,7 +176,7 @@ async fn the_check_of_an_earlier_attachment_lets_no_write_pass() {
     assert!(node.bucket_status().folder.starts_with("s3://bucket/prefix"), "the crash has undone the move");
 
     // All addresses lead to the same objects. So the point arrives only now, as if the new address alone had it.
-    plant_newer_point(&cluster).await;
+    inject_newer_point(&cluster).await;
     for other in cluster.ids().filter(|other| *other != id) {
         cluster.restart(other).await;
     }
@@ -197,7 +197,7 @@ async fn a_check_from_before_the_quorum_lets_no_write_pass() {
     cluster.restart(NodeId(1)).await;
     assert!(!cluster.node(NodeId(1)).is_replaced().await);
 
-    plant_newer_point(&cluster).await;
+    inject_newer_point(&cluster).await;
     cluster.restart(NodeId(2)).await;
     assert_refuses_writes(cluster.node(NodeId(1))).await;
     cluster.stop().await;
@@ -209,7 +209,7 @@ async fn the_bucket_gets_its_time_to_respond_after_a_late_quorum() {
     for id in cluster.ids() {
         cluster.crash(id).await;
     }
-    plant_newer_point(&cluster).await;
+    inject_newer_point(&cluster).await;
     cluster.bucket.set(cluster.ids(), Some(Fault::Silence));
     cluster.restart(NodeId(1)).await;
     let node = cluster.node(NodeId(1)).clone();
@@ -229,7 +229,7 @@ async fn the_bucket_gets_its_time_to_respond_after_a_late_quorum() {
 async fn a_second_marker_stops_deletes_and_a_takeover_stops_writes_at_every_member() {
     let cluster = cold(Cluster::start(3).await, 8).await;
     let (node, objects) = (cluster.node(cluster.leader().await), &cluster.bucket.objects);
-    let rival = plant(&cluster, "holders/other").await;
+    let rival = inject(&cluster, "holders/other").await;
     // A failure makes the members check the prefix before the usual interval is over.
     cluster.bucket.set([cluster.follower().await], Some(Fault::OtherServer));
     until_reported(node, "a second cluster").await;
@@ -246,7 +246,7 @@ async fn a_second_marker_stops_deletes_and_a_takeover_stops_writes_at_every_memb
     }
     assert!(cluster.bucket.holds(&block(0)));
 
-    plant(&cluster, "cluster").await;
+    inject(&cluster, "cluster").await;
     objects.delete(&rival).await.unwrap();
     until(node, "the purge ends", |status| wanted <= status.purge_done).await;
     assert!(!cluster.bucket.holds(&block(0)));
@@ -314,11 +314,12 @@ async fn a_majority_that_returns_after_a_forced_recovery_deletes_nothing_and_the
 async fn an_unknown_object_is_deleted_only_after_the_removal_delay() {
     let (mut cluster, id) = (cold(Cluster::start(1).await, 8).await, NodeId(1));
     cluster.crash(id).await;
-    let (pack, delay) = (plant(&cluster, ORPHAN).await, Duration::from_secs(2));
+    let (pack, delay) = (inject(&cluster, ORPHAN).await, Duration::from_secs(2));
     cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = delay);
     let start = tokio::time::Instant::now();
     cluster.restart(id).await;
-    eventually("the orphan is deleted", PATIENCE, || cluster.bucket.objects_in(&pack).is_empty().then_some(())).await;
+    eventually("the orphan is deleted", TEST_TIMEOUT, || cluster.bucket.objects_in(&pack).is_empty().then_some(()))
+        .await;
     assert!(delay <= start.elapsed());
     cluster.stop().await;
 }

@@ -4,7 +4,7 @@ use core::pin::pin;
 use core::time::Duration;
 
 use blockraft_node::BucketStatus;
-use blockraft_protocol::client::{DumpResult, DumpOperation};
+use blockraft_protocol::client::{DumpOperation, DumpResult};
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
 use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;

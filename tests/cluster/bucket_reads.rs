@@ -3,7 +3,7 @@
 use blockraft_blocks::BlockStore;
 use blockraft_node::Consistency;
 use blockraft_tests::bucket::{Fault, block, put_all, read_all, until, until_evicted};
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::NodeId;
 use futures::FutureExt;
 
@@ -19,7 +19,7 @@ async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_block
     };
     until(node, "the eviction has ended", has_settled).await;
     read_all(node, [0, 1, 1, 2, 2]).await;
-    eventually("the copies return", PATIENCE, || (0..3).all(has_copy).then_some(())).await;
+    eventually("the copies return", TEST_TIMEOUT, || (0..3).all(has_copy).then_some(())).await;
     node.delete(*block(2).multihash()).await.unwrap();
     let mut next = 70;
     while next < 134 {
@@ -52,7 +52,7 @@ async fn a_member_with_a_wrong_key_steps_aside_only_while_its_peers_reach_the_bu
     assert_eq!(aside(), 0);
     cluster.bucket.tune(cluster.running(), |policy| policy.beat /= 4);
     cluster.bucket.set([id], Some(Fault::ExpiredKey));
-    eventually("the member steps aside", PATIENCE, || cluster.node(id).lacks_bucket_alone().then_some(())).await;
+    eventually("the member steps aside", TEST_TIMEOUT, || cluster.node(id).lacks_bucket_alone().then_some(())).await;
     assert_eq!(aside(), 1);
     cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
     for node in cluster.running() {

@@ -6,7 +6,7 @@ use blockraft_blocks::{BlockStore, Multihash};
 use blockraft_node::{BucketError, BucketOperation, Consistency, Node, ReadError};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 use crate::bucket::cold;
@@ -42,8 +42,10 @@ async fn deleted_blocks_leave_the_bucket_after_their_checkpoints_and_the_delay()
     until(node, "the old packs are gone", |status| status.pack_bytes < 2 * 41 * BLOCK_BYTES).await;
     let stored: usize = cluster.bucket.objects_in("/packs/").values().map(|pack| pack.len()).sum();
     assert!(stored < 2 * 41 * BLOCK_BYTES as usize, "{stored}");
-    eventually("two manifests stay", PATIENCE, || (cluster.bucket.objects_in("/manifests/").len() == 2).then_some(()))
-        .await;
+    eventually("two manifests stay", TEST_TIMEOUT, || {
+        (cluster.bucket.objects_in("/manifests/").len() == 2).then_some(())
+    })
+    .await;
     for node in cluster.running() {
         read_all(node, (0..160).step_by(4)).await;
     }
@@ -74,9 +76,9 @@ async fn the_sweep_removes_only_packs_whose_reservation_is_over() {
     let cluster = cold(Cluster::start(1).await, 8).await;
     let (node, objects) = (cluster.node(NodeId(1)), &cluster.bucket.objects);
     let packs = cluster.bucket.objects_in("/packs/");
-    let folder = packs.keys().next().unwrap().split("/packs/").next().unwrap();
-    let key = |epoch: u32, id: u64| format!("{folder}/packs/{epoch:08x}{id:016x}00000000.car");
-    let (orphan, kept) = (key(0, 1), [key(0, 1 << 40), key(7, 1), format!("{folder}/packs/notes.txt")]);
+    let prefix = packs.keys().next().unwrap().split("/packs/").next().unwrap();
+    let key = |epoch: u32, id: u64| format!("{prefix}/packs/{epoch:08x}{id:016x}00000000.car");
+    let (orphan, kept) = (key(0, 1), [key(0, 1 << 40), key(7, 1), format!("{prefix}/packs/notes.txt")]);
     for key in kept.iter().chain([&orphan]) {
         objects.put(key, "bytes".into()).await.unwrap();
     }
@@ -180,7 +182,7 @@ async fn an_unreadable_pack_keeps_no_other_pack_from_being_repacked() {
         let (packs, kept) = (cluster.bucket.objects_in("/packs/"), block(15));
         packs.values().any(|pack| (pack.len() as u64) < 5 * BLOCK_BYTES && pack.ends_with(kept.bytes())).then_some(())
     };
-    eventually("the rest of the second pack moves", PATIENCE, has_moved).await;
+    eventually("the rest of the second pack moves", TEST_TIMEOUT, has_moved).await;
     until(node, "the refusal shows", |status| status.members[0].trouble.is_some()).await;
     cluster.stop().await;
 }
@@ -192,13 +194,13 @@ async fn the_copies_of_a_vanished_pack_are_packed_again_before_they_are_evicted(
     cluster.bucket.objects.delete(&cluster.bucket.objects_in("/packs/").pop_first().unwrap().0).await.unwrap();
     put_all(node, 16..100).await;
     until_evicted(cluster.member(NodeId(1)).blocks.as_ref(), 20).await;
-    eventually("the pack is healed", PATIENCE, || cluster.bucket.holds(&block(0)).then_some(())).await;
+    eventually("the pack is healed", TEST_TIMEOUT, || cluster.bucket.holds(&block(0)).then_some(())).await;
     read_all(node, 0..100).await;
     cluster.stop().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_vanished_folder_gets_no_pack_and_replaces_no_copy() {
+async fn a_vanished_prefix_gets_no_pack_and_replaces_no_copy() {
     let cluster = cold(Cluster::start(1).await, 16).await;
     let (node, objects) = (cluster.node(NodeId(1)), &cluster.bucket.objects);
     let away = cluster.bucket.objects_in("");
@@ -206,7 +208,7 @@ async fn a_vanished_folder_gets_no_pack_and_replaces_no_copy() {
         objects.delete(key).await.unwrap();
     }
     put_all(node, 16..60).await;
-    let is_unmarked = |trouble: &String| trouble.contains("the bucket lacks");
+    let is_unmarked = |failure: &String| failure.contains("the bucket lacks");
     let status = until(node, "the loss shows", |it| it.members[0].trouble.as_ref().is_some_and(is_unmarked)).await;
     assert_eq!((status.cold_blocks, status.traffic.evicted_bytes), (16, 0));
     assert!(!cluster.bucket.holds(&block(16)));
@@ -272,7 +274,7 @@ async fn a_survivor_finds_a_dropped_block_in_a_pack_whose_upload_it_never_saw_en
     put_all(cluster.node(survivor), [8]).await;
     let name = *block(8).multihash();
     let lists_it = |index: &bytes::Bytes| index.windows(32).any(|window| window == name.digest());
-    eventually("the pack is stored", PATIENCE, || indexes().values().any(lists_it).then_some(())).await;
+    eventually("the pack is stored", TEST_TIMEOUT, || indexes().values().any(lists_it).then_some(())).await;
     // A full follower drops the copies of blocks that a later state has in a pack.
     cluster.member(survivor).blocks.delete(name).await.unwrap();
     for id in cluster.ids() {

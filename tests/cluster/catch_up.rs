@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Node, NodeConfig};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 
 const BLOCKS: u64 = 600;
 
@@ -38,7 +38,7 @@ async fn transfers(way: Way) -> u64 {
     }
     if way == Way::Snapshot {
         let has_compacted = |node: &Node| 10 < node.status().driver.core.anchor.index.0;
-        eventually("the logs are compacted", PATIENCE, || cluster.running().all(has_compacted).then_some(())).await;
+        eventually("the logs are compacted", TEST_TIMEOUT, || cluster.running().all(has_compacted).then_some(())).await;
     }
     assert!(cluster.member(leader).blocks.damage(block(333).multihash()));
     let before = cluster.versions.transfers(late);

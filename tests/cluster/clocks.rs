@@ -6,7 +6,7 @@ use blockraft_blocks::Codec;
 use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{BucketOperation, PinOptions};
 use blockraft_tests::bucket::{attach, block, brisk, put_all, until};
-use blockraft_tests::{Cluster, PATIENCE, settle, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, settle, virtual_time};
 use blockraft_types::NodeId;
 
 #[tokio::test(crate = "virtual_time")]
@@ -54,7 +54,7 @@ async fn a_majority_of_wrong_clocks_outvotes_the_right_one() {
         cluster.member(wrong).set_wall_clock(true_time() - 2 * DAY);
     }
     let is_outvoted = async || is_near(time_at(&cluster, NodeId(3)).await, true_time() - 2 * DAY).then_some(());
-    settle("the member takes the wrong time", PATIENCE, is_outvoted).await;
+    settle("the member takes the wrong time", TEST_TIMEOUT, is_outvoted).await;
     cluster.stop().await;
 }
 
@@ -66,7 +66,7 @@ async fn time_at(cluster: &Cluster, id: NodeId) -> u64 {
 /// Waits until the member has outvoted its own clock.
 async fn knows_the_time(cluster: &Cluster, id: NodeId) {
     let is_right = async || is_near(time_at(cluster, id).await, true_time()).then_some(());
-    settle("the member knows the true time", PATIENCE, is_right).await;
+    settle("the member knows the true time", TEST_TIMEOUT, is_right).await;
 }
 
 fn true_time() -> Duration {

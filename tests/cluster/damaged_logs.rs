@@ -4,7 +4,7 @@ use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_node::NodeConfig;
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 
 fn reads_from_disk(config: &mut NodeConfig) {
     calm(config);
@@ -34,7 +34,7 @@ async fn catch_up_past_damage(has_successor: bool) {
 
     cluster.restart(late).await;
     let has_caught_up = || (cluster.node(late).status().last_applied().index >= entries[9]).then_some(());
-    eventually("the returning member has caught up", PATIENCE, has_caught_up).await;
+    eventually("the returning member has caught up", TEST_TIMEOUT, has_caught_up).await;
     cluster.node(late).put(block(10)).await.expect("put");
     for block in (0..10).map(block) {
         assert_eq!(cluster.member(late).blocks.get(*block.multihash()).await.expect("read"), Lookup::Present(block));
@@ -44,7 +44,7 @@ async fn catch_up_past_damage(has_successor: bool) {
     }
 
     let has_healed = || (!cluster.member(leader).disk.is_damaged()).then_some(());
-    eventually("the damaged entry has left the log", PATIENCE, has_healed).await;
+    eventually("the damaged entry has left the log", TEST_TIMEOUT, has_healed).await;
     cluster.crash(leader).await;
     cluster.restart(leader).await;
     cluster.level().await;

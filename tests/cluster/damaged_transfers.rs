@@ -2,7 +2,7 @@
 
 use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{Block, BlockStore, HashCode};
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 
 #[tokio::test(crate = "virtual_time")]
 async fn damaged_bytes_are_not_stored_and_the_block_is_sent_again() {
@@ -15,7 +15,7 @@ async fn damaged_bytes_are_not_stored_and_the_block_is_sent_again() {
     let block = Block::hash(HashCode::Sha2_256, vec![1; 6_000]);
     cluster.versions.damage_next_transfer(receiver);
     cluster.node(leader).put(block.clone()).await.expect("two members have the block");
-    eventually("the member gets the block again", PATIENCE, || (member.store.written() > 0).then_some(())).await;
+    eventually("the member gets the block again", TEST_TIMEOUT, || (member.store.written() > 0).then_some(())).await;
     cluster.level().await;
     assert_eq!(member.blocks.get(*block.multihash()).await.unwrap(), Lookup::Present(block));
     assert!(cluster.versions.transfers(receiver) > 1);

@@ -4,7 +4,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode, Multihash};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, NodeConfig, Outcome};
 use blockraft_node_core::payloads::ExchangeConfig;
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_deleted_block_is_absent_everywhere_until_it_is_put_again() {
@@ -70,7 +70,7 @@ async fn bytes_of_deleted_blocks_are_given_back_on_every_node_once_the_log_is_co
     push_the_log(&cluster, 2).await;
     for id in cluster.ids() {
         let store = &cluster.member(id).blocks;
-        eventually("the store has given the bytes back", PATIENCE, || {
+        eventually("the store has given the bytes back", TEST_TIMEOUT, || {
             let found = futures::executor::block_on(store.has_many(&names)).ok()?;
             found.iter().all(|found| !found).then_some(())
         })

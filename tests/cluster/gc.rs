@@ -1,10 +1,8 @@
 //! Collections beside imports, through several nodes.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_node::{
-    GcMode, GcPolicy, Consistency, Node, Outcome, PinExtent, PinOptions, UnpinOptions,
-};
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_node::{Consistency, GcMode, GcPolicy, Node, Outcome, PinExtent, PinOptions, UnpinOptions};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 
 fn block(number: u32) -> Block {
     Block::hash(HashCode::Blake3, number.to_le_bytes().to_vec())
@@ -34,16 +32,15 @@ async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_lead
     }
     assert!(has(third, 30).await);
     leader.pin_set().remove(&root, &UnpinOptions::default()).await.expect("removed").value.expect("it was pinned");
-    let policy =
-        GcPolicy { mode: GcMode::Continuous, grace: core::time::Duration::ZERO, blocks_per_second: 7 };
+    let policy = GcPolicy { mode: GcMode::Continuous, grace: core::time::Duration::ZERO, blocks_per_second: 7 };
     for node in [leader, follower, third] {
-        node.set_collection_policy(policy);
+        node.set_gc_policy(policy);
     }
-    eventually("all else is collected", PATIENCE, || (leader.status().catalog.blocks == 11).then_some(())).await;
+    eventually("all else is collected", TEST_TIMEOUT, || (leader.status().catalog.blocks == 11).then_some(())).await;
     for number in (0..10).chain([30]) {
         assert!(has(follower, number).await, "{number}");
     }
     import.end().await.expect("ended");
-    eventually("the rest is collected", PATIENCE, || (leader.status().catalog.blocks == 0).then_some(())).await;
+    eventually("the rest is collected", TEST_TIMEOUT, || (leader.status().catalog.blocks == 0).then_some(())).await;
     cluster.stop().await;
 }

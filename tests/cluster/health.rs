@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_node::Node;
 use blockraft_tests::tuning::{calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, until, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, until, virtual_time};
 use tokio::time::timeout;
 
 /// Waits until the node's verdict contains `words`.
@@ -15,7 +15,7 @@ async fn hear(node: &Node, words: &str) {
         said = node.cluster_health().await.verdict.to_string();
         said.contains(words)
     });
-    assert!(timeout(PATIENCE * 3 / 4, waiting).await.is_ok(), "{words}: {said}");
+    assert!(timeout(TEST_TIMEOUT * 3 / 4, waiting).await.is_ok(), "{words}: {said}");
 }
 
 async fn hear_everywhere(cluster: &Cluster, words: &str) {
@@ -55,11 +55,11 @@ async fn a_member_whose_connection_ends_while_it_is_asked_counts_as_down() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_member_that_alone_cannot_write_still_reports_and_is_not_ready() {
-    for (trouble, words) in [(StoreFault::Full, "its disk is full"), (StoreFault::Stalled, "its disk has stalled")] {
+    for (fault, words) in [(StoreFault::Full, "its disk is full"), (StoreFault::Stalled, "its disk has stalled")] {
         let cluster = Cluster::start_tuned(3, calm).await;
         let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
         until(async || cluster.node(follower).check_readiness().await.is_ok()).await;
-        cluster.member(follower).store.set(trouble);
+        cluster.member(follower).store.set(fault);
         leader.put(Block::hash(HashCode::Blake3, vec![1; 100_000])).await.expect("two of three write");
         hear_everywhere(&cluster, &format!("node {follower} cannot write: {words}")).await;
         until(async || cluster.node(follower).check_readiness().await.is_err_and(|why| why.contains(words))).await;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_node::{Consistency, NodeConfig, Outcome, StopReason, WriteError};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::{NodeId, RequestSequencer};
 use futures::FutureExt;
 use futures::future::{join, join_all};
@@ -23,7 +23,7 @@ fn block(seed: u32, bytes: usize) -> Block {
 fn never_giving_up(config: &mut NodeConfig) {
     calm(config);
     config.driver.unknown_after_ticks = u32::MAX;
-    config.limits.request_timeout = PATIENCE * 10;
+    config.limits.request_timeout = TEST_TIMEOUT * 10;
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -32,7 +32,7 @@ async fn leadership_is_handed_to_whom_it_is_asked_for() {
     for _ in 0..3 {
         let (leader, follower) = (cluster.leader().await, cluster.follower().await);
         cluster.node(leader).transfer_leadership(follower);
-        eventually("the follower leads", PATIENCE, || cluster.node(follower).is_leader().then_some(())).await;
+        eventually("the follower leads", TEST_TIMEOUT, || cluster.node(follower).is_leader().then_some(())).await;
         assert_eq!(cluster.leader().await, follower);
     }
     cluster.node(NodeId(1)).put(block(1, 50_000)).await.expect("put");
@@ -66,10 +66,12 @@ async fn the_others_write_while_a_finished_leader_has_yet_to_stop() {
     cluster.level().await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(leader);
-    eventually("the status has the peers", PATIENCE, || node.status().driver.core.progress.get(&follower).map(|_| ()))
-        .await;
+    eventually("the status has the peers", TEST_TIMEOUT, || {
+        node.status().driver.core.progress.get(&follower).map(|_| ())
+    })
+    .await;
     node.finish(Duration::ZERO).await;
-    eventually("the leader hands over", PATIENCE, || (!node.is_leader()).then_some(())).await;
+    eventually("the leader hands over", TEST_TIMEOUT, || (!node.is_leader()).then_some(())).await;
     cluster.node(follower).put(block(1, 10)).await.expect("put");
     cluster.stop().await;
 }
@@ -81,7 +83,7 @@ async fn writes_that_wait_for_a_leader_surely_did_not_happen_once_their_node_fin
         cluster.crash(NodeId(other)).await;
     }
     let node = cluster.node(NodeId(1)).clone();
-    eventually("it leads nobody", PATIENCE, || (!node.is_leader()).then_some(())).await;
+    eventually("it leads nobody", TEST_TIMEOUT, || (!node.is_leader()).then_some(())).await;
     let mut small = Box::pin(node.put(block(1, 10)));
     let mut large = Box::pin(node.put(block(2, 50_000)));
     let name = *block(3, 10).multihash();
@@ -166,14 +168,14 @@ async fn puts_and_deletes_while_leadership_moves_happen_once_or_not_at_all() {
 /// A killed leader sends no message, and its connections end only seconds later.
 #[tokio::test(crate = "virtual_time")]
 async fn what_a_leader_that_fell_silent_was_asked_for_is_unknown_once_another_one_leads() {
-    let cluster = Cluster::start_tuned(3, |config| config.limits.request_timeout = PATIENCE * 10).await;
+    let cluster = Cluster::start_tuned(3, |config| config.limits.request_timeout = TEST_TIMEOUT * 10).await;
     let (silent, through) = (cluster.leader().await, cluster.follower().await);
     for other in cluster.ids().filter(|id| *id != silent) {
         cluster.network().cut(silent, other);
         cluster.network().cut(other, silent);
     }
     let node = cluster.node(through);
-    let lost = timeout(PATIENCE, node.put(block(1, 600))).await.expect("nobody waits for the dead");
+    let lost = timeout(TEST_TIMEOUT, node.put(block(1, 600))).await.expect("nobody waits for the dead");
     assert!(matches!(lost, Err(WriteError::Unknown { .. })), "{lost:?}");
     assert_ne!(node.current_leader(), Some(silent));
     node.put(block(2, 600)).await.expect("two of three go on");
@@ -186,23 +188,24 @@ async fn a_deposed_leader_that_lives_is_waited_for_and_stands_in_nobodys_way() {
     let cluster = Cluster::start_tuned(3, never_giving_up).await;
     let (slow, through) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(through);
-    let stall = cluster.member(slow).stall_log(PATIENCE / 2);
+    let stall = cluster.member(slow).stall_log(TEST_TIMEOUT / 2);
     // One by one, for more entries than may be in flight at once.
     let mut asked: Vec<_> = (0..20).map(|seed| Box::pin(node.put(block(seed, 600)))).collect();
     for put in &mut asked {
-        let answered = timeout(Duration::from_millis(5), put).await;
-        assert!(answered.is_err(), "it knows nothing before its disk has it: {answered:?}");
+        let responded = timeout(Duration::from_millis(5), put).await;
+        assert!(responded.is_err(), "it knows nothing before its disk has it: {responded:?}");
     }
-    eventually("another one leads", PATIENCE, || node.current_leader().filter(|leader| *leader != slow)).await;
+    eventually("another one leads", TEST_TIMEOUT, || node.current_leader().filter(|leader| *leader != slow)).await;
     for seed in 100..110 {
-        let written = timeout(PATIENCE, node.put(block(seed, 600))).await.expect("nobody waits behind the old leader");
+        let written =
+            timeout(TEST_TIMEOUT, node.put(block(seed, 600))).await.expect("nobody waits behind the old leader");
         assert_eq!(written.map(|written| written.outcome), Ok(Outcome::Created));
     }
     let mut asked = join_all(asked);
-    let answered = timeout(Duration::from_millis(500), &mut asked).await;
-    assert!(answered.is_err(), "given up although it lives: {answered:?}");
+    let responded = timeout(Duration::from_millis(500), &mut asked).await;
+    assert!(responded.is_err(), "given up although it lives: {responded:?}");
     stall.await;
-    for written in timeout(PATIENCE, asked).await.expect("the old leader has caught up") {
+    for written in timeout(TEST_TIMEOUT, asked).await.expect("the old leader has caught up") {
         assert_eq!(written.map(|written| written.outcome), Ok(Outcome::Created));
     }
     cluster.stop().await;
@@ -213,10 +216,10 @@ async fn a_write_of_a_session_does_not_wait_for_a_deposed_leader() {
     let cluster = Cluster::start_tuned(3, never_giving_up).await;
     let (slow, through) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(through);
-    let mut turns = RequestSequencer::new(node.open_session().await.expect("a session"));
-    let sequence = turns.begin(1).expect("none is unanswered");
-    let stall = cluster.member(slow).stall_log(PATIENCE);
-    let written = timeout(PATIENCE, node.put_in(turns.turn(sequence), block(1, 600))).await;
+    let mut sequencer = RequestSequencer::new(node.open_session().await.expect("a session"));
+    let sequence = sequencer.begin(1).expect("none is unanswered");
+    let stall = cluster.member(slow).stall_log(TEST_TIMEOUT);
+    let written = timeout(TEST_TIMEOUT, node.put_in(sequencer.request_id(sequence), block(1, 600))).await;
     stall.await;
     assert_eq!(written.expect("the new leader answers").map(|written| written.outcome), Ok(Outcome::Created));
     cluster.stop().await;

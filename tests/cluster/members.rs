@@ -7,9 +7,9 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_core::{Config, Options};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node::{Consistency, MembersError, MembersOutcome, Node, NodeConfig, MembershipStatus, StartError};
+use blockraft_node::{Consistency, MembersError, MembersOutcome, MembershipStatus, Node, NodeConfig, StartError};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_transport::{Incoming, Peer, Transport};
 use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote};
@@ -26,7 +26,8 @@ fn block(seed: u32) -> Block {
 /// The committed configuration known to a node, unless joint.
 fn settled(node: &Node) -> Option<Membership> {
     let in_force = node.memberships().borrow().clone();
-    (in_force.standing == MembershipStatus::Committed && !in_force.membership.is_joint()).then_some(in_force.membership)
+    (in_force.membership_status == MembershipStatus::Committed && !in_force.membership.is_joint())
+        .then_some(in_force.membership)
 }
 
 fn voters(membership: &Membership) -> Vec<u64> {
@@ -37,7 +38,7 @@ fn voters(membership: &Membership) -> Vec<u64> {
 async fn agree(cluster: &Cluster, nodes: &[u64], expected: &[u64]) {
     for id in nodes {
         let node = cluster.node(NodeId(*id));
-        eventually("the members are as asked", PATIENCE, || {
+        eventually("the members are as asked", TEST_TIMEOUT, || {
             settled(node).filter(|membership| voters(membership) == expected).map(drop)
         })
         .await;
@@ -77,7 +78,7 @@ async fn under_load_two_nodes_come_the_leader_goes_and_a_dead_node_is_replaced_b
     agree(&cluster, &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]).await;
 
     // Node 1 has to lead when it is removed.
-    eventually("node 1 leads", PATIENCE, || {
+    eventually("node 1 leads", TEST_TIMEOUT, || {
         let leader = cluster.node(NodeId(2)).current_leader()?;
         cluster.node(leader).transfer_leadership(NodeId(1));
         cluster.node(NodeId(1)).is_leader().then_some(())
@@ -133,7 +134,7 @@ async fn members_outlive_power_cuts_and_the_compaction_of_their_entries() {
     }
     for id in [1, 2, 4] {
         let node = cluster.node(NodeId(id));
-        eventually("the change is compacted", PATIENCE, || {
+        eventually("the change is compacted", TEST_TIMEOUT, || {
             (changed < node.status().driver.core.anchor.index).then_some(())
         })
         .await;
@@ -156,7 +157,8 @@ async fn a_removed_node_learns_of_it_and_never_starts_again_under_its_id() {
     let asked = cluster.leader().await;
     cluster.node(asked).remove_member(gone).await.expect("all are there");
     let node = cluster.node(gone);
-    eventually("it knows", PATIENCE, || settled(node).filter(|membership| membership.is_removed(gone)).map(drop)).await;
+    eventually("it knows", TEST_TIMEOUT, || settled(node).filter(|membership| membership.is_removed(gone)).map(drop))
+        .await;
     node.shutdown().await;
     cluster.crash(gone).await;
     let refused = cluster.try_restart(gone).await;
@@ -192,7 +194,7 @@ async fn a_wiped_node_is_refused_under_its_old_id_and_has_no_vote() {
     };
     let message = RaftMessage { group: GroupId(0), message: Message::RequestVote(request), bodies: Vec::new() };
     let frame = raft::encode(&[message]).expect("a small frame");
-    eventually("they are connected", PATIENCE, || endpoint.send(asked, frame.clone()).ok()).await;
+    eventually("they are connected", TEST_TIMEOUT, || endpoint.send(asked, frame.clone()).ok()).await;
     // Frames are processed in order: once these blocks are stored, the request was processed.
     for seed in 0..20 {
         cluster.node(asked).put(block(seed)).await.expect("put");
@@ -230,7 +232,7 @@ async fn changes_without_a_quorum_are_not_yet_and_change_nothing() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_change_that_cannot_be_committed_is_given_up_when_asked_and_asking_again_is_safe() {
     // No node gives up by itself during the test.
-    fn patient(config: &mut NodeConfig) {
+    fn with_long_timeouts(config: &mut NodeConfig) {
         let options = Options {
             election_ticks_min: 300,
             election_ticks_max: 400,
@@ -239,11 +241,11 @@ async fn a_change_that_cannot_be_committed_is_given_up_when_asked_and_asking_aga
         };
         config.driver.replica.core = Config::new(options).expect("heartbeats are more frequent than elections");
     }
-    let mut cluster = Cluster::start_tuned(1, patient).await;
+    let mut cluster = Cluster::start_tuned(1, with_long_timeouts).await;
     let id = cluster.join().await;
     let node = cluster.node(NodeId(1));
     node.add_member(cluster.newcomer(id)).await.expect("a majority of one lives");
-    eventually("the learner is level", PATIENCE, || {
+    eventually("the learner is level", TEST_TIMEOUT, || {
         let core = node.status().driver.core;
         (core.progress.get(&id)?.match_index == core.last.index).then_some(())
     })
@@ -252,7 +254,7 @@ async fn a_change_that_cannot_be_committed_is_given_up_when_asked_and_asking_aga
     let is_joint = || node.memberships().borrow().membership.is_joint().then_some(());
     tokio::select! {
         promoted = node.promote_member(id) => panic!("who isn't heard is counted: {promoted:?}"),
-        () = eventually("the change is under way", PATIENCE, is_joint) => {}
+        () = eventually("the change is under way", TEST_TIMEOUT, is_joint) => {}
     }
 
     let given_up = node.change_members(MembershipChange::Revert).await;

@@ -2,11 +2,11 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
-use blockraft_catalog::{FOLDERS_PIN, Label, ReferenceChange, ReferenceTarget};
+use blockraft_catalog::{Label, MFS_PIN, ReferenceChange, ReferenceTarget};
 use blockraft_files::mfs::{Change, CopySource, MfsStat, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess, cat};
 use blockraft_node::{Consistency, Node, PinOptions};
-use blockraft_tests::{Cluster, PATIENCE, settle, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, settle, virtual_time};
 use futures::TryStreamExt;
 use futures::future::join_all;
 
@@ -31,25 +31,26 @@ impl BlockAccess for Blocks<'_> {
 }
 
 async fn write_byte(node: &Node, offset: u8) {
-    let (folders, blocks) = (node.open_folders().await.expect("opened"), Blocks(node));
+    let (mfs, blocks) = (node.open_mfs().await.expect("opened"), Blocks(node));
     let mut options = WriteOptions::default();
     (options.offset, options.create, options.parents) = (offset.into(), true, true);
-    let mut draft = folders.draft(&blocks).await.expect("read");
+    let mut draft = mfs.draft(&blocks).await.expect("read");
     let written = draft.write("/shared/f".parse().expect("a path"), options, &[offset + 1][..]).await.expect("written");
-    folders.change(&blocks, &Change::Write(written)).await.expect("changed");
-    folders.close().await;
+    mfs.change(&blocks, &Change::Write(written)).await.expect("changed");
+    mfs.close().await;
 }
 
 async fn write_byte_quickly(node: &Node, offset: u8) {
     let (path, mut options) = ("/shared/f".parse().expect("a path"), WriteOptions::default());
     (options.offset, options.create, options.parents) = (offset.into(), true, true);
-    let folders = node.folders().sharing_commits(true);
-    folders.write(&Blocks(node), path, options, vec![offset + 1].into()).await.expect("written");
+    let mfs = node.folders().sharing_commits(true);
+    mfs.write(&Blocks(node), path, options, vec![offset + 1].into()).await.expect("written");
 }
 
 /// The copy of an identity CID takes the path of a large change.
 async fn copy_pinning_first(node: &Node, name: u8) {
-    let from = CopySource::Content(MfsStat::read(&Blocks(node), &"bafkqaaa".parse().expect("a CID")).await.expect("read"));
+    let from =
+        CopySource::Content(MfsStat::read(&Blocks(node), &"bafkqaaa".parse().expect("a CID")).await.expect("read"));
     let copy = Change::Copy { from, to: format!("/{name}").parse().expect("a path"), parents: false, force: false };
     node.folders().change(&Blocks(node), &copy).await.expect("copied");
 }
@@ -59,7 +60,7 @@ async fn pins(node: &Node) -> usize {
 }
 
 async fn until_pins(node: &Node, count: usize) {
-    settle("the other pins are released", 3 * PATIENCE, async || (pins(node).await == count).then_some(())).await;
+    settle("the other pins are released", 3 * TEST_TIMEOUT, async || (pins(node).await == count).then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,8 +81,8 @@ async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byt
     };
     join_all((0..).zip(cluster.running()).map(writer)).await;
     for node in cluster.running() {
-        let (folders, blocks) = (node.open_folders().await.expect("opened"), Blocks(node));
-        let draft = folders.draft(&blocks).await.expect("read");
+        let (mfs, blocks) = (node.open_mfs().await.expect("opened"), Blocks(node));
+        let draft = mfs.draft(&blocks).await.expect("read");
         let file = draft.stat(&"/shared/f".parse().expect("a path")).await.expect("there");
         let pieces: Vec<_> = cat(blocks, file.cid, 0..u64::MAX).try_collect().await.expect("whole");
         assert_eq!(pieces.concat(), Vec::from_iter(1..=60));
@@ -96,32 +97,32 @@ async fn a_long_write_keeps_what_another_node_wrote_meanwhile() {
     let cluster = Cluster::start(3).await;
     let (node, other) = (cluster.node(cluster.follower().await), cluster.node(cluster.leader().await));
     write_byte(node, 0).await;
-    let (folders, blocks, mut options) =
-        (node.open_folders().await.expect("opened"), Blocks(node), WriteOptions::default());
+    let (mfs, blocks, mut options) = (node.open_mfs().await.expect("opened"), Blocks(node), WriteOptions::default());
     options.offset = 2;
-    let mut draft = folders.draft(&blocks).await.expect("read");
+    let mut draft = mfs.draft(&blocks).await.expect("read");
     let written =
         draft.write("/shared/f".parse().expect("a path"), options, &vec![9; 2 << 20][..]).await.expect("written");
     write_byte_quickly(other, 1).await;
-    folders.change(&blocks, &Change::Write(written)).await.expect("changed");
-    let draft = folders.draft(&blocks).await.expect("read");
+    mfs.change(&blocks, &Change::Write(written)).await.expect("changed");
+    let draft = mfs.draft(&blocks).await.expect("read");
     let file = draft.stat(&"/shared/f".parse().expect("a path")).await.expect("there");
     let pieces: Vec<_> = cat(blocks, file.cid, 0..3).try_collect().await.expect("whole");
     assert_eq!((pieces.concat(), file.size), (vec![1, 2, 9], 2 + (2 << 20)));
-    folders.close().await;
+    mfs.close().await;
     cluster.stop().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn the_pin_and_the_turn_of_a_dead_node_go_and_the_pin_of_the_root_stays() {
+async fn the_pin_and_the_commit_permit_of_a_dead_node_expire_and_the_root_pin_stays() {
     let mut cluster = Cluster::start(3).await;
     let (dead, leader) = (cluster.follower().await, cluster.leader().await);
     let node = cluster.node(dead);
     write_byte(node, 0).await;
     let unpublished = Block::hash(HashCode::Sha2_256, "a root that no reference names");
     node.put(unpublished.clone()).await.expect("put");
-    node.pin_set().add(&unpublished.cid(Codec::RAW), &PinOptions::default().named(FOLDERS_PIN)).await.expect("pinned");
-    let (name, target) = (Label::new("blockraft/files-queue").expect("short"), ReferenceTarget::of_record(&vec![dead]).ok());
+    node.pin_set().add(&unpublished.cid(Codec::RAW), &PinOptions::default().named(MFS_PIN)).await.expect("pinned");
+    let (name, target) =
+        (Label::new("blockraft/files-queue").expect("short"), ReferenceTarget::of_record(&vec![dead]).ok());
     node.change_reference(ReferenceChange { name: name.clone(), expected: None, target }).await.expect("queued");
     cluster.crash(dead).await;
 
@@ -130,7 +131,7 @@ async fn the_pin_and_the_turn_of_a_dead_node_go_and_the_pin_of_the_root_stays() 
     until_pins(node, 1).await;
     assert_eq!(node.reference(name, Consistency::Linearizable).await.expect("read").value, None);
     let (_, removed) = node.sweep(None, 1000).await.expect("collected").value;
-    let root = node.folders_root().await.expect("read").expect("there");
+    let root = node.mfs_root().await.expect("read").expect("there");
     assert!(removed.contains(unpublished.multihash()) && !removed.contains(root.multihash().expect("stored")));
     cluster.stop().await;
 }

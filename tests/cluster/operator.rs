@@ -7,9 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{BucketOperation, Consistency, Node};
-use blockraft_protocol::health::{NextStep, NoReport, NodeObservation, ClusterObservations, HealthState, HealthVerdict};
+use blockraft_protocol::health::{
+    ClusterObservations, HealthState, HealthVerdict, NextStep, NoReport, NodeObservation,
+};
 use blockraft_tests::bucket::{Fault, block, put_all};
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, settle, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, settle, virtual_time};
 use blockraft_types::NodeId;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
@@ -115,7 +117,7 @@ enum Observer {
 struct Operator {
     cluster: Cluster,
     observer: Observer,
-    founders: Vec<NodeId>,
+    initial_members: Vec<NodeId>,
     /// Whether the first node reports the other founders as removed.
     is_recovered: bool,
     /// Set until the operator has undone a mistaken recovery.
@@ -136,7 +138,7 @@ impl Operator {
         put_all(cluster.node(FIRST), [100]).await;
         cluster.level().await;
         Self {
-            founders: cluster.ids().collect(),
+            initial_members: cluster.ids().collect(),
             cluster,
             observer,
             is_recovered: false,
@@ -246,7 +248,7 @@ impl Operator {
                 self.recover_first().await;
             }
             NextStep::StartVoters(nodes) => self.start(&nodes).await,
-            NextStep::StartCluster => self.start(&self.founders.clone()).await,
+            NextStep::StartCluster => self.start(&self.initial_members.clone()).await,
             NextStep::StopRemoved { nodes, by } => match (by, self.after_undo.take()) {
                 (Some(by), Some(event)) => self.undo(&nodes, by, event).await,
                 _ => self.stop(&nodes).await,
@@ -260,13 +262,15 @@ impl Operator {
                 self.replace(node).await;
             }
             NextStep::RecoverWithout(nodes) => {
-                let founders = self.founders.clone();
-                let survivor = *founders.iter().find(|node| !nodes.contains(node)).expect("a voter is left");
-                self.stop(&founders).await;
+                let initial_members = self.initial_members.clone();
+                let survivor = *initial_members.iter().find(|node| !nodes.contains(node)).expect("a voter is left");
+                self.stop(&initial_members).await;
                 self.cluster.recover_alone(survivor).await;
                 self.start(&[survivor]).await;
             }
-            NextStep::FreeSpace(node) | NextStep::CheckDisk(node) => self.cluster.member(node).store.set(StoreFault::None),
+            NextStep::FreeSpace(node) | NextStep::CheckDisk(node) => {
+                self.cluster.member(node).store.set(StoreFault::None)
+            }
             NextStep::SetClock(node) => self.cluster.member(node).set_wall_clock(true_time()),
             NextStep::FixBucket => {
                 self.cluster.bucket.set(self.cluster.ids(), None);
@@ -318,8 +322,8 @@ impl Operator {
         leader.remove_member(old).await.expect("a majority is up");
         let new = self.cluster.join().await;
         let newcomer = self.cluster.newcomer(new);
-        settle("the addition", PATIENCE, async || leader.add_member(newcomer.clone()).await.ok()).await;
-        settle("the promotion", PATIENCE, async || leader.promote_member(new).await.ok()).await;
+        settle("the addition", TEST_TIMEOUT, async || leader.add_member(newcomer.clone()).await.ok()).await;
+        settle("the promotion", TEST_TIMEOUT, async || leader.promote_member(new).await.ok()).await;
     }
 
     async fn start(&mut self, nodes: &[NodeId]) {
@@ -334,7 +338,7 @@ impl Operator {
         if !self.is_recovered || self.running(FIRST).is_none() {
             return;
         }
-        for &id in self.founders.iter().filter(|id| **id != FIRST) {
+        for &id in self.initial_members.iter().filter(|id| **id != FIRST) {
             let Some(node) = self.running(id) else { continue };
             node.removal_fence().report(FIRST);
             if node.superseded_by().is_some() {
@@ -365,7 +369,7 @@ impl Operator {
     }
 
     fn last(&self) -> NodeId {
-        *self.founders.last().expect("a cluster has members")
+        *self.initial_members.last().expect("a cluster has members")
     }
 }
 

@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_node::{Consistency, NotProposedReason, ReadError, WriteError};
 use blockraft_tests::tuning::{calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 use tokio::time::Instant;
 
 fn block(seed: u8, bytes: usize) -> Block {
@@ -21,7 +21,7 @@ async fn a_follower_cut_off_neither_writes_nor_confirms_reads() {
     node.put(known.clone()).await.expect("put");
     cluster.level().await;
     cluster.isolate(follower);
-    eventually("the follower misses its leader", PATIENCE, || node.current_leader().is_none().then_some(())).await;
+    eventually("the follower misses its leader", TEST_TIMEOUT, || node.current_leader().is_none().then_some(())).await;
     for bytes in [500, 50_000] {
         let refused = node.put(block(2, bytes)).await;
         assert!(
@@ -55,7 +55,7 @@ async fn a_leader_cut_off_acknowledges_nothing_and_the_others_go_on() {
     assert!(matches!(unconfirmed, Err(ReadError::NotConfirmed { .. })), "{unconfirmed:?}");
 
     let follower = cluster.ids().find(|id| *id != leader).expect("there are three");
-    eventually("the others elect", PATIENCE, || {
+    eventually("the others elect", TEST_TIMEOUT, || {
         cluster.node(follower).current_leader().filter(|elected| *elected != leader)
     })
     .await;
@@ -76,7 +76,7 @@ async fn a_follower_that_is_heard_but_hears_nothing_deposes_nobody() {
     cluster.level().await;
     let terms = cluster.terms();
     cluster.network().cut(leader, deaf);
-    eventually("the deaf one misses its leader", PATIENCE, || {
+    eventually("the deaf one misses its leader", TEST_TIMEOUT, || {
         cluster.node(deaf).current_leader().is_none().then_some(())
     })
     .await;

@@ -4,12 +4,14 @@ use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::sessions::SESSIONS_MAX;
-use blockraft_catalog::{DagCommand, DagOutcome, Label, Notes, PinMode, PinRoot, ReferenceChange, ReferenceTarget, DagNodeId};
+use blockraft_catalog::{
+    DagCommand, DagNodeId, DagOutcome, Label, Notes, PinMode, PinRoot, ReferenceChange, ReferenceTarget,
+};
 use blockraft_files::PinningImport;
 use blockraft_node::{Node, Outcome, PinError, PinExtent, PinOptions, PinOutcome, Pinning, UnpinOptions};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually, until, virtual_time};
-use blockraft_types::session::UNANSWERED_MAX;
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, until, virtual_time};
+use blockraft_types::session::PENDING_COMMANDS_MAX;
 use blockraft_types::{NodeId, RequestSequencer};
 use futures::FutureExt;
 use futures::future::join_all;
@@ -23,8 +25,8 @@ async fn put(node: &Node, seed: u8) -> [Cid; 2] {
 }
 
 /// The leader applies the first command of `call`, and dies before the node `at` has the answer.
-async fn with_lost_answer<T>(cluster: &mut Cluster, at: NodeId, call: impl Future<Output = T>) -> T {
-    eventually("another node leads", PATIENCE, || {
+async fn with_lost_response<T>(cluster: &mut Cluster, at: NodeId, call: impl Future<Output = T>) -> T {
+    eventually("another node leads", TEST_TIMEOUT, || {
         cluster.node(at).transfer_leadership(NodeId(at.0 % 3 + 1));
         cluster.node(at).current_leader().filter(|leader| *leader != at)
     })
@@ -37,16 +39,16 @@ async fn with_lost_answer<T>(cluster: &mut Cluster, at: NodeId, call: impl Futur
     let before = cluster.node(leader).status().last_applied();
     let kill = async {
         let status = || cluster.node(leader).status();
-        eventually("the proposal", PATIENCE, || (before.index < status().driver.last().index).then_some(())).await;
+        eventually("the proposal", TEST_TIMEOUT, || (before.index < status().driver.last().index).then_some(())).await;
         cluster.network().cut(leader, at);
         join_all(stalls).await;
-        eventually("the commit", PATIENCE, || (before < status().last_applied()).then_some(())).await;
+        eventually("the commit", TEST_TIMEOUT, || (before < status().last_applied()).then_some(())).await;
         cluster.crash(leader).await;
     };
-    let (answer, ()) = tokio::join!(call, kill);
+    let (response, ()) = tokio::join!(call, kill);
     cluster.network().heal(leader, at);
     cluster.restart(leader).await;
-    answer
+    response
 }
 
 async fn until_no_import_is_open(node: &Node) {
@@ -54,30 +56,30 @@ async fn until_no_import_is_open(node: &Node) {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn each_step_of_an_upload_takes_effect_once_when_its_answer_dies_with_the_leader() {
+async fn each_step_of_an_upload_takes_effect_once_when_its_response_dies_with_the_leader() {
     let mut cluster = Cluster::start_tuned(3, calm).await;
     let at = cluster.follower().await;
     let node = cluster.node(at).clone();
     let ([root, _], pins) = (put(&node, 1).await, node.pin_set());
     PinningImport::begin(node.pin_set()).await.expect("the sessions are opened").end().await;
 
-    let import = with_lost_answer(&mut cluster, at, node.open_import()).await.expect("opened");
+    let import = with_lost_response(&mut cluster, at, node.open_import()).await.expect("opened");
     assert_eq!(node.imports().await.expect("read").value.iter().map(|open| open.id).collect::<Vec<_>>(), [import.id()]);
     let block = Block::hash(HashCode::Sha2_256, "once");
-    let mut written = with_lost_answer(&mut cluster, at, node.put_many_once(vec![block.clone()])).await;
+    let mut written = with_lost_response(&mut cluster, at, node.put_many_once(vec![block.clone()])).await;
     assert_eq!(written.remove(0).expect("put").outcome, Outcome::Created);
-    let pinned = with_lost_answer(&mut cluster, at, pins.add(&root, &PinOptions::default())).await;
+    let pinned = with_lost_response(&mut cluster, at, pins.add(&root, &PinOptions::default())).await;
     assert_eq!(pinned.expect("pinned").value, PinOutcome::Pinned);
     let change = ReferenceChange {
         name: Label::new("site").expect("short"),
         expected: None,
         target: Some(ReferenceTarget(root.clone())),
     };
-    with_lost_answer(&mut cluster, at, node.change_reference(change)).await.expect("the first execution counts");
-    with_lost_answer(&mut cluster, at, import.end()).await.expect("the import was open");
-    let removed = with_lost_answer(&mut cluster, at, pins.remove(&root, &UnpinOptions::default())).await;
+    with_lost_response(&mut cluster, at, node.change_reference(change)).await.expect("the first execution counts");
+    with_lost_response(&mut cluster, at, import.end()).await.expect("the import was open");
+    let removed = with_lost_response(&mut cluster, at, pins.remove(&root, &UnpinOptions::default())).await;
     assert_eq!(removed.expect("removed").value, Some(PinExtent::Recursive));
-    let deleted = with_lost_answer(&mut cluster, at, node.delete_once(*block.multihash())).await;
+    let deleted = with_lost_response(&mut cluster, at, node.delete_once(*block.multihash())).await;
     assert_eq!(deleted.expect("deleted").outcome, Outcome::Deleted);
     cluster.stop().await;
 }
@@ -88,8 +90,8 @@ async fn late_attempts_at_another_node_neither_bring_a_pin_back_nor_take_a_new_o
     let (node, late) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await).pin_set());
     let ([cid, _], pins) = (put(node, 1).await, node.pin_set());
     let (root, pin, unpin) = (PinRoot::of(&cid).expect("stored"), PinOptions::default(), UnpinOptions::default());
-    let mut turns = RequestSequencer::new(node.open_session().await.expect("opened"));
-    let [first, second] = [(); 2].map(|()| turns.begin(1).map(|sequence| turns.turn(sequence)));
+    let mut sequencer = RequestSequencer::new(node.open_session().await.expect("opened"));
+    let [first, second] = [(); 2].map(|()| sequencer.begin(1).map(|sequence| sequencer.request_id(sequence)));
     assert!(matches!(pins.add_in(first, root, &pin).await, Ok(Pinning::Done(_))));
     pins.remove_in(second, root, &unpin).await.expect("removed");
 
@@ -121,7 +123,7 @@ async fn a_put_that_nobody_polls_stalls_no_other_put() {
     let block = |number: u64| Block::hash(HashCode::Sha2_256, number.to_le_bytes().to_vec());
     let mut frozen = Box::pin(node.put_many_once(vec![block(0)]));
     assert!(frozen.as_mut().now_or_never().is_none());
-    let others = timeout(PATIENCE, node.put_many_once((1..=UNANSWERED_MAX).map(block).collect())).await;
+    let others = timeout(TEST_TIMEOUT, node.put_many_once((1..=PENDING_COMMANDS_MAX).map(block).collect())).await;
     assert!(others.expect("in time").iter().chain(&frozen.await).all(Result::is_ok));
     cluster.stop().await;
 }
@@ -150,15 +152,14 @@ async fn the_import_of_a_dead_node_expires() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_stored_pin_without_a_spelling_is_removed_under_either_and_a_new_pin_outlasts_it() {
+async fn a_stored_pin_without_a_cid_version_is_removed_under_either_and_a_new_pin_outlasts_it() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower().await);
     let pins = node.pin_set();
     let [v0, v1] = put(node, 3).await;
     let root = DagNodeId::of(&v0).expect("no identity CID");
-    let open =
-        DagCommand::OpenPin { root, mode: PinMode::Recursive, name: Label::default(), notes: Notes::default() };
-    let opened = node.submit(None, open.into()).await.expect("applied").graph;
+    let open = DagCommand::OpenPin { root, mode: PinMode::Recursive, name: Label::default(), notes: Notes::default() };
+    let opened = node.submit(None, open.into()).await.expect("applied").dag;
     let Some(DagOutcome::PinOpened { pin: old }) = opened else { panic!("{opened:?}") };
     pins.fill(old).await.expect("complete");
 

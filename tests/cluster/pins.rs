@@ -3,13 +3,15 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{Command, Label, DagLinks, Notes, PinId, PinMode, PinRoot, ReferenceChange, ReferenceTarget, DagNodeId};
+use blockraft_catalog::{
+    Command, DagLinks, DagNodeId, Label, Notes, PinId, PinMode, PinRoot, ReferenceChange, ReferenceTarget,
+};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{
     Consistency, Node, NodeConfig, Outcome, PinError, PinOptions, PinProgress, UnpinOptions, WriteError,
 };
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 fn block(number: u32) -> Block {
@@ -32,7 +34,7 @@ async fn put_star(node: &Node, leaves: u32) -> DagNodeId {
 
 async fn open(node: &Node, root: DagNodeId) -> Result<PinId, WriteError> {
     let name = Label::new("kept").expect("short");
-    node.pin_set().order(PinRoot::any(root), name, Notes::default()).await.map(|opened| opened.pin)
+    node.pin_set().pin_request(PinRoot::any(root), name, Notes::default()).await.map(|opened| opened.pin)
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -47,7 +49,7 @@ async fn a_pin_goes_on_at_another_node_when_the_leader_dies_in_its_middle() {
     }
     let other = cluster.follower().await;
     cluster.crash(leader).await;
-    let done = cluster.node(other).advance_pin(pin, PATIENCE).await.expect("all blocks are there");
+    let done = cluster.node(other).advance_pin(pin, TEST_TIMEOUT).await.expect("all blocks are there");
     assert!(matches!(done, PinProgress::Complete { .. }), "{done:?}");
     let found = cluster.node(other).gradual_pin(pin, Consistency::Linearizable).await.expect("read");
     assert_eq!(found.value.map(|pin| pin.blocks), Some(4_001));
@@ -93,15 +95,16 @@ async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_ref
     let node = cluster.node(leader);
     let root = put_star(node, 500).await;
     let pin = open(node, root).await.expect("opened");
-    assert!(matches!(node.advance_pin(pin, PATIENCE).await, Ok(PinProgress::Complete { .. })));
-    let (name, target) = (Label::new("latest").expect("short"), ReferenceTarget(Cid::v1(Codec::RAW, leaf(8).multihash)));
+    assert!(matches!(node.advance_pin(pin, TEST_TIMEOUT).await, Ok(PinProgress::Complete { .. })));
+    let (name, target) =
+        (Label::new("latest").expect("short"), ReferenceTarget(Cid::v1(Codec::RAW, leaf(8).multihash)));
     let change = ReferenceChange { name: name.clone(), expected: None, target: Some(target.clone()) };
     node.change_reference(change).await.expect("set");
     for number in 1_000..1_100 {
         node.put(block(number)).await.expect("put");
     }
     let applied = node.status().last_applied().index.0;
-    eventually("the others compact what the member lacks", PATIENCE, || {
+    eventually("the others compact what the member lacks", TEST_TIMEOUT, || {
         let anchor = |node: &Node| node.status().driver.core.anchor.index.0;
         cluster.running().all(|node| applied / 2 < anchor(node)).then_some(())
     })
@@ -110,7 +113,7 @@ async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_ref
     cluster.restart(late).await;
     cluster.level().await;
     let imported = || (0 < cluster.node(late).status().exchange.imported_names).then_some(());
-    eventually("the member tells that names came by a snapshot", PATIENCE, imported).await;
+    eventually("the member tells that names came by a snapshot", TEST_TIMEOUT, imported).await;
     lead(&cluster, late).await;
     let node = cluster.node(late);
     let found = node.reference(name, Consistency::Local).await.expect("read").value;
@@ -119,13 +122,13 @@ async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_ref
     assert_eq!(holders.items, [(pin, Codec::RAW)]);
     // The leader's own catalog decides.
     assert_eq!(node.delete(leaf(7).multihash).await.expect("answered").outcome, Outcome::HeldByPin);
-    node.release_pin(pin, PATIENCE).await.expect("released");
+    node.release_pin(pin, TEST_TIMEOUT).await.expect("released");
     assert_eq!(node.delete(leaf(7).multihash).await.expect("answered").outcome, Outcome::Deleted);
     cluster.stop().await;
 }
 
 async fn lead(cluster: &Cluster, member: NodeId) {
-    eventually("the member leads", PATIENCE, || {
+    eventually("the member leads", TEST_TIMEOUT, || {
         let node = cluster.node(member);
         if !node.is_leader() {
             cluster.running().filter(|node| node.is_leader()).for_each(|node| node.transfer_leadership(member));

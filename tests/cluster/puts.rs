@@ -7,7 +7,7 @@ use blockraft_node::{Consistency, Node, NodeConfig, Outcome, WriteError};
 use blockraft_node_core::payloads::ExchangeConfig;
 use blockraft_tests::tuning::calm;
 use blockraft_tests::tuning::impatient;
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, until, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, until, virtual_time};
 use blockraft_types::RequestSequencer;
 use futures::future::{join, join_all};
 use tokio::time::timeout;
@@ -40,7 +40,7 @@ async fn a_put_through_any_node_is_readable_through_every_node() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_lone_node_keeps_blocks() {
+async fn a_single_node_keeps_blocks() {
     let cluster = Cluster::start(1).await;
     let block = block(1, 100_000);
     let node = cluster.running().next().expect("it runs");
@@ -104,7 +104,8 @@ async fn blocks_ride_in_the_log_up_to_the_limit_and_beside_it_above() {
         let logged = || node.status().driver.log_bytes;
         let before = logged();
         node.put(block(seed, bytes)).await.expect("put");
-        let grown = eventually("the log grows", PATIENCE, || Some(logged() - before).filter(|grown| *grown != 0)).await;
+        let grown =
+            eventually("the log grows", TEST_TIMEOUT, || Some(logged() - before).filter(|grown| *grown != 0)).await;
         assert_eq!(grown < 200, 4096 < bytes, "{bytes} bytes made the log grow by {grown}");
     }
     cluster.stop().await;
@@ -138,7 +139,7 @@ async fn puts_given_up_midway_leave_nothing_leased_and_nothing_waiting() {
     for written in node.put_many((0..20).map(|seed| block(seed, 50_000)).collect()).await {
         written.expect("the cluster goes on");
     }
-    eventually("all leases are given back", PATIENCE, || {
+    eventually("all leases are given back", TEST_TIMEOUT, || {
         let idle = |node: &Node| {
             let exchange = node.status().exchange;
             exchange.leases.total() == 0 && exchange.puts == 0 && exchange.put_bytes == 0
@@ -220,19 +221,20 @@ async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied(
 async fn small_blocks_of_one_call_are_put_across_an_election_and_cost_no_entry_again() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let mut turns = RequestSequencer::new(cluster.node(follower).open_session().await.expect("a session"));
+    let mut sequencer = RequestSequencer::new(cluster.node(follower).open_session().await.expect("a session"));
     cluster.crash(leader).await;
     let node = cluster.node(follower);
     let blocks: Vec<Block> = (1..=20).map(|seed| block(seed, 600)).collect();
-    let first = turns.begin(20).expect("none is unanswered");
-    for written in node.put_many_in(turns.turn(first), blocks.clone()).await {
+    let first = sequencer.begin(20).expect("none is unanswered");
+    for written in node.put_many_in(sequencer.request_id(first), blocks.clone()).await {
         assert_eq!(written.map(|written| written.outcome), Ok(Outcome::Created));
     }
     for block in &blocks {
         read_everywhere(&cluster, block).await;
     }
     let log_bytes = || node.status().driver.log_bytes;
-    let logged = eventually("the status has the puts", PATIENCE, || Some(log_bytes()).filter(|bytes| 12_000 < *bytes));
+    let logged =
+        eventually("the status has the puts", TEST_TIMEOUT, || Some(log_bytes()).filter(|bytes| 12_000 < *bytes));
     let logged = logged.await;
     // The node looks a few blocks up one by one, and more blocks together.
     for count in [2, 20] {
@@ -241,7 +243,8 @@ async fn small_blocks_of_one_call_are_put_across_an_election_and_cost_no_entry_a
         }
     }
     node.put(block(99, 8)).await.expect("put");
-    let grown = eventually("the log grows", PATIENCE, || Some(log_bytes() - logged).filter(|grown| *grown != 0)).await;
+    let grown =
+        eventually("the log grows", TEST_TIMEOUT, || Some(log_bytes() - logged).filter(|grown| *grown != 0)).await;
     assert!(grown < 600, "the log grew by {grown} bytes");
     cluster.stop().await;
 }
@@ -254,7 +257,7 @@ async fn small_blocks_of_one_call_end_at_the_deadline_without_a_quorum() {
     // In the log, and beside the log.
     for bytes in [600, 6_000] {
         let puts = cluster.node(leader).put_many((1..=5).map(|seed| block(seed, bytes)).collect());
-        let written = timeout(PATIENCE, puts).await.expect("the puts have a deadline");
+        let written = timeout(TEST_TIMEOUT, puts).await.expect("the puts have a deadline");
         let has_failed = |written| matches!(written, Err(WriteError::Unknown { .. } | WriteError::NotProposed { .. }));
         assert_eq!(written.into_iter().map(has_failed).collect::<Vec<_>>(), [true; 5]);
     }
@@ -276,13 +279,13 @@ async fn many_small_blocks_of_one_call_go_beside_the_log_unless_they_are_tiny() 
         read_everywhere(&cluster, block).await;
     }
     let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 60 * 512 < *bytes);
-    let logged = eventually("the log has the tiny blocks", PATIENCE, log_bytes).await;
+    let logged = eventually("the log has the tiny blocks", TEST_TIMEOUT, log_bytes).await;
     assert!(logged < 60 * 1_000, "the log has {logged} bytes");
 
     node.set_inline_under_load(true);
     assert!(node.put_many((61..=120).map(|seed| block(seed, 4_000)).collect()).await.iter().all(Result::is_ok));
     let has_grown = || (logged + 60 * 4_000 < node.status().driver.log_bytes).then_some(());
-    eventually("the log has the small blocks", PATIENCE, has_grown).await;
+    eventually("the log has the small blocks", TEST_TIMEOUT, has_grown).await;
     cluster.stop().await;
 }
 
@@ -294,7 +297,7 @@ async fn small_blocks_on_their_way_beside_the_log_are_refused_when_the_node_stop
     let node = cluster.node(follower);
     let puts = node.put_many((1..=5).map(|seed| block(seed, 6_000)).collect());
     let stop = async {
-        eventually("the puts are open", PATIENCE, || (node.status().exchange.puts == 5).then_some(())).await;
+        eventually("the puts are open", TEST_TIMEOUT, || (node.status().exchange.puts == 5).then_some(())).await;
         node.finish(Duration::from_secs(1)).await;
     };
     let (written, ()) = join(puts, stop).await;
@@ -307,7 +310,7 @@ async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
     let cluster = Cluster::start(3).await;
     cluster.level().await;
     let node = cluster.node(cluster.leader().await);
-    let set = |trouble| cluster.ids().for_each(|id| cluster.member(id).store.set(trouble));
+    let set = |fault| cluster.ids().for_each(|id| cluster.member(id).store.set(fault));
     let is_present = async |block: &Block| {
         node.get(*block.multihash(), Consistency::Local).await.is_ok_and(|read| read.value.is_some())
     };
@@ -316,11 +319,11 @@ async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
     set(StoreFault::Stalled);
     tokio::select! {
         written = node.put(staged.clone()) => panic!("no store takes the block: {written:?}"),
-        () = eventually("the put is open", PATIENCE, || (node.status().exchange.puts == 1).then_some(())) => {}
+        () = eventually("the put is open", TEST_TIMEOUT, || (node.status().exchange.puts == 1).then_some(())) => {}
     }
     set(StoreFault::None);
     let all_have_written = || cluster.ids().all(|id| cluster.member(id).store.written() == 1).then_some(());
-    eventually("the stores have the bytes", PATIENCE, all_have_written).await;
+    eventually("the stores have the bytes", TEST_TIMEOUT, all_have_written).await;
     // The quick block goes beside the log like the slow one, or rides in the log.
     for (seed, quick) in [(2, staged), (3, block(1, 100))] {
         set(StoreFault::Stalled);
@@ -329,7 +332,7 @@ async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
             set(StoreFault::None);
         };
         let both = join(node.put_many(vec![block(seed, 6_000), quick.clone()]), recover);
-        let (written, ()) = timeout(PATIENCE, both).await.expect("the quick block doesn't wait");
+        let (written, ()) = timeout(TEST_TIMEOUT, both).await.expect("the quick block doesn't wait");
         assert!(written.iter().all(Result::is_ok), "{written:?}");
     }
     cluster.stop().await;
@@ -351,9 +354,9 @@ async fn a_call_with_new_present_long_and_refused_blocks_has_its_results_in_orde
         let lengths = [100, 6_000, 100, 20_000, 30_001].into_iter().cycle();
         let blocks: Vec<Block> = (0..150).zip(lengths).map(|(seed, bytes)| block(seed, bytes)).collect();
         node.put_many(blocks.iter().step_by(3).cloned().collect()).await;
-        let mut turns = RequestSequencer::new(node.open_session().await.expect("a session"));
-        let first = turns.begin(150).expect("none is unanswered");
-        let results = node.put_many_in(turns.turn(first), blocks.clone()).await;
+        let mut sequencer = RequestSequencer::new(node.open_session().await.expect("a session"));
+        let first = sequencer.begin(150).expect("none is unanswered");
+        let results = node.put_many_in(sequencer.request_id(first), blocks.clone()).await;
         assert_eq!(results.len(), blocks.len());
         for ((number, block), result) in (0..).zip(&blocks).zip(results) {
             if number % 5 == 4 {
@@ -361,7 +364,7 @@ async fn a_call_with_new_present_long_and_refused_blocks_has_its_results_in_orde
                 continue;
             }
             // Each block had the turn of its position in the call.
-            assert_eq!(node.put_in(turns.turn(first).plus(number), block.clone()).await, result);
+            assert_eq!(node.put_in(sequencer.request_id(first).plus(number), block.clone()).await, result);
             let expected = if number % 3 == 0 { Outcome::AlreadyPresent } else { Outcome::Created };
             assert_eq!(result.map(|written| written.outcome), Ok(expected), "{number}");
             read_everywhere(&cluster, block).await;
@@ -378,7 +381,7 @@ async fn the_small_blocks_of_a_large_mixed_call_are_put_in_groups() {
     let blocks = (0..128).map(|seed| block(seed, 4_000)).chain([block(0, 50_000)]).collect();
     assert!(node.put_many_once(blocks).await.iter().all(Result::is_ok));
     let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 128 * 32 < *bytes);
-    let logged = eventually("the log has the puts", PATIENCE, log_bytes).await;
+    let logged = eventually("the log has the puts", TEST_TIMEOUT, log_bytes).await;
     assert!(logged < 128 * 300, "the log has {logged} bytes");
     cluster.stop().await;
 }

@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_core::{Config, Options};
 use blockraft_node::{Consistency, NodeConfig, ReadError};
 use blockraft_tests::tuning::{STALL, calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, virtual_time};
 use blockraft_types::NodeId;
 use futures::poll;
 use tokio::runtime::Builder;
@@ -23,7 +23,7 @@ fn far(config: &mut NodeConfig) {
 
 /// With a round of heartbeats, the question crosses the distance four times.
 #[tokio::test(crate = "virtual_time")]
-async fn a_follower_far_from_the_leader_answers_absent_after_one_round_trip() {
+async fn a_follower_far_from_the_leader_reports_absent_after_one_round_trip() {
     let cluster = Cluster::start_apart(3, ONE_WAY, far).await;
     let follower = cluster.follower().await;
     let unknown = Multihash::of(HashCode::Blake3, b"nobody put this");
@@ -34,7 +34,7 @@ async fn a_follower_far_from_the_leader_answers_absent_after_one_round_trip() {
         begun.elapsed()
     };
     // The first read waits for the term's first commit.
-    timeout(PATIENCE, async { while 4 * ONE_WAY <= timed_read().await {} }).await.expect("a read without a round");
+    timeout(TEST_TIMEOUT, async { while 4 * ONE_WAY <= timed_read().await {} }).await.expect("a read without a round");
     assert!((2 * ONE_WAY..4 * ONE_WAY).contains(&timed_read().await));
     cluster.stop().await;
 }
@@ -76,8 +76,8 @@ async fn absent_is_never_said_without_a_quorum() {
     assert_eq!(cluster.node(follower).get(unknown, Consistency::default()).await.map(|read| read.value), Ok(None));
     cluster.isolate(follower);
     let alone = cluster.node(follower);
-    let answer = alone.get(unknown, Consistency::default()).await;
-    assert!(matches!(answer, Err(ReadError::NotConfirmed { .. })), "{answer:?}");
+    let response = alone.get(unknown, Consistency::default()).await;
+    assert!(matches!(response, Err(ReadError::NotConfirmed { .. })), "{response:?}");
     assert_eq!(alone.get(unknown, Consistency::Local).await.map(|read| read.value), Ok(None));
     cluster.rejoin(follower);
     cluster.stop().await;
@@ -250,15 +250,15 @@ fn long_reads_of_the_catalog_leave_the_runtimes_workers_alone() {
 async fn a_copy_that_never_comes_or_is_never_good_ends_a_read_in_time() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let block = Block::hash(HashCode::Blake3, vec![7; 50_000]);
-    let (leader, troubled) = (cluster.leader().await, cluster.follower().await);
+    let (leader, controlled) = (cluster.leader().await, cluster.follower().await);
     cluster.node(leader).put(block.clone()).await.expect("put");
     cluster.level().await;
-    for trouble in [StoreFault::Unresponsive, StoreFault::Rotten] {
-        cluster.member(troubled).store.set(trouble);
+    for fault in [StoreFault::Unresponsive, StoreFault::Rotten] {
+        cluster.member(controlled).store.set(fault);
         for consistency in [Consistency::Local, Consistency::default(), Consistency::Linearizable] {
-            let read = cluster.node(troubled).get(*block.multihash(), consistency);
-            let read = timeout(PATIENCE, read).await.expect("a read has a deadline");
-            assert!(matches!(read, Err(ReadError::NoCopy { .. })), "{trouble:?}, {consistency:?}: {read:?}");
+            let read = cluster.node(controlled).get(*block.multihash(), consistency);
+            let read = timeout(TEST_TIMEOUT, read).await.expect("a read has a deadline");
+            assert!(matches!(read, Err(ReadError::NoCopy { .. })), "{fault:?}, {consistency:?}: {read:?}");
         }
     }
     cluster.stop().await;

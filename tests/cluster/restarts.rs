@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
 use blockraft_log::memory::SyncBehavior;
 use blockraft_node::Consistency;
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 #[tokio::test(crate = "virtual_time")]
@@ -20,18 +20,18 @@ async fn a_disk_that_swallows_syncs_loses_blocks_so_the_check_has_teeth() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_that_stops_leaves_no_inlined_block_in_its_log_alone() {
     // The store of node 3 keeps no checksums.
-    for (id, trouble) in [(1, StoreFault::None), (3, StoreFault::None), (1, StoreFault::Full), (3, StoreFault::Full)] {
+    for (id, fault) in [(1, StoreFault::None), (3, StoreFault::None), (1, StoreFault::Full), (3, StoreFault::Full)] {
         let id = NodeId(id);
         let cluster = Cluster::start(3).await;
         cluster.leader().await;
         let (node, store) = (cluster.node(id), &cluster.member(id).blocks);
         let block = Block::hash(HashCode::Blake3, "inlined");
-        cluster.member(id).store.set(trouble);
+        cluster.member(id).store.set(fault);
         node.put(block.clone()).await.expect("put");
         node.get(*block.multihash(), Consistency::Linearizable).await.expect("the entry is applied here");
         node.shutdown().await;
         store.reopen();
-        assert_eq!(store.get(*block.multihash()).await.expect("get"), Lookup::Present(block), "at {id}, {trouble:?}");
+        assert_eq!(store.get(*block.multihash()).await.expect("get"), Lookup::Present(block), "at {id}, {fault:?}");
         cluster.stop().await;
     }
 }
@@ -49,7 +49,7 @@ async fn the_next_start_stores_an_inlined_block_that_a_stop_could_not() {
     cluster.restart(id).await;
     let store = &cluster.member(id).blocks;
     let stored = || futures::executor::block_on(store.get(*block.multihash())).ok();
-    eventually("the block is in the store", PATIENCE, || {
+    eventually("the block is in the store", TEST_TIMEOUT, || {
         stored().filter(|found| *found == Lookup::Present(block.clone()))
     })
     .await;
@@ -72,7 +72,7 @@ async fn a_node_whose_log_lost_its_end_makes_it_good_and_votes_again() {
     cluster.crash(unlucky).await;
     cluster.member(unlucky).disk.lose_tail();
     cluster.restart(unlucky).await;
-    eventually("its log is made good", PATIENCE, || {
+    eventually("its log is made good", TEST_TIMEOUT, || {
         cluster.node(unlucky).status().driver.core.lost_tail.is_none().then_some(())
     })
     .await;

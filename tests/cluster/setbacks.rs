@@ -7,7 +7,7 @@ use blockraft_node::NodeConfig;
 use blockraft_node_core::payloads::ExchangeConfig;
 use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::{MembershipChange, NodeId};
 use futures::executor::block_on;
 
@@ -46,7 +46,7 @@ async fn a_full_follower_gets_to_the_deletes_that_free_it() {
     cluster.member(small).store.set(StoreFault::Small { blocks: 12 });
     put_all(&cluster, leader, 0..30).await;
     let is_full = || (cluster.node(small).status().exchange.store == StoreStatus::Full).then_some(());
-    eventually("the follower is full", PATIENCE, is_full).await;
+    eventually("the follower is full", TEST_TIMEOUT, is_full).await;
     for number in 2..30 {
         cluster.node(leader).delete(*block(number).multihash()).await.expect("delete");
     }
@@ -67,7 +67,7 @@ async fn a_new_member_gets_all_blocks_but_a_lost_one_which_it_lists_until_the_ne
     assert!(cluster.ids().all(|id| cluster.member(id).blocks.damage(&lost)));
     let new = cluster.join().await;
     cluster.node(leader).add_member(cluster.newcomer(new)).await.expect("add");
-    eventually("the other rows and blocks arrive, twice", PATIENCE, || {
+    eventually("the other rows and blocks arrive, twice", TEST_TIMEOUT, || {
         (2 * 29 <= cluster.node(new).status().exchange.imported_names).then_some(())
     })
     .await;
@@ -78,9 +78,9 @@ async fn a_new_member_gets_all_blocks_but_a_lost_one_which_it_lists_until_the_ne
     cluster.node(leader).change_members_accepting_data_loss(removal).await.expect("remove");
     cluster.level().await;
     let listed = || cluster.node(new).unrepairable_blocks();
-    eventually("the block is listed", PATIENCE, || (listed() == [lost]).then_some(())).await;
+    eventually("the block is listed", TEST_TIMEOUT, || (listed() == [lost]).then_some(())).await;
     put_all(&cluster, leader, 0..1).await;
-    eventually("the block heals", PATIENCE, || listed().is_empty().then_some(())).await;
+    eventually("the block heals", TEST_TIMEOUT, || listed().is_empty().then_some(())).await;
     assert!(holds(&cluster, new, 0..30));
     cluster.stop().await;
 }

@@ -8,7 +8,7 @@ use blockraft_core::{Config, Options};
 use blockraft_node::{Consistency, NodeConfig};
 use blockraft_tests::bucket::{attach, block, brisk, put_all};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
+use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_types::NodeId;
 use futures::future::join_all;
 
@@ -26,7 +26,7 @@ async fn a_burst_of_inlined_blocks_on_a_slow_link_causes_no_election() {
 async fn a_reference_gets_its_time_although_recording_it_takes_over_three_seconds() {
     let cluster = Cluster::start_apart(3, Duration::from_millis(600), distant).await;
     let node = cluster.node(cluster.follower().await);
-    eventually("the upgrade", PATIENCE, || (node.cluster_version() == ClusterVersion::NEWEST).then_some(())).await;
+    eventually("the upgrade", TEST_TIMEOUT, || (node.cluster_version() == ClusterVersion::NEWEST).then_some(())).await;
     let (name, target) = (Label::new("site").unwrap(), Some(ReferenceTarget(block(0).cid(Codec::RAW))));
     node.change_reference(ReferenceChange { name: name.clone(), expected: None, target }).await.unwrap();
     assert!(node.reference(name.times_reference().unwrap(), Consistency::Local).await.unwrap().value.is_some());
@@ -37,7 +37,8 @@ async fn a_reference_gets_its_time_although_recording_it_takes_over_three_second
 async fn a_distant_follower_saves_the_last_write_within_the_time_of_a_shutdown() {
     let cluster = Cluster::start_apart(3, Duration::from_millis(200), distant).await;
     let (leader, follower) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await));
-    eventually("the upgrade", PATIENCE, || (follower.cluster_version() == ClusterVersion::NEWEST).then_some(())).await;
+    eventually("the upgrade", TEST_TIMEOUT, || (follower.cluster_version() == ClusterVersion::NEWEST).then_some(()))
+        .await;
     cluster.bucket.tune(cluster.running(), brisk);
     attach(leader).await;
     cluster.level().await;

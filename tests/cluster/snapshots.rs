@@ -5,7 +5,7 @@ use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, Node, NodeConfig};
 use blockraft_node_core::payloads::ExchangeConfig;
 use blockraft_tests::tuning::{calm, settle_timeout};
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, WATCHDOG, eventually, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, WATCHDOG, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 /// Logs of a few entries, chunks of a few rows, and few fetches at a time.
@@ -54,8 +54,8 @@ async fn compacted(cluster: &Cluster) {
 }
 
 /// The bytes of blocks that a member lacks, according to the leader.
-fn debt_of(member: NodeId, leader: &Node) -> Option<u64> {
-    leader.status().debts().iter().find(|debt| debt.node == member).map(|debt| debt.bytes)
+fn lag_of(member: NodeId, leader: &Node) -> Option<u64> {
+    leader.status().lags().iter().find(|lag| lag.node == member).map(|lag| lag.bytes)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -73,14 +73,14 @@ async fn a_member_that_is_far_behind_catches_up_by_a_snapshot_while_others_write
     compacted(&cluster).await;
     eventually("the leader counts the whole state, since its log begins too late", WATCHDOG, || {
         let status = leader.status();
-        (debt_of(late, leader)? == status.catalog.bytes).then_some(())
+        (lag_of(late, leader)? == status.catalog.bytes).then_some(())
     })
     .await;
     cluster.restart(late).await;
     put_all(&cluster, 120..180).await;
     cluster.level().await;
     let leader = cluster.node(cluster.leader().await);
-    eventually("the debt is paid", WATCHDOG, || (debt_of(late, leader)? == 0).then_some(())).await;
+    eventually("the debt is paid", WATCHDOG, || (lag_of(late, leader)? == 0).then_some(())).await;
     for number in 0..180 {
         let name = *block(number).multihash();
         let deleted = number < 120 && number % 10 == 0;
@@ -104,7 +104,7 @@ async fn a_member_that_dies_during_a_transfer_goes_on_and_fetches_hardly_anythin
     compacted(&cluster).await;
     cluster.restart(late).await;
     let held = |cluster: &Cluster| cluster.member(late).store.written();
-    eventually("most of it has come", PATIENCE, || (100 <= held(&cluster)).then_some(())).await;
+    eventually("most of it has come", TEST_TIMEOUT, || (100 <= held(&cluster)).then_some(())).await;
     cluster.crash(late).await;
     let kept = held(&cluster);
     assert!(kept < 150, "the transfer was under way");
@@ -124,7 +124,7 @@ async fn a_transfer_survives_the_death_of_the_leader_that_gave_it() {
     compacted(&cluster).await;
     cluster.restart(late).await;
     let held = |cluster: &Cluster| cluster.member(late).store.written();
-    eventually("a part of it has come", PATIENCE, || (40 <= held(&cluster)).then_some(())).await;
+    eventually("a part of it has come", TEST_TIMEOUT, || (40 <= held(&cluster)).then_some(())).await;
     let leader = cluster.leader().await;
     cluster.crash(leader).await;
     cluster.leader().await;
@@ -138,7 +138,7 @@ async fn a_transfer_survives_the_death_of_the_leader_that_gave_it() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_full_cluster_takes_in_a_node_with_room() {
+async fn a_full_cluster_takes_in_a_node_with_space() {
     let mut cluster = Cluster::start_tuned(3, unhurried).await;
     put_all(&cluster, 0..60).await;
     cluster.level().await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_blocks::BlockStore;
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, virtual_time};
 use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -34,7 +34,7 @@ async fn a_stop_finishes_the_work_of_a_cancelled_stop() {
     member.store.set(StoreFault::StalledClose);
     tokio::select! {
         _ = node.shutdown() => panic!("the stop didn't wait for the store"),
-        () = eventually("the store is closing", PATIENCE, || (member.store.closes() == 1).then_some(())) => {}
+        () = eventually("the store is closing", TEST_TIMEOUT, || (member.store.closes() == 1).then_some(())) => {}
     }
     member.store.set(StoreFault::None);
     node.shutdown().await;
@@ -48,6 +48,6 @@ async fn a_stop_ends_although_the_store_never_closes() {
     let (node, store) = (cluster.node(id).clone(), &cluster.member(id).store);
     store.set(StoreFault::StalledClose);
     let stop = tokio::spawn(async move { node.shutdown().await });
-    eventually("the store is closing", PATIENCE, || (store.closes() == 1).then_some(())).await;
+    eventually("the store is closing", TEST_TIMEOUT, || (store.closes() == 1).then_some(())).await;
     timeout(Duration::from_secs(60), stop).await.expect("the stop ends").expect("without a panic");
 }

@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
 use blockraft_node::{Consistency, NodeConfig, NotProposedReason, StopReason, WriteError};
 use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_tests::tuning::{STALL, calm, impatient, settle_timeout};
-use blockraft_tests::{Cluster, PATIENCE, StoreFault, WATCHDOG, eventually, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, WATCHDOG, eventually, virtual_time};
 use blockraft_types::{NodeId, RequestSequencer};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
@@ -55,7 +55,7 @@ async fn a_follower_that_was_down_fetches_every_payload_it_missed() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_follower_without_room_stops_no_put_and_catches_up_when_it_has_room() {
+async fn a_follower_without_space_stops_no_put_and_catches_up_when_it_has_space() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, full) = (cluster.leader().await, cluster.follower().await);
     let terms = cluster.terms();
@@ -70,17 +70,17 @@ async fn a_follower_without_room_stops_no_put_and_catches_up_when_it_has_room() 
 
 /// Under load, small blocks go beside the log, which needs room at the node that takes the put.
 #[tokio::test(crate = "virtual_time")]
-async fn a_follower_without_room_takes_small_puts_under_any_load() {
+async fn a_follower_without_space_takes_small_puts_under_any_load() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, full) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(full);
-    let mut turns = RequestSequencer::new(node.open_session().await.expect("a session"));
-    let first = turns.begin(60).expect("none is unanswered");
+    let mut sequencer = RequestSequencer::new(node.open_session().await.expect("a session"));
+    let first = sequencer.begin(60).expect("none is unanswered");
     cluster.member(full).store.set(StoreFault::Full);
     let blocks: Vec<Block> = (0..181).map(|seed| block(seed, 1_000)).collect();
     node.put(blocks[0].clone()).await.expect("a lone put is inlined");
     let mut written = node.put_many(blocks[1..61].to_vec()).await;
-    written.extend(node.put_many_in(turns.turn(first), blocks[61..121].to_vec()).await);
+    written.extend(node.put_many_in(sequencer.request_id(first), blocks[61..121].to_vec()).await);
     written.extend(join_all(blocks[121..].iter().map(|block| node.put(block.clone()))).await);
     assert_eq!(written.into_iter().filter_map(Result::err).collect::<Vec<_>>(), []);
     holds_all(&cluster, leader, &blocks).await;
@@ -101,13 +101,16 @@ async fn a_full_leader_refuses_small_puts_under_load_without_retries() {
     cluster.member(leader).store.set(StoreFault::Full);
     let puts = cluster.node(leader).put_many((0..60).map(|seed| block(seed, 1_000)).collect());
     for refused in puts.await {
-        assert!(matches!(refused, Err(WriteError::NotProposed { reason: NotProposedReason::DiskFull, .. })), "{refused:?}");
+        assert!(
+            matches!(refused, Err(WriteError::NotProposed { reason: NotProposedReason::DiskFull, .. })),
+            "{refused:?}"
+        );
     }
     cluster.stop().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers() {
+async fn a_majority_without_space_refuses_puts_by_name_takes_deletes_and_recovers() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     let kept = blocks(0..6);
@@ -118,7 +121,8 @@ async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers
     for id in cluster.ids() {
         let refused = cluster.node(id).put(block(100, 60_000)).await;
         let Err(WriteError::NotProposed { reason, .. }) = refused else { panic!("at {id}: {refused:?}") };
-        let expected = if [leader, follower].contains(&id) { NotProposedReason::DiskFull } else { NotProposedReason::NoQuorum };
+        let expected =
+            if [leader, follower].contains(&id) { NotProposedReason::DiskFull } else { NotProposedReason::NoQuorum };
         assert_eq!(reason, expected, "at {id}");
     }
     for (id, block) in cluster.ids().zip(&kept) {
@@ -134,7 +138,7 @@ async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn full_stores_keep_their_leader_and_find_new_room_without_a_put() {
+async fn full_stores_keep_their_leader_and_find_new_space_without_a_put() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let leader = cluster.leader().await;
     cluster.level().await;
@@ -147,16 +151,16 @@ async fn full_stores_keep_their_leader_and_find_new_room_without_a_put() {
     cluster.level().await;
     cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::Full));
     cluster.node(leader).put(block(1, 60_000)).await.expect_err("no room");
-    eventually("all stores are full", PATIENCE, || all_are(StoreStatus::Full)).await;
+    eventually("all stores are full", TEST_TIMEOUT, || all_are(StoreStatus::Full)).await;
     let has_ended = || all_are(StoreStatus::Full).is_none().then_some(());
-    let ended = timeout(Duration::from_secs(2), eventually("a store works", PATIENCE, has_ended)).await;
+    let ended = timeout(Duration::from_secs(2), eventually("a store works", TEST_TIMEOUT, has_ended)).await;
     assert!(ended.is_err(), "no space was freed");
 
     cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::None));
-    eventually("all stores work", PATIENCE, || all_are(StoreStatus::Working)).await;
+    eventually("all stores work", TEST_TIMEOUT, || all_are(StoreStatus::Working)).await;
     for id in cluster.ids() {
         let count = || futures::executor::block_on(cluster.member(id).blocks.count()).ok();
-        eventually("the probe is gone", PATIENCE, || (count()? == 1).then_some(())).await;
+        eventually("the probe is gone", TEST_TIMEOUT, || (count()? == 1).then_some(())).await;
     }
     assert_eq!(cluster.terms(), terms);
     cluster.stop().await;
@@ -188,7 +192,7 @@ async fn disks_that_are_full_everywhere_refuse_small_puts_too_and_deletes_give_t
     }
     for id in cluster.ids() {
         let store = &cluster.member(id).blocks;
-        eventually("the store holds the late block alone", PATIENCE, || {
+        eventually("the store holds the late block alone", TEST_TIMEOUT, || {
             (futures::executor::block_on(store.count()).ok()? == 1).then_some(())
         })
         .await;
@@ -273,18 +277,18 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
 /// Two of three nodes can store the blocks, and one of the two has to lead.
 #[tokio::test(crate = "virtual_time")]
 async fn a_leader_whose_store_stalls_or_is_full_hands_over_and_puts_go_on() {
-    for trouble in [StoreFault::Stalled, StoreFault::Full] {
+    for fault in [StoreFault::Stalled, StoreFault::Full] {
         let cluster = Cluster::start_tuned(3, calm).await;
         let (leader, follower) = (cluster.leader().await, cluster.follower().await);
         let early = block(1, 60_000);
         cluster.node(follower).put(early.clone()).await.expect("put");
-        cluster.member(leader).store.set(trouble);
+        cluster.member(leader).store.set(fault);
         let late: Vec<Block> = (2..6).map(|seed| block(seed, 60_000)).collect();
         let written = async { while !cluster.node(follower).put_many(late.clone()).await.iter().all(Result::is_ok) {} };
-        timeout(PATIENCE, written).await.expect("puts go on under another leader");
-        eventually("another one leads", PATIENCE, || (!cluster.node(leader).is_leader()).then_some(())).await;
+        timeout(TEST_TIMEOUT, written).await.expect("puts go on under another leader");
+        eventually("another one leads", TEST_TIMEOUT, || (!cluster.node(leader).is_leader()).then_some(())).await;
         let read = cluster.node(follower).get(*early.multihash(), Consistency::Linearizable).await.expect("get");
-        assert_eq!(read.value, Some(early), "{trouble:?}");
+        assert_eq!(read.value, Some(early), "{fault:?}");
         cluster.member(leader).store.set(StoreFault::None);
         holds_all(&cluster, leader, &late).await;
         cluster.stop().await;
@@ -389,7 +393,7 @@ async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
         // The outcome of pending puts doesn't matter: repeated puts succeed.
         let blocks: Vec<Block> = (0..10).map(|seed| block(round * 100 + seed, bytes)).collect();
         drop(cluster.node(follower).put_many(blocks.clone()).await);
-        let reason = timeout(PATIENCE, cluster.node(leader).stopped()).await.expect("it stops by itself");
+        let reason = timeout(TEST_TIMEOUT, cluster.node(leader).stopped()).await.expect("it stops by itself");
         assert!(matches!(reason, StopReason::GateFailed { .. }), "{reason:?}");
         put_all(&cluster, follower, &blocks).await;
         cluster.crash(leader).await;

@@ -17,11 +17,11 @@ use blockraft_blocks::{Block, HashCode};
 use crate::stored::cluster::Cluster;
 
 #[test]
-fn a_lone_node_keeps_its_blocks() {
+fn a_single_node_keeps_its_blocks() {
     if process::serve_if_told() {
         return;
     }
-    let mut cluster = Cluster::unpack("lone", "a_lone_node_keeps_its_blocks");
+    let mut cluster = Cluster::unpack("lone", "a_single_node_keeps_its_blocks");
     cluster.start();
     assert_eq!(cluster.faults(), [""; 0]);
     let new = Block::hash(HashCode::Sha2_256, "put after the update");
@@ -54,7 +54,7 @@ fn three_nodes_that_were_killed_keep_their_blocks() {
     cluster.start();
     assert_eq!(cluster.faults(), [""; 0]);
     cluster.expect(&new);
-    cluster.expect_sound_catalogs();
+    cluster.expect_intact_catalogs();
 }
 
 /// The control of both tests.

@@ -74,8 +74,8 @@ impl TestBucket {
     /// # Panics
     /// Never: a store in memory answers at once.
     #[must_use]
-    pub fn objects_in(&self, subfolder: &str) -> BTreeMap<String, Bytes> {
-        let inside = self.objects.list("").try_filter(|info| core::future::ready(info.key.contains(subfolder)));
+    pub fn objects_in(&self, subprefix: &str) -> BTreeMap<String, Bytes> {
+        let inside = self.objects.list("").try_filter(|info| core::future::ready(info.key.contains(subprefix)));
         let read = inside
             .and_then(|info| async move { Ok((info.key.clone(), self.objects.get(&info.key, 0..info.len).await?)) });
         // An object may go between the listing and the read.
@@ -145,20 +145,20 @@ pub async fn read_all(node: &Node, numbers: impl IntoIterator<Item = u32>) {
 
 /// Waits until the node's status of the bucket passes the test.
 pub async fn until(node: &Node, what: &str, holds: impl Fn(&BucketStatus) -> bool) -> BucketStatus {
-    eventually(what, PATIENCE, || Some(node.bucket_status()).filter(&holds)).await
+    eventually(what, TEST_TIMEOUT, || Some(node.bucket_status()).filter(&holds)).await
 }
 
 /// Waits until the store has no copy of the block.
 pub async fn until_evicted(store: &dyn BlockStore, number: u32) {
     let (name, what) = (*block(number).multihash(), format!("block {number} is evicted"));
-    eventually(&what, PATIENCE, || store.has(name).now_or_never()?.ok().filter(|has| !has)).await;
+    eventually(&what, TEST_TIMEOUT, || store.has(name).now_or_never()?.ok().filter(|has| !has)).await;
 }
 
 impl Access {
     async fn store(&self) -> Result<MemoryObjects, ObjectError> {
         let mut faults = self.0.faults.subscribe();
-        let answering = faults.wait_for(|faults| faults.get(&self.1) != Some(&Fault::Silence)).await;
-        match answering.expect("the sender lives").get(&self.1) {
+        let responding = faults.wait_for(|faults| faults.get(&self.1) != Some(&Fault::Silence)).await;
+        match responding.expect("the sender lives").get(&self.1) {
             Some(Fault::ExpiredKey) => Err(ObjectError::new(ErrorKind::Refused, "the key has expired")),
             Some(Fault::OtherServer) => Ok(MemoryObjects::new()),
             _ => Ok(self.0.objects.clone()),
@@ -187,15 +187,15 @@ impl ObjectStore for Access {
         if key.ends_with(".car") && self.0.locked.lock().as_deref() == Some(key) {
             return Err(ObjectError::new(ErrorKind::Refused, "the object is archived"));
         }
-        let is_answered =
+        let gets_response =
             |faults: &BTreeMap<_, _>| !key.ends_with(".car") || faults.get(&self.1) != Some(&Fault::SilentPacks);
-        drop(self.0.faults.subscribe().wait_for(is_answered).await);
+        drop(self.0.faults.subscribe().wait_for(gets_response).await);
         self.store().await?.get(key, range).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let (access, folder) = (self.clone(), folder.to_owned());
-        stream::once(async move { Ok(access.store().await?.list(&folder)) }).try_flatten().boxed()
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let (access, prefix) = (self.clone(), prefix.to_owned());
+        stream::once(async move { Ok(access.store().await?.list(&prefix)) }).try_flatten().boxed()
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {
@@ -210,4 +210,4 @@ impl ObjectStore for Access {
 pub const BLOCK_BYTES: u64 = 8_000;
 
 /// How long the chores may take on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);

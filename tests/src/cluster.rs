@@ -8,7 +8,7 @@ use blockraft_blocks::memory::MemoryStore;
 use blockraft_catalog::MemoryTable;
 use blockraft_log::memory::MemoryDisk;
 use blockraft_node::forced_recovery::StoppedMember;
-use blockraft_node::internal::simulation::{SimulatedProcess, BlockingWork};
+use blockraft_node::internal::simulation::{BlockingWork, SimulatedProcess};
 use blockraft_node::{Identity, NewMember, Node, NodeConfig, Origin, Parts, StartError};
 use blockraft_table::memory::Fault;
 use blockraft_transport::internal::Hooked;
@@ -19,9 +19,9 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::aged_transport::{AgedTransport, Versions};
 use crate::bucket::TestBucket;
+use crate::controlled_store::{ControlledStore, StoreFault};
 use crate::distant_transport::{Delays, DistantTransport};
 use crate::settle::eventually;
-use crate::controlled_store::{StoreFault, ControlledStore};
 use crate::tuning::{calm, settle_timeout};
 use crate::virtual_time::runtime::delay;
 
@@ -98,7 +98,7 @@ impl Cluster {
     async fn start_with(size: u64, delays: Delays, tune: fn(&mut NodeConfig)) -> Self {
         let versions = Versions::default();
         let genesis = Membership::of_voters((1..=size).map(|id| (NodeId(id), incarnation(NodeId(id)))));
-        let members = (1..=size).map(|id| Member::formatted(NodeId(id), Origin::Founder)).collect();
+        let members = (1..=size).map(|id| Member::formatted(NodeId(id), Origin::InitialMember)).collect();
         let network = Network::new();
         let apart = BTreeSet::new();
         let bucket = TestBucket::default();
@@ -271,7 +271,8 @@ impl Cluster {
     pub async fn recover_alone(&self, id: NodeId) {
         let Member { incarnation, disk, blocks, table, .. } = self.member(id);
         let (cluster, incarnation, table) = (cluster_id(), *incarnation, Arc::clone(table) as _);
-        let stopped = StoppedMember { cluster, node: id, incarnation, group: GroupId(0), genesis: &self.genesis, table };
+        let stopped =
+            StoppedMember { cluster, node: id, incarnation, group: GroupId(0), genesis: &self.genesis, table };
         let lost = self.ids().filter(|other| *other != id).collect();
         stopped.recover(&mut disk.open(), blocks.as_ref(), &lost).await.expect("the member has run");
     }
@@ -398,7 +399,9 @@ impl Member {
         // Some members rely on the hashes of other members, and some hash for themselves.
         let store = Arc::new(ControlledStore::new(Arc::clone(&blocks), !id.0.is_multiple_of(3)));
         let (disk, table) = (MemoryDisk::new(), Arc::new(MemoryTable::new()));
-        let process = SimulatedProcess::current().map(|_| SimulatedProcess::new(id.0)).inspect(|process| process.set_delays(delay));
+        let process = SimulatedProcess::current()
+            .map(|_| SimulatedProcess::new(id.0))
+            .inspect(|process| process.set_delays(delay));
         Self { id, incarnation: incarnation(id), origin, boots: 0, process, disk, blocks, store, table, node: None }
     }
 }

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 #[derive(Debug)]
 pub struct ControlledStore {
     inner: Arc<MemoryStore>,
-    trouble: watch::Sender<StoreFault>,
+    fault: watch::Sender<StoreFault>,
     written: AtomicUsize,
     written_together: AtomicUsize,
     closes: AtomicUsize,
@@ -63,7 +63,7 @@ impl ControlledStore {
     pub fn new(inner: Arc<MemoryStore>, keeps_checksums: bool) -> Self {
         Self {
             inner,
-            trouble: watch::Sender::new(StoreFault::None),
+            fault: watch::Sender::new(StoreFault::None),
             written: AtomicUsize::new(0),
             written_together: AtomicUsize::new(0),
             closes: AtomicUsize::new(0),
@@ -74,8 +74,8 @@ impl ControlledStore {
     /// Sets the trouble of the store.
     ///
     /// Hanging writes look again.
-    pub fn set(&self, trouble: StoreFault) {
-        self.trouble.send_replace(trouble);
+    pub fn set(&self, fault: StoreFault) {
+        self.fault.send_replace(fault);
     }
 
     /// How many blocks the store was given to write, in all lives of the node, including blocks that were stored
@@ -96,8 +96,8 @@ impl ControlledStore {
 
     /// Waits while writes hang, then returns whether puts find room.
     async fn writable(&self) -> Result<FreeSpace, WriteError> {
-        let mut trouble = self.trouble.subscribe();
-        let found = *trouble.wait_for(|trouble| *trouble != StoreFault::Stalled).await.expect("the sender lives in self");
+        let mut fault = self.fault.subscribe();
+        let found = *fault.wait_for(|fault| *fault != StoreFault::Stalled).await.expect("the sender lives in self");
         match found {
             StoreFault::None
             | StoreFault::Stalled
@@ -106,9 +106,11 @@ impl ControlledStore {
             | StoreFault::StalledClose
             | StoreFault::StalledList => Ok(FreeSpace::Enough),
             StoreFault::Full => Ok(FreeSpace::Reserve),
-            StoreFault::Small { blocks } => {
-                Ok(if self.inner.count().await.is_ok_and(|count| blocks <= count) { FreeSpace::None } else { FreeSpace::Enough })
-            }
+            StoreFault::Small { blocks } => Ok(if self.inner.count().await.is_ok_and(|count| blocks <= count) {
+                FreeSpace::None
+            } else {
+                FreeSpace::Enough
+            }),
             StoreFault::Broken => Err(WriteError::Poisoned { attempt: "sync in a test".to_owned() }),
         }
     }
@@ -135,9 +137,9 @@ impl BlockStore for ControlledStore {
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
-        let mut trouble = self.trouble.subscribe();
+        let mut fault = self.fault.subscribe();
         let found =
-            *trouble.wait_for(|trouble| *trouble != StoreFault::Unresponsive).await.expect("the sender lives in self");
+            *fault.wait_for(|fault| *fault != StoreFault::Unresponsive).await.expect("the sender lives in self");
         let mut lookups = self.inner.get_many(multihashes).await?;
         if found == StoreFault::Rotten {
             lookups.iter_mut().filter(|lookup| **lookup != Lookup::Absent).for_each(|lookup| *lookup = Lookup::Damaged);
@@ -155,8 +157,8 @@ impl BlockStore for ControlledStore {
     }
 
     async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
-        let mut trouble = self.trouble.subscribe();
-        trouble.wait_for(|trouble| *trouble != StoreFault::StalledList).await.expect("the sender lives in self");
+        let mut fault = self.fault.subscribe();
+        fault.wait_for(|fault| *fault != StoreFault::StalledList).await.expect("the sender lives in self");
         self.inner.list(after, limit).await
     }
 
@@ -175,8 +177,8 @@ impl BlockStore for ControlledStore {
 
     async fn close(&self) -> Result<(), WriteError> {
         self.closes.fetch_add(1, Ordering::Relaxed);
-        let mut trouble = self.trouble.subscribe();
-        trouble.wait_for(|trouble| *trouble != StoreFault::StalledClose).await.expect("the sender lives in self");
+        let mut fault = self.fault.subscribe();
+        fault.wait_for(|fault| *fault != StoreFault::StalledClose).await.expect("the sender lives in self");
         self.inner.close().await
     }
 }

@@ -13,13 +13,13 @@
 pub mod aged_transport;
 pub mod bucket;
 pub mod cluster;
+pub mod controlled_store;
 mod distant_transport;
 pub mod settle;
-pub mod controlled_store;
 pub mod tuning;
 pub mod virtual_time;
 
 pub use aged_transport::Versions;
 pub use cluster::{Cluster, Member};
-pub use settle::{PATIENCE, WATCHDOG, eventually, settle, until};
-pub use controlled_store::{StoreFault, ControlledStore};
+pub use controlled_store::{ControlledStore, StoreFault};
+pub use settle::{TEST_TIMEOUT, WATCHDOG, eventually, settle, until};

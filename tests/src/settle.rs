@@ -28,15 +28,15 @@ pub async fn eventually<T>(what: &str, limit: Duration, mut look: impl FnMut() -
     settle(what, limit, async || look()).await
 }
 
-/// Waits up to [`PATIENCE`] for a condition. A failure names the caller's line.
+/// Waits up to [`TEST_TIMEOUT`] for a condition. A failure names the caller's line.
 #[track_caller]
 pub fn until(mut holds: impl AsyncFnMut() -> bool) -> impl Future<Output = ()> {
     let caller = core::panic::Location::caller().to_string();
-    async move { settle(&caller, PATIENCE, async || holds().await.then_some(())).await }
+    async move { settle(&caller, TEST_TIMEOUT, async || holds().await.then_some(())).await }
 }
 
 /// How long a cluster may take to settle.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Turns a hang in real time into a failure. No test comes near this limit, even on a busy machine.
 pub const WATCHDOG: Duration = Duration::from_secs(120);

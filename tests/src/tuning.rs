@@ -6,7 +6,7 @@ use blockraft_core::{Config, Options};
 use blockraft_node::NodeConfig;
 use blockraft_node::internal::simulation::SimulatedProcess;
 
-use crate::settle::{PATIENCE, WATCHDOG};
+use crate::settle::{TEST_TIMEOUT, WATCHDOG};
 
 /// Election timeouts of half a second to a second in virtual time, where only a fault such as a [`STALL`] causes an
 /// election. On real threads they are six times as long, to outlast the stalls of a busy machine, and requests
@@ -25,10 +25,10 @@ pub fn calm(config: &mut NodeConfig) {
     }
 }
 
-/// How long a cluster may take to settle: [`PATIENCE`] in virtual time, and [`WATCHDOG`] on real threads.
+/// How long a cluster may take to settle: [`TEST_TIMEOUT`] in virtual time, and [`WATCHDOG`] on real threads.
 #[must_use]
 pub fn settle_timeout() -> Duration {
-    if SimulatedProcess::current().is_some() { PATIENCE } else { WATCHDOG }
+    if SimulatedProcess::current().is_some() { TEST_TIMEOUT } else { WATCHDOG }
 }
 
 /// Requests that give up soon, for tests of requests that can't succeed.

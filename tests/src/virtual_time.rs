@@ -9,7 +9,7 @@ pub mod runtime {
     use core::time::Duration;
     use std::io;
 
-    use blockraft_node::internal::simulation::{self, SimulatedProcess, BlockingWork};
+    use blockraft_node::internal::simulation::{self, BlockingWork, SimulatedProcess};
 
     /// Builds a runtime with a paused clock.
     #[derive(Debug)]

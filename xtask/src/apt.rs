@@ -23,14 +23,14 @@ pub fn install_as_root(package: &str) -> bool {
     apt(&["update"]) && apt(&["install", "-y", "--no-install-recommends", package])
 }
 
-/// Fetches `package` and unpacks its files into the new `folder`. The package is not installed, and no service starts.
-pub fn unpack(package: &str, folder: &Path) -> Result<()> {
-    let fresh = folder.with_extension("new");
+/// Fetches `package` and unpacks its files into the new `dir`. The package is not installed, and no service starts.
+pub fn unpack(package: &str, dir: &Path) -> Result<()> {
+    let fresh = dir.with_extension("new");
     if fresh.exists() {
         fs::remove_dir_all(&fresh).with_context(|| format!("can't clear {}", fresh.display()))?;
     }
     fs::create_dir_all(&fresh).with_context(|| format!("can't create {}", fresh.display()))?;
-    eprintln!("{package} is missing: fetching it into {}.", folder.display());
+    eprintln!("{package} is missing: fetching it into {}.", dir.display());
     let download = || process::capture(Command::new("apt-get").current_dir(&fresh).args(["download", package]));
     if download().is_err() {
         // A new machine has no lists of packages.
@@ -42,5 +42,5 @@ pub fn unpack(package: &str, folder: &Path) -> Result<()> {
     let archive = archive.with_context(|| format!("apt-get fetched no {package}"))?;
     let unpacked = Command::new("dpkg-deb").arg("--extract").arg(&archive).arg(&fresh).status()?;
     ensure!(unpacked.success(), "can't unpack {}", archive.display());
-    fs::rename(&fresh, folder).with_context(|| format!("can't create {}", folder.display()))
+    fs::rename(&fresh, dir).with_context(|| format!("can't create {}", dir.display()))
 }

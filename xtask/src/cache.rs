@@ -6,21 +6,21 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 
 /// `blockraft` in the user's cache folder, created if need be.
-pub fn folder() -> Result<PathBuf> {
+pub fn dir() -> Result<PathBuf> {
     let caches = match std::env::var_os("XDG_CACHE_HOME") {
-        Some(folder) => PathBuf::from(folder),
+        Some(dir) => PathBuf::from(dir),
         None => {
             PathBuf::from(std::env::var_os("HOME").context("neither HOME nor XDG_CACHE_HOME is set")?).join(".cache")
         }
     };
-    let folder = caches.join("blockraft");
-    fs::create_dir_all(&folder).with_context(|| format!("can't create {}", folder.display()))?;
-    Ok(folder)
+    let dir = caches.join("blockraft");
+    fs::create_dir_all(&dir).with_context(|| format!("can't create {}", dir.display()))?;
+    Ok(dir)
 }
 
 /// Keeps two checkouts from building the same thing at once; the lock ends with the returned file, or its process.
 pub fn lock(name: &str) -> Result<File> {
-    let path = folder()?.join(format!("{name}.lock"));
+    let path = dir()?.join(format!("{name}.lock"));
     let file = File::create(&path).with_context(|| format!("can't create {}", path.display()))?;
     match file.try_lock() {
         Ok(()) => {}

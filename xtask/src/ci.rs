@@ -7,13 +7,13 @@ mod deny;
 pub(crate) mod dependents;
 mod features;
 mod last_release;
+mod mutations;
 mod package;
 mod platforms;
 mod providers;
 mod report;
 mod runs;
 mod schedule;
-mod mutations;
 mod steps;
 mod workspaces;
 

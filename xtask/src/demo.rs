@@ -7,8 +7,8 @@
 
 pub(crate) mod library;
 mod report;
-mod steps;
 mod screen;
+mod steps;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,8 +17,8 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 
 use crate::demo::library::{LibraryDemo, Log};
-use crate::demo::steps::DemoRun;
 use crate::demo::screen::Screen;
+use crate::demo::steps::DemoRun;
 use crate::live::members::{Lifetime, Members};
 use crate::live::programs::{Choice, Programs};
 use crate::live::scratch::Scratch;
@@ -74,15 +74,15 @@ impl Demo {
         }
         let programs = Programs::for_demo(workspace, &self.choice)?;
         let scratch = Scratch::claim(self.dir.as_deref(), "demo")?;
-        let folder = scratch.path().join("cluster");
+        let directory = scratch.path().join("cluster");
 
         let screen = Screen::new();
         screen.title("A cluster of three nodes on this machine");
         let lifetime = if self.keep { Lifetime::ItsOwn } else { Lifetime::Ours };
-        let members = Members::form(&programs, &folder, 3, lifetime)?;
-        let mut scene = DemoRun { screen, members, tree, bytes_max: self.mib.unwrap_or(128) << 20 };
-        let played = scene.play();
-        let DemoRun { screen, mut members, .. } = scene;
+        let members = Members::form(&programs, &directory, 3, lifetime)?;
+        let mut demo_run = DemoRun { screen, members, tree, bytes_max: self.mib.unwrap_or(128) << 20 };
+        let played = demo_run.play();
+        let DemoRun { screen, mut members, .. } = demo_run;
         let report = match played {
             Ok(report) => report,
             Err(error) => {
@@ -93,12 +93,12 @@ impl Demo {
         };
         let whole = report.is_whole();
         let next = match (self.keep, whole) {
-            (true, _) => stay(&programs, members, &folder),
+            (true, _) => stay(&programs, members, &directory),
             (false, true) => {
                 stop(members);
                 NEXT.to_owned()
             }
-            (false, false) => format!("The history, the logs and the data are in {}", folder.display()),
+            (false, false) => format!("The history, the logs and the data are in {}", directory.display()),
         };
         let text = report.render(&next);
         screen.title("Report");
@@ -108,28 +108,28 @@ impl Demo {
             fs::write(kept.join("report.txt"), &text).context("can't write the report")?;
         }
         if !whole {
-            bail!("the cluster did not keep its promise; everything is kept in {}", folder.display());
+            bail!("the cluster did not keep its promise; everything is kept in {}", directory.display());
         }
         Ok(())
     }
 }
 
 /// Leaves the cluster running, and returns instructions for the user.
-fn stay(programs: &Programs, members: Members, folder: &Path) -> String {
+fn stay(programs: &Programs, members: Members, directory: &Path) -> String {
     let ids: Vec<String> = members.release().iter().map(u32::to_string).collect();
     let blockraft = programs.blockraft.display();
     format!(
         "The cluster stays up. Use it:\n    export BLOCKRAFT_CLIENT={}\n    {blockraft} status\n    \
          echo hello | {blockraft} put -\nStop it, and remove it a few seconds later:\n    kill {}\n    rm -r {}",
-        folder.join("client").display(),
+        directory.join("client").display(),
         ids.join(" "),
-        folder.parent().unwrap_or(folder).display()
+        directory.parent().unwrap_or(directory).display()
     )
 }
 
 fn stop(mut members: Members) {
-    for place in 0..members.count() {
-        let _killed_otherwise = members.stop(place);
+    for index in 0..members.count() {
+        let _killed_otherwise = members.stop(index);
     }
 }
 
@@ -141,7 +141,7 @@ fn lines(sentences: &[String]) -> String {
 fn sources_of_dependencies(workspace: &Workspace) -> Result<PathBuf> {
     let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cargo")));
-    let sources = home.map(|home| home.join("registry").join("src")).filter(|folder| folder.is_dir());
+    let sources = home.map(|home| home.join("registry").join("src")).filter(|directory| directory.is_dir());
     match sources {
         Some(sources) => Ok(sources),
         None => Ok(workspace.root().to_owned()),

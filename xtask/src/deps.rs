@@ -40,7 +40,7 @@ fn table(members: &[Member]) -> String {
     let width = members.iter().map(|member| short_name(&member.name).len()).max().unwrap_or(0);
     let mut layers: BTreeMap<Option<Layer>, Vec<&Member>> = BTreeMap::new();
     for member in members {
-        layers.entry(Layer::of(&member.folder)).or_default().push(member);
+        layers.entry(Layer::of(&member.dir)).or_default().push(member);
     }
     let mut text = String::new();
     for (layer, members) in &layers {
@@ -68,17 +68,17 @@ fn table(members: &[Member]) -> String {
 fn violations(members: &[Member]) -> Vec<String> {
     let mut violations = Vec::new();
     for member in members {
-        let Some(layer) = Layer::of(&member.folder) else {
+        let Some(layer) = Layer::of(&member.dir) else {
             violations.push(format!(
                 "{} is in no layer.\n  Fix: move {} to `crates`, or to its `base`, `raft`, `adapters` or `ipfs`. \
                  ARCHITECTURE.md describes the layers.",
                 member.name,
-                member.folder.display()
+                member.dir.display()
             ));
             continue;
         };
         for dependency in members.iter().filter(|other| member.needs.contains(&other.name)) {
-            if let Some(other) = Layer::of(&dependency.folder)
+            if let Some(other) = Layer::of(&dependency.dir)
                 && let Some(rule) = violated_rule(layer, other, &dependency.name)
             {
                 violations.push(format!(
@@ -135,7 +135,7 @@ mod tests {
     fn member(directory: &str) -> Member {
         Member {
             name: format!("blockraft-{}", directory.rsplit('/').next().unwrap()),
-            folder: directory.into(),
+            dir: directory.into(),
             description: None,
             published: true,
             needs: BTreeSet::new(),

@@ -55,12 +55,12 @@ impl Dist {
         let manual = program.manual(&scratch.path().join("manual"))?;
         let texts = texts(workspace)?;
 
-        let folder = programs::target(workspace)?.join("packages");
-        fs::create_dir_all(&folder).with_context(|| format!("can't create {}", folder.display()))?;
-        let tarball = tarball::make(&release, &program, &manual, &texts, scratch.path(), &folder)?;
+        let dir = programs::target(workspace)?.join("packages");
+        fs::create_dir_all(&dir).with_context(|| format!("can't create {}", dir.display()))?;
+        let tarball = tarball::make(&release, &program, &manual, &texts, scratch.path(), &dir)?;
         announce(&tarball)?;
         ensure!(process::exists("dpkg-deb"), "dpkg-deb is missing, so there is a tarball and no Debian package");
-        let package = debian::make(&release, &program, &manual, &texts, scratch.path(), &folder)?;
+        let package = debian::make(&release, &program, &manual, &texts, scratch.path(), &dir)?;
         announce(&package)?;
         if self.check {
             baseline_cpu::check(&program.path, scratch.path())?;

@@ -27,10 +27,10 @@ impl Janitor {
 }
 
 /// The run holds the other end of `life` and writes nothing. When the run ends, the kernel closes `life`.
-fn clean_after(mut life: impl Read, folder: &Path) -> Result<()> {
+fn clean_after(mut life: impl Read, dir: &Path) -> Result<()> {
     let _ = life.read_to_end(&mut Vec::new());
     // The lock is released at about the same moment. After an orderly end, the folder is gone, or was kept on purpose.
-    let removal = wait::until(DYING_TIME_MAX, || match leftovers::remove_if_dead(folder) {
+    let removal = wait::until(DYING_TIME_MAX, || match leftovers::remove_if_dead(dir) {
         Ok(Removal::Alive) => None,
         ended => Some(ended),
     });
@@ -51,13 +51,13 @@ mod tests {
     fn the_janitor_removes_what_a_killed_run_left_and_nothing_that_it_kept() {
         let parent = tempfile::tempdir().unwrap();
         let [killed, kept] = ["killed", "kept"].map(|name| parent.path().join(name));
-        for folder in [&killed, &kept] {
-            fs::create_dir(folder).unwrap();
-            drop(claim(folder).unwrap());
+        for dir in [&killed, &kept] {
+            fs::create_dir(dir).unwrap();
+            drop(claim(dir).unwrap());
         }
         disclaim(&kept).unwrap();
-        for folder in [&killed, &kept] {
-            clean_after(io::empty(), folder).unwrap();
+        for dir in [&killed, &kept] {
+            clean_after(io::empty(), dir).unwrap();
         }
         assert!(!killed.exists() && kept.exists());
     }

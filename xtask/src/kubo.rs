@@ -9,7 +9,7 @@ use crate::{cache, process, tool};
 /// Installs Kubo once per machine, and returns the program. `None` without micromamba.
 pub fn install() -> Result<Option<PathBuf>> {
     let _lock = cache::lock("kubo")?;
-    let prefix = cache::folder()?.join(format!("kubo-{VERSION}"));
+    let prefix = cache::dir()?.join(format!("kubo-{VERSION}"));
     let program = prefix.join("bin/ipfs");
     if !program.is_file() {
         if !process::exists("micromamba") {

@@ -12,12 +12,12 @@ mod ci;
 mod demo;
 mod deps;
 mod dist;
+mod e2e;
 mod manifests;
 mod publish;
 mod sim;
 mod test;
 mod tidy;
-mod e2e;
 
 pub mod advice;
 pub mod apt;
@@ -31,10 +31,10 @@ pub mod tool;
 pub mod workspace;
 
 mod graph;
-mod layer;
-mod mutations;
 mod inject;
-mod rustdoc;
+mod layer;
 mod mutated_build;
+mod mutations;
+mod rustdoc;
 mod skipped;
 mod source;

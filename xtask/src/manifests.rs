@@ -32,7 +32,7 @@ impl Manifests {
 /// Installs the programs once per machine, and returns their directory.
 fn install() -> Result<PathBuf> {
     let _lock = cache::lock("manifests")?;
-    let prefix = cache::folder()?.join(format!("kubernetes-{KUBERNETES}-etcd-{ETCD}-compose-{COMPOSE}"));
+    let prefix = cache::dir()?.join(format!("kubernetes-{KUBERNETES}-etcd-{ETCD}-compose-{COMPOSE}"));
     let tools = prefix.join("bin");
     if !["kube-apiserver", "kubectl", "etcd", "docker-compose"].iter().all(|name| tools.join(name).is_file()) {
         ensure!(process::exists("micromamba"), "micromamba is needed to install Kubernetes from conda-forge");

@@ -27,7 +27,7 @@ pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<P
     let (selection, members) = (Selection::find(workspace)?, workspace.members()?);
     sources::copy(workspace, &selection, &target.join("sources"))?;
     let directories = selection.packages();
-    let with_tests = members.iter().filter(|member| directories.contains(member.folder.as_path()));
+    let with_tests = members.iter().filter(|member| directories.contains(member.dir.as_path()));
     let mut tested = BTreeSet::from_iter(with_tests.map(|member| member.name.as_str()));
     tested.insert("blockraft-sim");
     let [needed, tested] = [needed(&members, &tested), tested].map(|names| Vec::from_iter(names).join("|"));

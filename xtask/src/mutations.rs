@@ -47,7 +47,7 @@ pub(crate) struct MutationSite {
 
 /// Whether the file at `path` is part of the list.
 pub(crate) fn is_listed(path: &str) -> bool {
-    path.strip_prefix(FOLDER).is_some_and(|name| name.ends_with(".toml"))
+    path.strip_prefix(DIRECTORY).is_some_and(|name| name.ends_with(".toml"))
 }
 
 /// Reads the list from its files, given as paths and texts. The mistakes keep the order of the files.
@@ -56,30 +56,30 @@ pub(crate) fn is_listed(path: &str) -> bool {
 ///
 /// If a file is malformed, two mistakes have the same name, or a source isn't explained.
 pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Vec<Mutation>> {
-    let (mut mistakes, mut sources) = (Vec::new(), BTreeMap::new());
+    let (mut mutations, mut sources) = (Vec::new(), BTreeMap::new());
     for (path, text) in files {
         let text = with_plain_line_ends(text);
-        if path.strip_prefix(FOLDER) == Some(SOURCES) {
+        if path.strip_prefix(DIRECTORY) == Some(SOURCES) {
             sources =
                 toml::from_str::<BTreeMap<String, String>>(&text).with_context(|| format!("can't read {path}"))?;
             continue;
         }
         let file: ListFile = toml::from_str(&text).with_context(|| format!("can't read {path}"))?;
-        mistakes.extend(file.mistakes.into_iter().map(|mistake| Mutation { list: path.to_owned(), ..mistake }));
+        mutations.extend(file.mistakes.into_iter().map(|mutation| Mutation { list: path.to_owned(), ..mutation }));
     }
     let mut names = BTreeSet::new();
-    for Mutation { name, source, places, list, .. } in &mistakes {
+    for Mutation { name, source, places: sites, list, .. } in &mutations {
         ensure!(names.insert(name), "{list}: there are two mistakes named `{name}`");
         ensure!(
             sources.contains_key(source),
-            "{list}: `{name}` is from `{source}`, which {FOLDER}{SOURCES} doesn't explain"
+            "{list}: `{name}` is from `{source}`, which {DIRECTORY}{SOURCES} doesn't explain"
         );
-        ensure!(!places.is_empty(), "{list}: `{name}` changes nothing");
-        for MutationSite { file, original, append, .. } in places {
+        ensure!(!sites.is_empty(), "{list}: `{name}` changes nothing");
+        for MutationSite { file, original, append, .. } in sites {
             ensure!(!original.is_empty() || !append.is_empty(), "{list}: `{name}` names no text in {file}");
         }
     }
-    Ok(mistakes)
+    Ok(mutations)
 }
 
 /// The text with `\n` between lines, whatever an editor or a checkout has made of it.
@@ -95,7 +95,7 @@ struct ListFile {
 }
 
 /// The folder of the list.
-pub(crate) const FOLDER: &str = "tests/mutations/";
+pub(crate) const DIRECTORY: &str = "tests/mutations/";
 
 /// Explains the numbers of faults and rules.
 const SOURCES: &str = "sources.toml";

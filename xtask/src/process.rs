@@ -34,7 +34,7 @@ pub(crate) fn cargo_tool(program: impl AsRef<OsStr>) -> Command {
 pub fn run(command: &mut Command, limit: Duration) -> Result<()> {
     eprintln!("$ {}", shown(command));
     let child = command.spawn().with_context(|| format!("can't start {}", shown(command)))?;
-    judge(command, wait(child, limit)?)
+    check_status(command, wait(child, limit)?)
 }
 
 /// Like [`run`], but hands each line of standard output to `line` instead of printing it.
@@ -51,7 +51,7 @@ pub fn run_lines(command: &mut Command, limit: Duration, mut line: impl FnMut(&s
         });
         wait(child, limit)
     })?;
-    judge(command, status)
+    check_status(command, status)
 }
 
 /// Like [`run`], but an error quotes the last lines of standard output, followed by the last lines of standard error.
@@ -74,8 +74,8 @@ pub(crate) fn run_watched(command: &mut Command, limit: Duration, line: impl FnM
         let last = [printed, complained].map(|reader| reader.join().unwrap_or_default());
         (status, last.concat())
     });
-    let judged = status.and_then(|status| judge(command, status));
-    judged.with_context(|| format!("it said at last:\n  {}", last.join("\n  ")))
+    let checked = status.and_then(|status| check_status(command, status));
+    checked.with_context(|| format!("it said at last:\n  {}", last.join("\n  ")))
 }
 
 /// Copies each line at once, and returns the last ones.
@@ -162,7 +162,7 @@ pub fn exists(program: impl AsRef<OsStr>) -> bool {
     Command::new(program).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok()
 }
 
-fn judge(command: &Command, status: ExitStatus) -> Result<()> {
+fn check_status(command: &Command, status: ExitStatus) -> Result<()> {
     if !status.success() {
         bail!("{} ended with {status}", shown(command));
     }

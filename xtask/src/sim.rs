@@ -11,8 +11,8 @@ use anyhow::Result;
 use clap::{Args, Parser};
 
 use crate::live::programs;
-use crate::process;
 use crate::mutated_build;
+use crate::process;
 use crate::setup;
 use crate::sim::raft::RaftSim;
 use crate::workspace::Workspace;
@@ -35,7 +35,8 @@ impl Sim {
         let plants = self.arguments.iter().any(|argument| argument == "--seeded-bugs" || argument == "--bug");
         let mut cargo = workspace.cargo();
         cargo.args(["build", "--locked", "--workspace", "--bin=blockraft-sim"]);
-        let target = if plants { mutated_build::build_with(&mut cargo, workspace)? } else { programs::target(workspace)? };
+        let target =
+            if plants { mutated_build::build_with(&mut cargo, workspace)? } else { programs::target(workspace)? };
         process::run(&mut cargo, BUILD_TIME_MAX)?;
         let mut simulator = std::process::Command::new(target.join("debug/blockraft-sim"));
         process::run(simulator.args(&self.arguments), RUN_TIME_MAX)

@@ -10,9 +10,9 @@ mod links;
 mod manifests;
 mod mutations;
 mod paths;
-mod test_hygiene;
 mod publishing;
 mod shapes;
+mod test_hygiene;
 mod tree;
 mod warnings;
 

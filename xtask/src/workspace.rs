@@ -22,7 +22,7 @@ pub struct Workspace {
 pub struct Member {
     pub name: String,
     /// Relative to the root of the workspace.
-    pub folder: PathBuf,
+    pub dir: PathBuf,
     pub description: Option<String>,
     /// Whether the manifest allows publishing.
     pub published: bool,
@@ -42,11 +42,11 @@ impl Workspace {
         let built_from = Path::new(env!("CARGO_MANIFEST_DIR")).parent().map(Path::to_owned);
         let current = std::env::current_dir().context("the current folder is gone")?;
         let root = std::env::var_os("CARGO_MANIFEST_DIR")
-            .and_then(|folder| Path::new(&folder).parent().map(Path::to_owned))
+            .and_then(|dir| Path::new(&dir).parent().map(Path::to_owned))
             .into_iter()
             .chain(current.ancestors().map(Path::to_owned))
             .chain(built_from)
-            .find(|folder| folder.join("xtask/Cargo.toml").is_file())
+            .find(|dir| dir.join("xtask/Cargo.toml").is_file())
             .context("no blockraft workspace here: run `cargo xtask` inside a checkout")?;
         Ok(Self { root })
     }
@@ -80,7 +80,7 @@ impl Workspace {
     pub fn library(&self) -> Result<Vec<Member>> {
         let mut members = self.members()?;
         members.retain(|member| {
-            let is_lower = matches!(Layer::of(&member.folder), Some(Layer::Base | Layer::Raft | Layer::Adapters));
+            let is_lower = matches!(Layer::of(&member.dir), Some(Layer::Base | Layer::Raft | Layer::Adapters));
             member.name == "blockraft" || (is_lower && !NODE_STORAGE.contains(&member.name.as_str()))
         });
         Ok(members)
@@ -147,10 +147,10 @@ fn parse_members(text: &str) -> Result<Vec<Member>> {
         .packages
         .into_iter()
         .map(|package| {
-            let folder = package.manifest_path.parent().unwrap_or(Path::new(""));
+            let dir = package.manifest_path.parent().unwrap_or(Path::new(""));
             let mut member = Member {
                 name: package.name,
-                folder: folder.strip_prefix(&metadata.workspace_root).unwrap_or(folder).to_owned(),
+                dir: dir.strip_prefix(&metadata.workspace_root).unwrap_or(dir).to_owned(),
                 description: package.description,
                 published: package.publish.is_none_or(|registries| !registries.is_empty()),
                 needs: BTreeSet::new(),
@@ -177,13 +177,13 @@ fn parse_members(text: &str) -> Result<Vec<Member>> {
 /// All files below `root` if git can't list them, as in a source archive.
 fn walk(root: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    let mut folders = vec![root.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder)? {
+    let mut dirs = vec![root.to_owned()];
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(&dir)? {
             let path = entry?.path();
             let hidden = matches!(path.file_name().and_then(|name| name.to_str()), Some("target" | ".git"));
             if path.is_dir() && !hidden {
-                folders.push(path);
+                dirs.push(path);
             } else if path.is_file() {
                 files.push(path.strip_prefix(root)?.to_owned());
             }

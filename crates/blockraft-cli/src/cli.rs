@@ -200,15 +200,15 @@ impl Invocation {
     ///
     /// The command `write-manual` is no part of [`Cli`], so neither man pages nor completions mention the command.
     pub(crate) fn parse(line: &[OsString]) -> Result<Self, clap::Error> {
-        let folder = Arg::new("DIR").required(true).value_parser(clap::value_parser!(PathBuf));
-        let manual = clap::Command::new(WRITE_MANUAL).hide(true).arg(folder);
+        let dir = Arg::new("DIR").required(true).value_parser(clap::value_parser!(PathBuf));
+        let manual = clap::Command::new(WRITE_MANUAL).hide(true).arg(dir);
         let mut program = variables::with_rules(with_groups(program()).subcommand(manual));
         let matches = program.try_get_matches_from_mut(line).map_err(without_secrets);
         let matches = matches.map_err(|refusal| ipfs_hints::explain(&program, line, &refusal).unwrap_or(refusal))?;
         if let Some((WRITE_MANUAL, arguments)) = matches.subcommand()
-            && let Some(folder) = arguments.get_one::<PathBuf>("DIR")
+            && let Some(dir) = arguments.get_one::<PathBuf>("DIR")
         {
-            return Ok(Self::Manual(folder.clone()));
+            return Ok(Self::Manual(dir.clone()));
         }
         Cli::from_arg_matches(&matches).map(Box::new).map(Self::Command)
     }

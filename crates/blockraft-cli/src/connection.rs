@@ -124,7 +124,11 @@ impl ConnectionArguments {
     }
 
     /// Asks the members that have just answered for the names of all, and fills the gaps from the `recorded` names.
-    pub(crate) async fn names_from(&self, nodes: &[QueriedMember], recorded: &NodeNames) -> Result<MemberNames, CommandError> {
+    pub(crate) async fn names_from(
+        &self,
+        nodes: &[QueriedMember],
+        recorded: &NodeNames,
+    ) -> Result<MemberNames, CommandError> {
         let members = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.clone()).collect();
         let mut names = MemberNames::ask(&ClientConfig { members, ..self.config()? }).await;
         let current = furthest(nodes).into_iter().flat_map(|status| &status.groups).flat_map(|group| &group.members);

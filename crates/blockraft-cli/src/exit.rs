@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use blockraft_blocks::internal;
-use blockraft_client::{BucketError, ConnectError, ErrorKind, DagError, LoadError, Unavailable};
+use blockraft_client::{BucketError, ConnectError, DagError, ErrorKind, LoadError, Unavailable};
 use blockraft_input::shell::ShellCommand;
 use blockraft_server::certificates::CertificateError;
 use blockraft_transport_quic::pki::authority::IssueError;
@@ -82,10 +82,10 @@ impl CommandError {
     pub(crate) fn load(error: &LoadError) -> Self {
         let failure = Self::failed("finding the cluster", error);
         match error {
-            LoadError::NotAClientFolder { .. } if Path::new("blockraft-dev/client").is_dir() => {
+            LoadError::NotACredentialsDirectory { .. } if Path::new("blockraft-dev/client").is_dir() => {
                 failure.hint("for the cluster of `blockraft dev`, run `export BLOCKRAFT_CLIENT=blockraft-dev/client`")
             }
-            LoadError::NotAClientFolder { .. } => failure.hint(
+            LoadError::NotACredentialsDirectory { .. } => failure.hint(
                 "pass the client credentials directory with --client or BLOCKRAFT_CLIENT; `blockraft init` creates one, and so does `blockraft serve` for a single node, or with --members once all members have started",
             ),
             _ => failure,
@@ -96,7 +96,7 @@ impl CommandError {
     pub(crate) fn certificate(error: &CertificateError) -> Self {
         let failure = Self::failed("working with certificates", error);
         match error {
-            CertificateError::Birth(_) => {
+            CertificateError::BootstrapRecord(_) => {
                 failure.hint("use --ca to name the directory that `blockraft init` created; it holds ca.key and cluster.toml")
             }
             CertificateError::NameTaken { name } => failure.hint(format!(
@@ -121,7 +121,7 @@ impl CommandError {
             _ => return failure,
         };
         let unreachable = Self { exit: Exit::Unreachable, ..failure };
-        match validity::trouble_with_time(error).or_else(|| validity::trouble_with_authority(error)) {
+        match validity::problem_with_time(error).or_else(|| validity::problem_with_authority(error)) {
             Some(hint) => unreachable.hint(hint),
             None if is_silent => unreachable
                 .hint("is a node running? Start one with `blockraft serve`; the addresses are in client.toml"),
@@ -146,7 +146,7 @@ pub(crate) fn of_unavailable(unavailable: &Unavailable) -> Exit {
 }
 
 /// The exit code for a failed request about pins.
-pub(crate) fn of_graph(error: &DagError) -> Exit {
+pub(crate) fn of_dag(error: &DagError) -> Exit {
     match error {
         DagError::Unavailable(unavailable) => of_unavailable(unavailable),
         DagError::Unknown { .. } => Exit::Unknown,

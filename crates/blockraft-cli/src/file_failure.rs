@@ -8,7 +8,7 @@ use blockraft_files::dag::file::ReadFileError;
 use blockraft_files::dag::path::ResolveError;
 use blockraft_files::{AbsentBlock, CatError, ResolvePathError};
 
-use crate::exit::{Exit, CommandError, of_unavailable};
+use crate::exit::{CommandError, Exit, of_unavailable};
 
 /// A failed attempt. The exit code and the hint follow from the first known cause.
 pub(crate) fn file_failure(attempt: impl std::fmt::Display, error: &(dyn Error + 'static)) -> CommandError {

@@ -5,12 +5,12 @@ use blockraft_client::{Client, DagError, Import, PinOptions, PinOutcome, PinSet}
 use blockraft_input::escape::escaped;
 use futures::{StreamExt, stream};
 
+use crate::block_counter::BlockCounter;
 use crate::commands::pin::expiry::{self, ExpiryDeadline};
 use crate::commands::pin::{failure, open_import};
 use crate::commands::reference;
-use crate::exit::{Exit, CommandError, causes, of_graph};
+use crate::exit::{CommandError, Exit, causes, of_dag};
 use crate::output::Output;
-use crate::block_counter::BlockCounter;
 use crate::versions::StagingPin;
 
 /// Blocks that are being put and will be pinned.
@@ -27,7 +27,11 @@ pub(crate) struct ImportSession {
 
 impl ImportSession {
     /// Opens an import before the first put. `keep` is a new number of versions for the reference.
-    pub(crate) async fn begin(client: &Client, reference: Option<String>, keep: Option<u8>) -> Result<Self, CommandError> {
+    pub(crate) async fn begin(
+        client: &Client,
+        reference: Option<String>,
+        keep: Option<u8>,
+    ) -> Result<Self, CommandError> {
         let staging = match &reference {
             Some(name) => StagingPin::of(client, name, keep).await.map_err(|error| failure(&error))?,
             None => StagingPin::default(),
@@ -37,7 +41,11 @@ impl ImportSession {
     }
 
     /// Like [`begin`](Self::begin) without a reference, for pins with a name or an expiry.
-    pub(crate) async fn begin_with(client: &Client, name: String, expires: Option<ExpiryDeadline>) -> Result<Self, CommandError> {
+    pub(crate) async fn begin_with(
+        client: &Client,
+        name: String,
+        expires: Option<ExpiryDeadline>,
+    ) -> Result<Self, CommandError> {
         let import = open_import(client).await.map_err(|error| failure(&error))?;
         let terms = Some((name, expires));
         Ok(Self { client: client.clone(), import, reference: None, staging: StagingPin::default(), terms })
@@ -70,7 +78,7 @@ impl ImportSession {
         let (set, options) = (&set, &options);
         let pin = move |root: Cid| async move { set.add(&root, options).await };
         let mut pins = stream::iter(roots.to_vec()).map(pin).buffered(PINS_AT_ONCE).boxed();
-        for (place, root) in roots.iter().enumerate() {
+        for (index, root) in roots.iter().enumerate() {
             let pinned = BlockCounter::new(output.format()).of_pin(&self.client, root, pins.next()).await;
             if expires.is_some() && matches!(pinned, Some(Ok(PinOutcome::AlreadyPinned))) {
                 output.warn(expiry::only_extended(root));
@@ -85,9 +93,9 @@ impl ImportSession {
                         "If the import was ended or expired meanwhile, `gc` deleted these blocks: repeat the command.",
                     );
                 }
-                exit = exit.max(of_graph(&error));
-                let left = roots.len() - place - 1;
-                if of_graph(&error) == Exit::Unreachable && 0 < left {
+                exit = exit.max(of_dag(&error));
+                let left = roots.len() - index - 1;
+                if of_dag(&error) == Exit::Unreachable && 0 < left {
                     output.complain(format_args!("no member can be reached: the last {left} roots may have no pin"));
                     break;
                 }

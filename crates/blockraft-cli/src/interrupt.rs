@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::info;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 
 /// Lets these signals end the first process of a container, which the kernel exempts from their default action.
 pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), CommandError> {
@@ -32,7 +32,9 @@ pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), CommandError>
 /// Runs a command. A signal drops the command, whose values clean up, and then ends the process as that signal does.
 ///
 /// A second signal ends the process at once.
-pub(crate) async fn interruptible(command: impl Future<Output = Result<Exit, CommandError>>) -> Result<Exit, CommandError> {
+pub(crate) async fn interruptible(
+    command: impl Future<Output = Result<Exit, CommandError>>,
+) -> Result<Exit, CommandError> {
     let signalled = listen().map_err(|error| CommandError::failed("listening for signals", &error))?;
     let signal = tokio::select! {
         biased;

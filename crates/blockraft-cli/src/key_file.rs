@@ -10,8 +10,8 @@ use blockraft_client::PrivateKey;
 use blockraft_protocol::client::swarm::PRIVATE_KEY_BYTES_MAX;
 use blockraft_transport_quic::pki::files::write_secret;
 
-use crate::exit::{Exit, CommandError};
-use crate::output::{OutputFormat, Output};
+use crate::exit::{CommandError, Exit};
+use crate::output::{Output, OutputFormat};
 
 /// Reads a key from a file, or from standard input for `-`.
 pub(crate) fn read(path: &Path) -> Result<PrivateKey, CommandError> {

@@ -6,8 +6,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_client::{Client, KeySet, NodeId, PrivateKey, SELF_KEY, SwarmError, SwarmFailureKind};
-use blockraft_input::shell::ShellCommand;
 use blockraft_input::escape::escaped;
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::text;
 use blockraft_swarm::{check_key_name, ipns_name_of};
 use clap::Args;
@@ -15,7 +15,7 @@ use multibase::Base;
 use serde_json::{Value, json};
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::member_name::IdOrName;
 use crate::migration::block_copier::{RunMode, admin_refusal};
 use crate::output::Output;

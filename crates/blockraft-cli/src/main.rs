@@ -1,15 +1,16 @@
 //! The program `blockraft`: create a cluster, run a node, and use a cluster from the command line.
 
 mod aliases;
+mod block_counter;
 mod cli;
 mod commands;
 mod connection;
 mod exit;
 mod file_failure;
 mod help_groups;
+mod import_session;
 mod interrupt;
 mod ipfs_hints;
-mod import_session;
 mod key_file;
 mod kubo_keys;
 mod line_queue;
@@ -29,11 +30,10 @@ mod span;
 mod stage_times;
 mod streams;
 mod swarm_failure;
-mod block_counter;
 mod threads;
 mod trace_fields;
-mod value_parsers;
 mod validity;
+mod value_parsers;
 mod variables;
 mod versions;
 
@@ -47,11 +47,11 @@ use blockraft_server::internal::unknown_variables;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::{Invocation, Cli, Command};
+use crate::cli::{Cli, Command, Invocation};
 use crate::commands::config::ConfigCommand;
 use crate::exit::CommandError;
 use crate::interrupt::{exit_first_process_at, interruptible};
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 
 /// Unlike glibc's allocator, mimalloc asks for huge pages. Buffers for blocks then cause fewer page faults.
 #[global_allocator]
@@ -60,7 +60,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let cli = match Invocation::read() {
         Invocation::Command(cli) => *cli,
-        Invocation::Manual(folder) => return write_manual(&folder),
+        Invocation::Manual(dir) => return write_manual(&dir),
     };
     cli.trace();
     let mut output = Output::new(cli.format());
@@ -76,9 +76,9 @@ fn main() -> ExitCode {
     if serves { exit.at_once() } else { exit.into() }
 }
 
-fn write_manual(folder: &Path) -> ExitCode {
-    let Err(error) = manual::write(&cli::program(), folder) else { return exit::Exit::Done.into() };
-    let failure = CommandError::failed(format_args!("writing the manual to {}", folder.display()), &error);
+fn write_manual(dir: &Path) -> ExitCode {
+    let Err(error) = manual::write(&cli::program(), dir) else { return exit::Exit::Done.into() };
+    let failure = CommandError::failed(format_args!("writing the manual to {}", dir.display()), &error);
     Output::new(OutputFormat::Text).report(&failure);
     failure.exit.into()
 }

@@ -10,18 +10,18 @@ use clap_complete::Shell;
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, roman};
 
-/// Writes one man page per command to `man1`, and one file per shell to `completions`, in the new folder `folder`.
+/// Writes one man page per command to `man1`, and one file per shell to `completions`, in the new folder `dir`.
 ///
 /// # Errors
 /// The folder exists, or the file system failed.
-pub(crate) fn write(command: &Command, folder: &Path) -> io::Result<()> {
-    fs::create_dir(folder)?;
-    let completions = folder.join("completions");
+pub(crate) fn write(command: &Command, dir: &Path) -> io::Result<()> {
+    fs::create_dir(dir)?;
+    let completions = dir.join("completions");
     fs::create_dir(&completions)?;
     for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
         clap_complete::generate_to(shell, &mut command.clone(), command.get_name(), &completions)?;
     }
-    let pages = folder.join("man1");
+    let pages = dir.join("man1");
     fs::create_dir(&pages)?;
     let mut command = command.clone().disable_help_subcommand(true);
     command.build();
@@ -35,7 +35,7 @@ pub(crate) fn completions(mut command: Command, shell: Shell) -> Vec<u8> {
     script
 }
 
-fn write_pages(command: &Command, folder: &Path) -> io::Result<()> {
+fn write_pages(command: &Command, dir: &Path) -> io::Result<()> {
     let notes = command.get_after_long_help().or(command.get_after_help()).map(ToString::to_string);
     let without_notes = command.clone().after_help(Resettable::Reset).after_long_help(Resettable::Reset);
     let man = Man::new(without_notes);
@@ -44,8 +44,8 @@ fn write_pages(command: &Command, folder: &Path) -> io::Result<()> {
     if let Some(notes) = notes {
         render_notes(&notes, &mut page)?;
     }
-    fs::write(folder.join(man.get_filename()), page)?;
-    command.get_subcommands().try_for_each(|command| write_pages(command, folder))
+    fs::write(dir.join(man.get_filename()), page)?;
+    command.get_subcommands().try_for_each(|command| write_pages(command, dir))
 }
 
 /// The examples and tables below a command's help depend on their line breaks, which a man page keeps only on request.

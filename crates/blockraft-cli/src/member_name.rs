@@ -25,10 +25,10 @@ impl IdOrName {
         let mut nodes = names.members().filter(|(known, _)| *known == name).map(|(_, node)| node);
         match (nodes.next(), nodes.next()) {
             (Some(node), None) => Ok(node),
-            (Some(one), Some(other)) => {
-                Err(CommandError::usage(format!("the name {name:?} is ambiguous: it stands for nodes {one} and {other}"))
-                    .hint("use the id, and give all members the same --members"))
-            }
+            (Some(one), Some(other)) => Err(CommandError::usage(format!(
+                "the name {name:?} is ambiguous: it stands for nodes {one} and {other}"
+            ))
+            .hint("use the id, and give all members the same --members")),
             (None, _) => Err(CommandError::usage(format!("no member has the name {name:?}"))
                 .hint(legend(names).unwrap_or_else(|| NO_NAMES.to_owned()))),
         }

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use blockraft_server::internal::typed;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::migration::block_copier::BlockCopier;
 use crate::migration::kubo::PinSource;
 use crate::migration::not_migrated::KeyReporting;
@@ -16,24 +16,24 @@ use crate::output::Output;
 pub(crate) mod block_copier;
 mod comparison;
 pub(crate) mod credentials;
-pub(crate) mod denylists;
 mod dag_copier;
+pub(crate) mod denylists;
 mod flatfs;
-pub(crate) mod mfs;
 mod foreign_pin;
 mod json_objects;
 mod keep_list;
 mod kubo;
+pub(crate) mod mfs;
+pub(crate) mod not_migrated;
 mod pin_list;
 mod pinset;
 mod preview;
-pub(crate) mod not_migrated;
 mod rpc;
 mod sources;
 
 /// Takes over a pinset from several running Kubos, all pins of one, or the blocks of a repository on the disk.
 pub(crate) async fn run(
-    carrier: &BlockCopier<'_>,
+    copier: &BlockCopier<'_>,
     sources: &[String],
     pinset: Option<&Path>,
     keys: KeyReporting,
@@ -49,12 +49,11 @@ pub(crate) async fn run(
         {
             return Err(failure);
         } else if sources.len() == 1 && pinset.is_none() {
-            return flatfs::run(carrier, Path::new(from), keys, output).await;
+            return flatfs::run(copier, Path::new(from), keys, output).await;
         } else {
             let hint = "start Kubo with `ipfs daemon --offline`, and name its address, such as http://127.0.0.1:5001";
-            return Err(
-                CommandError::usage("a repository path can't be combined with --pinset or with other sources").hint(hint)
-            );
+            return Err(CommandError::usage("a repository path can't be combined with --pinset or with other sources")
+                .hint(hint));
         }
     }
     let pins = match (pinset, rpcs.as_slice()) {
@@ -68,7 +67,7 @@ pub(crate) async fn run(
     if keys == KeyReporting::Unreported {
         output.warn(not_migrated::INVISIBLE_OVER_RPC);
     }
-    Box::pin(kubo::run(carrier, &rpcs, pins, keys, output)).await
+    Box::pin(kubo::run(copier, &rpcs, pins, keys, output)).await
 }
 
 /// The error for an address that isn't a URL. It doesn't quote the address, which may contain a password.

@@ -9,7 +9,7 @@ use blockraft_server::internal::recorded_names;
 use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 
 /// Passes on the end of a command. If the cluster accepts no writes, the last error says why, and what to do.
@@ -65,13 +65,14 @@ mod tests {
     use blockraft_types::NodeId;
 
     use super::explained;
-    use crate::exit::{Exit, CommandError};
+    use crate::exit::{CommandError, Exit};
 
     #[test]
     fn the_verdict_replaces_the_list_of_members_that_waited() {
         let address = "127.0.0.1:4001".parse().unwrap();
-        let error =
-            Unavailable { members: vec![MemberFailure { node: NodeId(1), address, trouble: MemberFailureKind::NoAnswer }] };
+        let error = Unavailable {
+            members: vec![MemberFailure { node: NodeId(1), address, failure: MemberFailureKind::NoResponse }],
+        };
         let verdict = HealthVerdict::of(&ClusterObservations::default());
         let failure = explained(Exit::Failed, Some(CommandError::failed("adding x", &error)), &verdict);
         assert_eq!(failure.message, "adding x: no member did it in time; no quorum: no member responds");
@@ -81,8 +82,9 @@ mod tests {
     #[test]
     fn a_timeout_is_known_by_its_type_and_not_by_its_words() {
         let address = "127.0.0.1:4001".parse().unwrap();
-        let error =
-            Unavailable { members: vec![MemberFailure { node: NodeId(1), address, trouble: MemberFailureKind::NoAnswer }] };
+        let error = Unavailable {
+            members: vec![MemberFailure { node: NodeId(1), address, failure: MemberFailureKind::NoResponse }],
+        };
         let added = AddError::from(AccessError::new("putting blocks", PutError::Unavailable(error.clone())));
         assert!(CommandError::failed("adding x", &added).timeout.is_some());
         assert!(CommandError::failed("attaching", &BucketError::Unavailable(error.clone())).timeout.is_some());

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use blockraft_input::escape::{escaped, replace_hidden};
 use serde_json::Value;
 
-use crate::exit::{Exit, CommandError, timeout_behind};
+use crate::exit::{CommandError, Exit, timeout_behind};
 use crate::streams::StandardStream;
 
 /// The format of results.

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use blockraft_files::disk::Existing;
 use blockraft_input::escape::escaped;
 
-use crate::exit::{Exit, CommandError};
-use crate::output::{OutputFormat, Output};
+use crate::exit::{CommandError, Exit};
+use crate::output::{Output, OutputFormat};
 
 /// An output that receives bytes as they arrive.
 #[derive(Debug)]

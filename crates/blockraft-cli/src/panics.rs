@@ -28,9 +28,9 @@ pub(crate) fn first() -> oneshot::Receiver<String> {
         // A panic of the main thread, or an abort, ends the process without another chance to write.
         streams::drain();
         let Some(teller) = teller.lock().take() else { return };
-        let place = panic.location().map_or_else(String::new, |place| format!(" at {place}"));
+        let location = panic.location().map_or_else(String::new, |location| format!(" at {location}"));
         // After the node has stopped, the receiver is gone.
-        let _ = teller.send(format!("the thread {name} panicked{place}"));
+        let _ = teller.send(format!("the thread {name} panicked{location}"));
     }));
     first
 }

@@ -9,12 +9,12 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::VERSION_PINS;
 use blockraft_catalog::reference::HISTORY_MAX;
 use blockraft_client::{Client, Consistency, NamedPin};
-use blockraft_input::shell::{quoted, word};
 use blockraft_input::escape::escaped;
+use blockraft_input::shell::{quoted, word};
 use blockraft_protocol::client::PinSearch;
 
 use crate::commands::pin::outcome::extent_name;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 
 /// The pins that a change may remove. Empty with `--json`, which prints no remarks.
 #[derive(Debug, Default)]
@@ -49,8 +49,8 @@ impl PinRemovals {
             };
             for NamedPin { extent, name, .. } in before {
                 // Several owners can use one name, so each remaining pin accounts for only one earlier pin.
-                if let Some(place) = left.iter().position(|pin| pin.extent == extent && pin.name == name) {
-                    left.swap_remove(place);
+                if let Some(index) = left.iter().position(|pin| pin.extent == extent && pin.name == name) {
+                    left.swap_remove(index);
                     continue;
                 }
                 let pin = match name.as_str() {

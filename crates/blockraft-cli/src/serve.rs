@@ -38,7 +38,7 @@ pub enum WhenMissing {
     Refuse,
     /// Form a cluster of one node. Only for a user who named no directory or asked for a new node: a lone node has no
     /// votes that other members rely on.
-    FormLoneNode,
+    InitSingleNode,
 }
 
 /// A node that has started.
@@ -65,7 +65,7 @@ impl ServeOptions {
     /// The builder of a server with these options.
     pub fn builder(self) -> ServerBuilder {
         let mut builder = Server::builder(self.data_dir).standard_ports().swarm_opener(Arc::new(Libp2p));
-        if self.missing == WhenMissing::FormLoneNode {
+        if self.missing == WhenMissing::InitSingleNode {
             builder = builder.create_if_missing();
         }
         if let Some(file) = self.config {

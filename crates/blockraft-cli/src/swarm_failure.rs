@@ -4,7 +4,7 @@ use blockraft_client::types::GiveUpReason;
 use blockraft_client::{DagError, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::escape::escaped;
 
-use crate::exit::{Exit, CommandError, causes, of_graph};
+use crate::exit::{CommandError, Exit, causes, of_dag};
 
 /// A failed request that ends the command.
 pub(crate) fn swarm_failure(error: &SwarmError) -> CommandError {
@@ -30,7 +30,7 @@ pub(crate) fn swarm_failure(error: &SwarmError) -> CommandError {
 
 pub(crate) fn exit_of(error: &SwarmError) -> Exit {
     match error {
-        SwarmError::Cluster(error) => of_graph(error),
+        SwarmError::Cluster(error) => of_dag(error),
         SwarmError::Failed { fault: SwarmFailureKind::Absent, .. } => Exit::Absent,
         SwarmError::NoKey { unasked, .. } if unasked.is_empty() => Exit::Absent,
         SwarmError::Unfetched { status, .. } if status.missing.is_some() => Exit::Absent,

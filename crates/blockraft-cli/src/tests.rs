@@ -10,7 +10,7 @@ fn the_command_line_is_consistent() {
 }
 
 #[test]
-fn both_spellings_of_list_and_remove_mean_the_same() {
+fn both_notations_of_list_and_remove_mean_the_same() {
     let parsed = |line: &str| {
         let words: Vec<_> = ["blockraft"].into_iter().chain(line.split(' ')).map(Into::into).collect();
         format!("{:?}", Invocation::parse(&words).expect(line))
@@ -64,7 +64,7 @@ fn a_cid_is_found_in_the_links_that_browsers_show() {
 }
 
 #[test]
-fn an_address_that_is_none_is_answered_with_what_is_expected() {
+fn an_address_that_is_none_gets_a_hint_with_what_is_expected() {
     for address in ["localhost", "::1:4001", "10.0.0.1", "no..such.host"] {
         let refused = refused(&["blockraft", "serve", "--listen", address]);
         assert!(refused.contains("[::1]:4001"), "{refused}");
@@ -72,7 +72,7 @@ fn an_address_that_is_none_is_answered_with_what_is_expected() {
 }
 
 #[test]
-fn a_name_in_place_of_a_cid_is_answered_with_ref_get() {
+fn a_name_in_place_of_a_cid_gets_a_hint_with_ref_get() {
     for name in ["site", "site/index.html", "blog/index.html", "face", "/ipns/site"] {
         for command in ["cat", "get", "files", "export", "stat"] {
             let refused = refused(&["blockraft", command, name]);

@@ -15,10 +15,10 @@ pub(crate) fn in_words(days_left: i64) -> String {
 }
 
 /// Advice for a failed connection if the client and a node have different authorities.
-pub(crate) fn trouble_with_authority(error: &ConnectError) -> Option<String> {
+pub(crate) fn problem_with_authority(error: &ConnectError) -> Option<String> {
     let ConnectError::Unreachable { source, .. } = error else { return None };
-    let is_foreign = |trouble: &MemberFailureKind| matches!(trouble, MemberFailureKind::Connect(error) if error.is_of_another_authority());
-    source.members.iter().any(|member| is_foreign(&member.trouble)).then(|| {
+    let is_foreign = |failure_kind: &MemberFailureKind| matches!(failure_kind, MemberFailureKind::Connect(error) if error.is_of_another_authority());
+    source.members.iter().any(|member| is_foreign(&member.failure)).then(|| {
         "the client credentials belong to another cluster, or are older than the cluster's secret or CA: copy a \
          current client folder from a member, or see `blockraft client renew --help`"
             .to_owned()
@@ -26,7 +26,7 @@ pub(crate) fn trouble_with_authority(error: &ConnectError) -> Option<String> {
 }
 
 /// Advice for a failed connection if the certificate of the client or of a node isn't valid now.
-pub(crate) fn trouble_with_time(error: &ConnectError) -> Option<String> {
+pub(crate) fn problem_with_time(error: &ConnectError) -> Option<String> {
     let source = match error {
         ConnectError::Credentials(CredentialsError::Ended { .. }) => {
             return Some("see `blockraft client renew --help`, or is this machine's clock wrong?".to_owned());
@@ -34,8 +34,8 @@ pub(crate) fn trouble_with_time(error: &ConnectError) -> Option<String> {
         ConnectError::Unreachable { source, .. } => source,
         _ => return None,
     };
-    let of_another_time = |trouble: &MemberFailureKind| matches!(trouble, MemberFailureKind::Connect(error) if error.is_of_another_time());
-    let nodes = source.members.iter().filter(|member| of_another_time(&member.trouble));
+    let of_another_time = |failure_kind: &MemberFailureKind| matches!(failure_kind, MemberFailureKind::Connect(error) if error.is_of_another_time());
+    let nodes = source.members.iter().filter(|member| of_another_time(&member.failure));
     let nodes: Vec<String> = nodes.map(|member| member.node.to_string()).collect();
     (!nodes.is_empty()).then(|| {
         format!(

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{ReferenceRetention, VERSION_PINS, VERSIONS_MAX};
 use blockraft_client::{Client, Consistency, DagError, PinOptions, PinSet, Reference, UnpinOptions};
-use blockraft_input::shell::ShellCommand;
 use blockraft_input::escape::escaped;
+use blockraft_input::shell::ShellCommand;
 use clap::builder::RangedI64ValueParser;
 
 use crate::output::Output;
@@ -79,9 +79,9 @@ pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output
         }
         Some(newer) => format!("`{}` unpins all versions but the newest {newer}, from now on", command.operand(newer)),
     };
-    let place = if newer == Some(0) { " in its current version," } else { "" };
+    let location = if newer == Some(0) { " in its current version," } else { "" };
     output.remark(escaped(format_args!(
-        "hint: the reference {name} keeps {cid}{place} until newer versions displace it; {advice}"
+        "hint: the reference {name} keeps {cid}{location} until newer versions displace it; {advice}"
     )));
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct RetryState {
     /// Members that failed in the current round.
     failed: BTreeSet<NodeId>,
     /// The most informative failure of each member.
-    troubles: BTreeMap<NodeId, MemberFailureKind>,
+    failures: BTreeMap<NodeId, MemberFailureKind>,
     /// The last member with an unknown outcome.
     unknown: Option<NodeId>,
     was_told_unknown: bool,
@@ -42,7 +42,7 @@ impl RetryState {
             deadline,
             first_deadline: deadline,
             failed: BTreeSet::new(),
-            troubles: BTreeMap::new(),
+            failures: BTreeMap::new(),
             unknown: None,
             was_told_unknown: false,
             pause: PAUSE_MIN,
@@ -57,9 +57,9 @@ impl RetryState {
     /// Until when an attempt that was sent waits for its answer.
     ///
     /// Nodes that lack room answer slowly, and an attempt that is cut off would turn a refusal into an unknown outcome.
-    pub(crate) fn answer_deadline(&self) -> Instant {
-        if self.troubles.values().any(MemberFailureKind::may_lack_space) {
-            self.deadline + LAST_ANSWER_PATIENCE
+    pub(crate) fn response_deadline(&self) -> Instant {
+        if self.failures.values().any(MemberFailureKind::may_lack_space) {
+            self.deadline + LAST_RESPONSE_TIMEOUT
         } else {
             self.deadline
         }
@@ -74,8 +74,10 @@ impl RetryState {
     pub(crate) fn doubts(&self, node: NodeId) -> bool {
         const OVERLOADED: Refusal = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
         !matches!(
-            self.troubles.get(&node),
-            None | Some(MemberFailureKind::Busy | MemberFailureKind::Connecting | MemberFailureKind::Refused(OVERLOADED))
+            self.failures.get(&node),
+            None | Some(
+                MemberFailureKind::Busy | MemberFailureKind::Connecting | MemberFailureKind::Refused(OVERLOADED)
+            )
         )
     }
 
@@ -90,12 +92,12 @@ impl RetryState {
     }
 
     /// Records the failure of a member.
-    pub(crate) fn failed(&mut self, node: NodeId, trouble: MemberFailureKind) {
-        tracing::debug!(%node, %trouble, "attempt_failed");
+    pub(crate) fn failed(&mut self, node: NodeId, failure: MemberFailureKind) {
+        tracing::debug!(%node, trouble = %failure, "attempt_failed");
         self.failed.insert(node);
-        self.was_told_unknown |= matches!(trouble, MemberFailureKind::Refused(Refusal::OutcomeUnknown));
-        if self.troubles.get(&node).is_none_or(|told| !told.outweighs(&trouble)) {
-            self.troubles.insert(node, trouble);
+        self.was_told_unknown |= matches!(failure, MemberFailureKind::Refused(Refusal::OutcomeUnknown));
+        if self.failures.get(&node).is_none_or(|told| !told.outweighs(&failure)) {
+            self.failures.insert(node, failure);
         }
     }
 
@@ -137,18 +139,20 @@ impl RetryState {
     /// The error for a caller at the deadline.
     pub(crate) fn unavailable(&self, slots: &[Arc<MemberHandle>]) -> Unavailable {
         let members = slots.iter().filter_map(|slot| {
-            let trouble = match self.troubles.get(&slot.member.node)? {
-                MemberFailureKind::Connecting => slot.dial_failure_since(self.begun).unwrap_or(MemberFailureKind::Connecting),
-                trouble => trouble.clone(),
+            let failure = match self.failures.get(&slot.member.node)? {
+                MemberFailureKind::Connecting => {
+                    slot.dial_failure_since(self.begun).unwrap_or(MemberFailureKind::Connecting)
+                }
+                failure => failure.clone(),
             };
-            Some(MemberFailure { node: slot.member.node, address: slot.member.address.clone(), trouble })
+            Some(MemberFailure { node: slot.member.node, address: slot.member.address.clone(), failure })
         });
         Unavailable { members: members.collect() }
     }
 }
 
 /// Longer than a node slows a put down and waits for full peers.
-pub(crate) const LAST_ANSWER_PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const LAST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The first pause, long enough for a leader to be found in the second or third.
 const PAUSE_MIN: Duration = Duration::from_millis(20);

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_protocol::client::{BucketResult, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
+use blockraft_protocol::client::{BucketOperation, BucketResult, BucketStatus, GiveUpReason, Refusal, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
@@ -12,8 +12,8 @@ use thiserror::Error;
 use crate::attempts::RetryState;
 use crate::client::Client;
 use crate::old_node::UPGRADE_NODE;
-use crate::pool::{MemberResponse, AskError, RequestKind};
-use crate::typed_request::{TypedRequest, DecodedResponse};
+use crate::pool::{AskError, MemberResponse, RequestKind};
+use crate::typed_request::{DecodedResponse, TypedRequest};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// Why a request about the bucket failed. Every request may be repeated.
@@ -80,11 +80,11 @@ impl Client {
         let mut attempts = RetryState::new(time_max);
         let mut unknown = None;
         loop {
-            let MemberResponse { node, answer } = match self.pool.ask(operation, kind, &mut attempts).await {
-                Ok(answered) => answered,
+            let MemberResponse { node, result } = match self.pool.ask(operation, kind, &mut attempts).await {
+                Ok(response) => response,
                 Err(error) => return Err(unknown.unwrap_or_else(|| failure(error))),
             };
-            match answer {
+            match result {
                 BucketResult::Status(status) => return Ok((node, *status)),
                 BucketResult::Failed(cause) => return Err(BucketError::Failed { cause }),
                 BucketResult::Unknown(cause) => {
@@ -114,13 +114,13 @@ impl TypedRequest for BucketOperation {
         self.encode()
     }
 
-    fn answer_bytes(&self) -> u64 {
+    fn response_bytes(&self) -> u64 {
         0
     }
 
     fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<BucketResult>> {
-        if let Ok(answer) = BucketResult::decode_parts(head.clone(), tail.clone()) {
-            return Some(DecodedResponse::Answered { position: Position::ZERO, answer });
+        if let Ok(result) = BucketResult::decode_parts(head.clone(), tail.clone()) {
+            return Some(DecodedResponse::Success { position: Position::ZERO, result });
         }
         let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
         Some(DecodedResponse::Refused(refusal))

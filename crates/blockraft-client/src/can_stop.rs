@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use blockraft_protocol::health::{NodeNames, StopVerdict, HealthVerdict, can_stop_named, committed};
+use blockraft_protocol::health::{HealthVerdict, NodeNames, StopVerdict, can_stop_named, committed};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
@@ -23,24 +23,24 @@ pub struct CanStop {
 
 impl Client {
     /// Whether the other voters that answer, reach each other, have caught up, have a working disk and lack no copies are
-    /// a majority. Waits up to `patience` for a yes.
+    /// a majority. Waits up to `timeout` for a yes.
     ///
     /// Problems that the stop can't make worse don't count, such as a block that all voters lack.
     ///
     /// The answer reserves nothing: stop one node at a time.
-    pub async fn can_stop(&self, node: NodeId, patience: Duration) -> CanStop {
-        self.can_stop_named(node, patience, &NodeNames::default()).await
+    pub async fn can_stop(&self, node: NodeId, timeout: Duration) -> CanStop {
+        self.can_stop_named(node, timeout, &NodeNames::default()).await
     }
 
     /// As [`can_stop`](Self::can_stop), with the members' names in the texts.
     #[doc(hidden)]
-    pub async fn can_stop_named(&self, node: NodeId, patience: Duration, names: &NodeNames) -> CanStop {
+    pub async fn can_stop_named(&self, node: NodeId, timeout: Duration, names: &NodeNames) -> CanStop {
         let began = Instant::now();
         let mut commits = VecDeque::<(Instant, LogIndex)>::new();
         let (verdict, seen) = loop {
             // Under writes, no follower has the leader's commit index of the same moment.
             commits.retain(|(seen, _)| seen.elapsed() < LAG_MAX);
-            let is_last = patience <= began.elapsed();
+            let is_last = timeout <= began.elapsed();
             let seen = reports(self, &self.status_all().await).await;
             commits.extend(committed(&seen).map(|index| (Instant::now(), index)));
             match can_stop_named(&seen, node, commits.front().map_or(LogIndex::ZERO, |(_, index)| *index), names) {

@@ -16,9 +16,9 @@ use crate::attempts::RetryState;
 use crate::config::{ClientConfig, ClientOptions, MemberAddress, UnlistedMembers};
 use crate::dial::{Dialer, QuicDialer};
 use crate::first_member::{self, NoFirstMember};
-use crate::leader_route::LeaderRoute;
-use crate::pool::{END_PATIENCE, MemberPool};
 use crate::known_members::KnownMembers;
+use crate::leader_route::LeaderRoute;
+use crate::pool::{END_TIMEOUT, MemberPool};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// A client of one cluster, whose clones share connections and the highest position seen.
@@ -109,8 +109,8 @@ impl Client {
     /// The method is for recording the answers of a cluster. It doesn't tell which of several concurrent calls was
     /// answered, so a recorder makes one call at a time.
     #[must_use]
-    pub fn last_answer(&self) -> Option<(NodeId, Position)> {
-        self.pool.last_answer()
+    pub fn last_response(&self) -> Option<(NodeId, Position)> {
+        self.pool.last_response()
     }
 
     /// Takes over a position from elsewhere, such as another client; later reads are at least as new.
@@ -131,7 +131,7 @@ impl Client {
     /// The known members: first the configured members in their order, then the members learnt from the cluster.
     #[must_use]
     pub fn members(&self) -> Vec<MemberAddress> {
-        self.pool.roster.slots().iter().map(|slot| slot.member.clone()).collect()
+        self.pool.known_members.slots().iter().map(|slot| slot.member.clone()).collect()
     }
 
     /// Closes all connections, in a bounded time.
@@ -139,8 +139,8 @@ impl Client {
     /// Calls under way fail or dial again: close a client when no call is left. First waits up to five seconds until all
     /// [scoped imports](crate::ScopedImport) have ended.
     pub async fn close(&self) {
-        let _expire = tokio::time::timeout(END_PATIENCE, self.pool.scoped_imports.closed()).await;
-        let slots = self.pool.roster.slots();
+        let _expire = tokio::time::timeout(END_TIMEOUT, self.pool.scoped_imports.closed()).await;
+        let slots = self.pool.known_members.slots();
         join_all(slots.iter().map(|slot| slot.close())).await;
     }
 
@@ -148,7 +148,7 @@ impl Client {
     pub(crate) async fn begin_write(&self, names: &[Multihash]) -> Result<Instant, Unavailable> {
         let MemberPool { options, small_puts, deletes, .. } = &*self.pool;
         let deadline = Instant::now() + options.request_time_max;
-        if small_puts.without_given_up(names, deadline).await && deletes.without_given_up(names, deadline).await {
+        if small_puts.without_abandoned(names, deadline).await && deletes.without_abandoned(names, deadline).await {
             return Ok(deadline);
         }
         Err(self.pool.too_late(&mut self.pool.attempts()))
@@ -164,8 +164,8 @@ impl Client {
             NoFirstMember::NoMembers => ConnectError::NoMembers,
             NoFirstMember::Unknown { node } => ConnectError::UnknownPreference { node },
         })?;
-        let roster = KnownMembers::new(dialer, members, options.others);
-        Ok(Self { pool: Arc::new(MemberPool::new(roster, first, LeaderRoute::new(prefer.is_none()), options)) })
+        let known_members = KnownMembers::new(dialer, members, options.others);
+        Ok(Self { pool: Arc::new(MemberPool::new(known_members, first, LeaderRoute::new(prefer.is_none()), options)) })
     }
 
     pub(crate) fn reach(
@@ -176,8 +176,8 @@ impl Client {
             let mut attempts = RetryState::new(time_max);
             while !attempts.is_over() {
                 let Some(slot) = self.pool.next(&attempts) else {
-                    let unavailable = attempts.unavailable(&self.pool.roster.slots());
-                    if unavailable.members.iter().all(|member| is_final(&member.trouble)) {
+                    let unavailable = attempts.unavailable(&self.pool.known_members.slots());
+                    if unavailable.members.iter().all(|member| is_final(&member.failure)) {
                         return Err(unavailable);
                     }
                     attempts.begin_anew().await;
@@ -186,24 +186,27 @@ impl Client {
                 match self.pool.reach(&slot, &attempts).await {
                     Ok(()) => {
                         if self.pool.options.others == UnlistedMembers::Learn {
-                            self.pool.ask_for_others(slot);
+                            self.pool.discover_members(slot);
                         }
                         return Ok(());
                     }
-                    Err(trouble) => attempts.failed(slot.member.node, trouble),
+                    Err(failure) => attempts.failed(slot.member.node, failure),
                 }
             }
-            Err(attempts.unavailable(&self.pool.roster.slots()))
+            Err(attempts.unavailable(&self.pool.known_members.slots()))
         })
     }
 }
 
 /// Whether a second dial within seconds would fail in the same way.
-fn is_final(trouble: &MemberFailureKind) -> bool {
-    match trouble {
-        MemberFailureKind::NobodyListens | MemberFailureKind::Connect(_) | MemberFailureKind::OtherNode { .. } | MemberFailureKind::LostKey => true,
+fn is_final(failure: &MemberFailureKind) -> bool {
+    match failure {
+        MemberFailureKind::NobodyListens
+        | MemberFailureKind::Connect(_)
+        | MemberFailureKind::OtherNode { .. }
+        | MemberFailureKind::LostKey => true,
         MemberFailureKind::Connecting
-        | MemberFailureKind::NoAnswer
+        | MemberFailureKind::NoResponse
         | MemberFailureKind::Busy
         | MemberFailureKind::Refused(_)
         | MemberFailureKind::Unreadable

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Cid;
 use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_protocol::client::dag::{self, PinId, PinProgress};
-use blockraft_protocol::client::{DagResult, DagOperation};
+use blockraft_protocol::client::{DagOperation, DagResult};
 
 use crate::pin_list::NamedPin;
 use crate::pin_set::PinSet;
@@ -46,9 +46,11 @@ impl PinSet {
         let stored = stand_in.as_ref().map(|stand_in| stand_in.block.multihash());
         let Some(&multihash) = stored.or_else(|| block.multihash()) else { return Ok(CoverPage::default()) };
         let own = stand_in.map(|stand_in| dag::DagNodeId { multihash, codec: stand_in.codec });
-        match self.client.ask_graph(DagOperation::Cover { multihash, after }).await? {
+        match self.client.ask_dag(DagOperation::Cover { multihash, after }).await? {
             // A listing that doesn't advance would never end.
-            MemberResponse { answer: DagResult::Cover { pins, untraced, next }, .. } if next.is_none() || after < next => {
+            MemberResponse { result: DagResult::Cover { pins, untraced, next }, .. }
+                if next.is_none() || after < next =>
+            {
                 let mut page = CoverPage { pins: Vec::new(), untraced: if own.is_some() { 0 } else { untraced }, next };
                 for told in pins.into_iter().filter(|told| own.is_none_or(|own| own == told.pin.root)) {
                     let root = self.client.pinned_cid(told.pin.root).await?;

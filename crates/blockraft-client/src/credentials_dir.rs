@@ -22,7 +22,7 @@ use crate::config::{ClientConfig, MemberAddress};
 pub enum LoadError {
     /// The folder has no `client.toml`, so it is no client's folder.
     #[error("{} is not a client credentials directory: it has no {FILE}", dir.display())]
-    NotAClientFolder {
+    NotACredentialsDirectory {
         /// The folder.
         dir: PathBuf,
     },
@@ -107,7 +107,7 @@ impl ClientConfig {
         let text = match fs::File::open(&path).and_then(|file| text::read(file, text::BYTES_MAX)) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Err(LoadError::NotAClientFolder { dir: dir.to_owned() });
+                return Err(LoadError::NotACredentialsDirectory { dir: dir.to_owned() });
             }
             Err(source) => return Err(LoadError::Io { path, source }),
         };
@@ -130,7 +130,7 @@ impl ClientConfig {
         let text = client_toml(self.cluster, members)?;
         let path = dir.join(FILE);
         // A member and a command may update one folder at the same time. Some network file systems can't lock folders.
-        let _lock = fs::File::open(dir).and_then(|folder| folder.lock().map(|()| folder));
+        let _lock = fs::File::open(dir).and_then(|dir_handle| dir_handle.lock().map(|()| dir_handle));
         durable_file::replace_with(&path, text.as_bytes(), &dir.join(FILE_BESIDE), fs::File::create)
             .map_err(|source| SaveError::Io { path, source })
     }

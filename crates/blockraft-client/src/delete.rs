@@ -3,17 +3,17 @@
 pub(crate) mod outcome;
 
 use blockraft_blocks::{CidTarget, Multihash};
-use blockraft_protocol::client::{self as wire, OperationResult, Operation};
+use blockraft_protocol::client::{self as wire, Operation, OperationResult};
 use futures::{FutureExt, StreamExt, stream};
 pub use outcome::{DeleteError, DeleteOutcome};
 use tokio::time::Instant;
 
-use crate::attempts::{RetryState, LAST_ANSWER_PATIENCE};
+use crate::attempts::{LAST_RESPONSE_TIMEOUT, RetryState};
 use crate::client::Client;
-use crate::write_batcher::BatchedWriteKind;
 use crate::pool::AskError;
 use crate::stat::of_names;
 use crate::target::BlockKey;
+use crate::write_batcher::BatchedWriteKind;
 
 impl Client {
     /// Deletes a block; the returned outcome is durable on a quorum.
@@ -53,9 +53,9 @@ impl Client {
         deadline: Instant,
     ) -> Vec<Result<DeleteOutcome, DeleteError>> {
         let count = multihashes.len();
-        let operation = |turn| Operation::DeleteInSession { turn, multihashes: multihashes.clone() };
-        let answered = self.pool.write(&multihashes, operation, &mut RetryState::until(deadline)).await;
-        match answered.map(|answered| answered.answer) {
+        let operation = |request_id| Operation::DeleteInSession { request_id, multihashes: multihashes.clone() };
+        let response = self.pool.write(&multihashes, operation, &mut RetryState::until(deadline)).await;
+        match response.map(|response| response.result) {
             Ok(OperationResult::Delete { outcomes }) => outcomes.into_iter().map(delete_outcome).collect(),
             Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
             Err(error) => vec![Err(delete_error(error)); count],
@@ -65,10 +65,10 @@ impl Client {
 
 /// Deletes share requests when many are asked for at once.
 static DELETES: BatchedWriteKind<Client, Multihash, Result<DeleteOutcome, DeleteError>> = BatchedWriteKind {
-    gathering: |client| &client.pool.deletes,
+    write_batcher: |client| &client.pool.deletes,
     name: |multihash| *multihash,
     write: |client, multihashes, deadline| async move { client.delete_batch(multihashes, deadline).await }.boxed(),
-    overtime: LAST_ANSWER_PATIENCE,
+    overtime: LAST_RESPONSE_TIMEOUT,
     unknown: |client| Err(DeleteError::Unknown { node: client.pool.current() }),
 };
 

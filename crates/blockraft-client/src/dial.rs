@@ -23,8 +23,8 @@ pub(crate) trait Dialer: Debug + Send + Sync + 'static {
     /// Connects.
     async fn dial(&self, member: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind>;
 
-    /// Finds out whether a member lives, waiting no longer than `patience`.
-    async fn knock(&self, member: &MemberAddress, patience: Duration) -> Liveness;
+    /// Finds out whether a member lives, waiting no longer than `time_limit`.
+    async fn probe(&self, member: &MemberAddress, time_limit: Duration) -> Liveness;
 
     /// Resolves when the port is closed at every address of the member.
     async fn until_gone(&self, member: &MemberAddress);
@@ -75,7 +75,11 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
 
     /// Why a request got no answer.
     fn silence(&self) -> MemberFailureKind {
-        if self.refusal() == Some(Refusal::LostKey) { MemberFailureKind::LostKey } else { MemberFailureKind::NoAnswer }
+        if self.refusal() == Some(Refusal::LostKey) {
+            MemberFailureKind::LostKey
+        } else {
+            MemberFailureKind::NoResponse
+        }
     }
 
     /// Closes the connection.
@@ -119,10 +123,10 @@ impl Dialer for QuicDialer {
         Ok(Arc::new(connection))
     }
 
-    async fn knock(&self, member: &MemberAddress, patience: Duration) -> Liveness {
+    async fn probe(&self, member: &MemberAddress, time_limit: Duration) -> Liveness {
         let connecting = ClientConnection::connect(&member.address, &self.credentials, self.cluster);
         tokio::select! {
-            connected = timeout(patience, connecting) => match connected {
+            connected = timeout(time_limit, connecting) => match connected {
                 Ok(Ok(connection)) => {
                     // Closing waits until the farewell is sent, and no caller needs to wait for that.
                     tokio::spawn(async move { connection.close().await });

@@ -1,6 +1,6 @@
 //! The requests of a backup.
 
-use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpResult, DumpOperation, Response};
+use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, DumpResult, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
@@ -9,7 +9,7 @@ use bytes::Bytes;
 use crate::client::Client;
 use crate::pins::{DagError, failure};
 use crate::pool::{AskError, RequestKind};
-use crate::typed_request::{TypedRequest, DecodedResponse};
+use crate::typed_request::{DecodedResponse, TypedRequest};
 
 impl Client {
     /// Sends one request of a backup, as `blockraft_server::backup::ClusterSource` does. Only the client `admin` may.
@@ -22,7 +22,7 @@ impl Client {
     /// [`DagError`].
     pub async fn dump(&self, operation: &DumpOperation) -> Result<(NodeId, DumpResult), DagError> {
         match self.pool.ask(operation, RequestKind::Read, &mut self.pool.attempts()).await {
-            Ok(answered) => Ok((answered.node, answered.answer)),
+            Ok(response) => Ok((response.node, response.result)),
             Err(AskError::TooLarge(error)) => Err(DagError::Impossible { reason: error.to_string() }),
             Err(error) => Err(failure(error)),
         }
@@ -30,7 +30,7 @@ impl Client {
 
     /// As [`dump`](Self::dump), with a single attempt at one node. `None` if the node refuses or doesn't answer.
     pub async fn dump_at(&self, node: NodeId, operation: &DumpOperation) -> Option<DumpResult> {
-        let slot = self.pool.roster.slot(node)?;
+        let slot = self.pool.known_members.slot(node)?;
         slot.link(self.pool.options.connect_time_max).await.ok()?;
         self.pool.attempt(&slot, operation, RequestKind::Read, self.pool.attempts().deadline()).await.ok()
     }
@@ -43,7 +43,7 @@ impl TypedRequest for DumpOperation {
         self.encode()
     }
 
-    fn answer_bytes(&self) -> u64 {
+    fn response_bytes(&self) -> u64 {
         match self {
             Self::Blocks { blocks, .. } => blocks.iter().map(|(_, length)| u64::from(*length)).sum(),
             Self::Page { .. } => DUMP_BYTES_MAX,
@@ -52,18 +52,18 @@ impl TypedRequest for DumpOperation {
     }
 
     fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<DumpResult>> {
-        let Ok(answer) = DumpResult::decode_parts(head.clone(), tail.clone()) else {
+        let Ok(result) = DumpResult::decode_parts(head.clone(), tail.clone()) else {
             let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
             return Some(DecodedResponse::Refused(refusal));
         };
-        let fits = match (self, &answer) {
+        let fits = match (self, &result) {
             (Self::Blocks { blocks, .. }, DumpResult::Blocks(copies)) => blocks.len() == copies.len(),
             (Self::Page { .. }, DumpResult::Page(_)) | (Self::Page { .. } | Self::Close { .. }, DumpResult::Closed) => {
                 true
             }
             _ => false,
         };
-        fits.then_some(DecodedResponse::Answered { position: Position::ZERO, answer })
+        fits.then_some(DecodedResponse::Success { position: Position::ZERO, result })
     }
 
     fn is_status(&self) -> bool {

@@ -13,8 +13,8 @@ use blockraft_protocol::client::{GiveUpReason, Refusal, RetryLaterReason};
 
 use crate::bucket::BucketError;
 use crate::client::ConnectError;
-use crate::delete::outcome::DeleteError;
 use crate::credentials_dir::{LoadError, SaveError};
+use crate::delete::outcome::DeleteError;
 use crate::get::GetError;
 use crate::inspection::InspectError;
 use crate::leadership::TransferError;
@@ -38,7 +38,7 @@ pub fn error_kind(error: &(dyn Error + 'static)) -> ErrorKind {
 fn unavailable_kind(error: &Unavailable) -> ErrorKind {
     if error.is_unreachable() {
         Unreachable
-    } else if error.members.iter().any(|member| member.trouble.kind() == StorageFull) {
+    } else if error.members.iter().any(|member| member.failure.kind() == StorageFull) {
         StorageFull
     } else {
         TimedOut
@@ -65,7 +65,7 @@ error_kinds! {
         Self::Refused(Refusal::RetryLater { .. } | Refusal::RetryElsewhere { .. }) => ErrorKind::Unavailable,
         Self::Refused(Refusal::OutcomeUnknown) => Unknown,
         Self::Refused(Refusal::GiveUp { reason }) => refusal_kind(*reason),
-        Self::NoAnswer => TimedOut,
+        Self::NoResponse => TimedOut,
         Self::Busy | Self::Unreadable | Self::Bucket { .. } => ErrorKind::Unavailable,
         Self::WrongBytes | Self::Malformed => Failed,
         Self::Declined { .. } => Unsupported,
@@ -114,7 +114,7 @@ error_kinds! {
         Self::UnknownNode => NotFound,
         Self::OldRelease => Unsupported,
         Self::Forbidden => Forbidden,
-        Self::Unavailable(trouble) => trouble.kind(),
+        Self::Unavailable(failure) => failure.kind(),
         Self::Failed { .. } => Failed,
     }
     ListError {
@@ -123,7 +123,7 @@ error_kinds! {
     }
     LoadError {
         Self::Io { .. } | Self::Key(_) => Failed,
-        Self::NotAClientFolder { .. } => NotFound,
+        Self::NotACredentialsDirectory { .. } => NotFound,
         Self::Format { .. } => Unsupported,
         Self::Toml { .. } | Self::Cluster { .. } | Self::Address { .. } | Self::Members { .. } => Invalid,
     }
@@ -142,11 +142,11 @@ error_kinds! {
     }
     StatusError {
         Self::UnknownNode { .. } => NotFound,
-        Self::Unreachable(member) => member.trouble.kind(),
+        Self::Unreachable(member) => member.failure.kind(),
     }
     SwarmError {
         Self::Cluster(error) => error.kind(),
-        Self::Away { trouble, .. } => trouble.kind(),
+        Self::Away { failure, .. } => failure.kind(),
         Self::Invalid { .. } | Self::Failed { fault: SwarmFailureKind::Invalid, .. } => Invalid,
         Self::Failed { fault: SwarmFailureKind::Off, .. } => Unsupported,
         Self::NoKey { .. } | Self::Failed { fault: SwarmFailureKind::Absent, .. } => NotFound,
@@ -176,12 +176,15 @@ mod tests {
 
     #[test]
     fn the_kind_of_a_failed_put_shows_through_an_error_of_files() {
-        for (trouble, kind) in [
+        for (failure, kind) in [
             (MemberFailureKind::NobodyListens, ErrorKind::Unreachable),
-            (MemberFailureKind::NoAnswer, ErrorKind::TimedOut),
-            (MemberFailureKind::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull }), ErrorKind::StorageFull),
+            (MemberFailureKind::NoResponse, ErrorKind::TimedOut),
+            (
+                MemberFailureKind::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull }),
+                ErrorKind::StorageFull,
+            ),
         ] {
-            let members = vec![MemberFailure { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap(), trouble }];
+            let members = vec![MemberFailure { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap(), failure }];
             let put = PutError::Unavailable(Unavailable { members });
             assert_eq!(put.kind(), kind);
             assert_eq!(error_kind(&AddError::from(AccessError::new("putting blocks", put))), kind);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::dag::PinId;
-use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, SwarmResult, SwarmOperation};
+use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, SwarmOperation, SwarmResult};
 use blockraft_protocol::client::{PinOptions, PinOutcome, PinTerms};
 use tokio::time::sleep;
 
@@ -52,7 +52,7 @@ impl PinSet {
     ) -> Result<FetchRequestOutcome, SwarmError> {
         match Box::pin(self.add(root, options)).await {
             Err(DagError::Incomplete { .. }) => {
-                self.order_fetch(root, options, origins).await.map(FetchRequestOutcome::Placed)
+                self.request_fetch(root, options, origins).await.map(FetchRequestOutcome::Placed)
             }
             added => Ok(FetchRequestOutcome::Needless(added?)),
         }
@@ -105,27 +105,27 @@ impl PinSet {
         self.status(&SwarmOperation::FetchOf(root.clone(), options.clone())).await
     }
 
-    pub(crate) async fn order_fetch(
+    pub(crate) async fn request_fetch(
         &self,
         root: &Cid,
         options: &PinOptions,
         origins: &[String],
     ) -> Result<PinId, SwarmError> {
         let (root, options, origins) = (root.clone(), options.clone(), origins.into());
-        let order = if self.terms == PinTerms::default() {
+        let fetch_request = if self.terms == PinTerms::default() {
             SwarmOperation::OrderFetch { root, options, origins }
         } else {
             SwarmOperation::OrderFetchWith { root, options, origins, terms: self.terms.clone() }
         };
-        match self.client.ask_any(&order).await? {
-            MemberResponse { answer: SwarmResult::Ordered(pin), .. } => Ok(pin),
+        match self.client.ask_any(&fetch_request).await? {
+            MemberResponse { result: SwarmResult::Ordered(pin), .. } => Ok(pin),
             MemberResponse { node, .. } => Err(unexpected(node)),
         }
     }
 
     async fn status(&self, question: &SwarmOperation) -> Result<FetchStatus, SwarmError> {
         match self.client.ask_any(question).await? {
-            MemberResponse { answer: SwarmResult::Fetch(status), .. } => Ok(*status),
+            MemberResponse { result: SwarmResult::Fetch(status), .. } => Ok(*status),
             MemberResponse { node, .. } => Err(unexpected(node)),
         }
     }

@@ -1,7 +1,7 @@
 //! Getting blocks, verified.
 
 use blockraft_blocks::{Block, CidTarget, HashCode, Multihash};
-use blockraft_protocol::client::{OperationResult, Consistency, GetResult, GiveUpReason, Operation};
+use blockraft_protocol::client::{Consistency, GetResult, GiveUpReason, Operation, OperationResult};
 use blockraft_types::NodeId;
 use futures::{StreamExt, stream};
 use thiserror::Error;
@@ -75,15 +75,16 @@ impl Client {
                 break;
             }
             let operation = Operation::Get { multihashes: multihashes.into_iter().copied().collect(), consistency };
-            let answered = match self.pool.ask(&operation, RequestKind::Read, &mut attempts).await {
-                Ok(answered) => answered,
+            let response = match self.pool.ask(&operation, RequestKind::Read, &mut attempts).await {
+                Ok(response) => response,
                 Err(error) => {
                     let error = get_error(error);
                     missing.into_iter().for_each(|outcome| *outcome = Some(Err(error.clone())));
                     break;
                 }
             };
-            let (Operation::Get { multihashes, .. }, OperationResult::Get { blocks }) = (operation, answered.answer) else {
+            let (Operation::Get { multihashes, .. }, OperationResult::Get { blocks }) = (operation, response.result)
+            else {
                 unreachable!("the pool passes on answers of the operation's own kind only");
             };
             let said = multihashes.iter().zip(&blocks).filter_map(|(multihash, found)| match found {
@@ -91,13 +92,13 @@ impl Client {
                 GetResult::Absent | GetResult::Unreadable | GetResult::LeftOut => None,
             });
             let mut verified = Block::verify_many(said.collect()).into_iter();
-            let (mut trouble, mut unreadable) = (Some(MemberFailureKind::Malformed), None);
+            let (mut failure, mut unreadable) = (Some(MemberFailureKind::Malformed), None);
             for ((outcome, multihash), found) in missing.iter_mut().zip(multihashes).zip(blocks) {
                 let found = match found {
                     GetResult::Present(_) => match verified.next().expect("all that came was verified") {
                         Ok(block) => Ok(Some(block)),
                         Err(error) => {
-                            tracing::warn!(node = %answered.node, %multihash, %error, "received_wrong_bytes");
+                            tracing::warn!(node = %response.node, %multihash, %error, "received_wrong_bytes");
                             Err(MemberFailureKind::WrongBytes)
                         }
                     },
@@ -113,18 +114,18 @@ impl Client {
                 match found {
                     Ok(block) => {
                         **outcome = Some(Ok(block));
-                        trouble = trouble.filter(|trouble| !matches!(trouble, MemberFailureKind::Malformed));
+                        failure = failure.filter(|failure| !matches!(failure, MemberFailureKind::Malformed));
                     }
-                    Err(found) => trouble = Some(found),
+                    Err(found) => failure = Some(found),
                 }
             }
-            if matches!(trouble, Some(MemberFailureKind::Unreadable))
-                && let Some(slot) = self.pool.roster.slot(answered.node)
+            if matches!(failure, Some(MemberFailureKind::Unreadable))
+                && let Some(slot) = self.pool.known_members.slot(response.node)
             {
-                trouble = Box::pin(read_failure::of_bucket(&slot, unreadable)).await.or(trouble);
+                failure = Box::pin(read_failure::of_bucket(&slot, unreadable)).await.or(failure);
             }
-            if let Some(trouble) = trouble {
-                attempts.failed(answered.node, trouble);
+            if let Some(failure) = failure {
+                attempts.failed(response.node, failure);
             } else {
                 // Blocks have come, so those that were left out get the whole time.
                 attempts = self.pool.attempts();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_files::inlines_links;
 use blockraft_protocol::client::dag::PinExtent;
-use blockraft_protocol::client::{DagResult, DagChange, DagOperation, OpenImport, ReferenceChange};
+use blockraft_protocol::client::{DagChange, DagOperation, DagResult, OpenImport, ReferenceChange};
 use blockraft_types::ImportId;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
@@ -34,11 +34,11 @@ impl Client {
     /// [`DagError`].
     pub async fn open_import(&self) -> Result<Import, DagError> {
         match self.change(DagChange::OpenImport).await? {
-            MemberResponse { answer: DagResult::ImportOpened { import: id }, .. } => {
+            MemberResponse { result: DagResult::ImportOpened { import: id }, .. } => {
                 let keeper = tokio::spawn(keep(self.clone(), id)).abort_handle();
                 Ok(Import { client: self.clone(), id, keeper })
             }
-            MemberResponse { answer: DagResult::ImportsFull, .. } => Err(DagError::TooManyImports),
+            MemberResponse { result: DagResult::ImportsFull, .. } => Err(DagError::TooManyImports),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -49,8 +49,8 @@ impl Client {
     ///
     /// [`DagError`].
     pub async fn imports(&self) -> Result<Vec<OpenImport>, DagError> {
-        match self.ask_graph(DagOperation::Imports).await? {
-            MemberResponse { answer: DagResult::Imports(imports), .. } => Ok(imports),
+        match self.ask_dag(DagOperation::Imports).await? {
+            MemberResponse { result: DagResult::Imports(imports), .. } => Ok(imports),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -62,8 +62,8 @@ impl Client {
     /// [`DagError`]; [`ImportExpired`](DagError::ImportExpired) if the import isn't open.
     pub async fn end_import(&self, import: ImportId) -> Result<(), DagError> {
         match self.change(DagChange::EndImport(import)).await? {
-            MemberResponse { answer: DagResult::ImportFound, .. } => Ok(()),
-            MemberResponse { answer: DagResult::ImportExpired, .. } => Err(DagError::ImportExpired),
+            MemberResponse { result: DagResult::ImportFound, .. } => Ok(()),
+            MemberResponse { result: DagResult::ImportExpired, .. } => Err(DagError::ImportExpired),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -102,20 +102,20 @@ impl Import {
             let reason = format!("the identity CID {target} has no recursive pin, so the reference wasn't changed");
             return Err(DagError::Impossible { reason });
         }
-        let answered = loop {
-            let answered = self.client.change(DagChange::Publish(self.id, change.clone())).await?;
-            if answered.answer != DagResult::PinGoesOn {
-                break answered;
+        let response = loop {
+            let response = self.client.change(DagChange::Publish(self.id, change.clone())).await?;
+            if response.result != DagResult::PinGoesOn {
+                break response;
             }
         };
-        match answered {
-            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
-            MemberResponse { answer: DagResult::ReferenceChanged, .. } => {
+        match response {
+            MemberResponse { result: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { result: DagResult::ReferenceChanged, .. } => {
                 self.keeper.abort();
                 Ok(())
             }
-            MemberResponse { answer: DagResult::ReferenceDiffers, .. } => Err(DagError::ReferenceDiffers),
-            MemberResponse { answer: DagResult::ImportExpired, .. } => Err(DagError::ImportExpired),
+            MemberResponse { result: DagResult::ReferenceDiffers, .. } => Err(DagError::ReferenceDiffers),
+            MemberResponse { result: DagResult::ImportExpired, .. } => Err(DagError::ImportExpired),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -143,8 +143,8 @@ impl Drop for Import {
 async fn keep(client: Client, import: ImportId) {
     loop {
         sleep(KEPT_EVERY).await;
-        match client.ask_graph(DagOperation::KeepImport { import }).await {
-            Ok(MemberResponse { answer: DagResult::ImportExpired, .. }) => {
+        match client.ask_dag(DagOperation::KeepImport { import }).await {
+            Ok(MemberResponse { result: DagResult::ImportExpired, .. }) => {
                 return tracing::warn!(%import, "import_expired");
             }
             Ok(_) => {}

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_protocol::client::{
-    AuditScope, BucketStatus, CatalogAudit, GiveUpReason, InspectionRequest, InspectionResult, MemberReport, NodeHealth,
-    Refusal, Response, ScrubCursor, ScrubPage, SettingStatus,
+    AuditScope, BucketStatus, CatalogAudit, GiveUpReason, InspectionRequest, InspectionResult, MemberReport,
+    NodeHealth, Refusal, Response, ScrubCursor, ScrubPage, SettingStatus,
 };
 use blockraft_types::NodeId;
 use thiserror::Error;
@@ -128,26 +128,26 @@ impl Client {
         request: InspectionRequest,
         time_max: Duration,
     ) -> Result<InspectionResult, InspectError> {
-        let slot = self.pool.roster.slot(node).ok_or(InspectError::UnknownNode)?;
+        let slot = self.pool.known_members.slot(node).ok_or(InspectError::UnknownNode)?;
         let (head, tail) = request.encode().map_err(|_| MemberFailureKind::Malformed)?.into_parts();
         let asking = async {
             let link = slot.link(self.pool.options.connect_time_max).await?;
             link.request(head, tail).await.map_err(|_| link.silence())
         };
-        let (head, tail) = timeout(time_max, asking).await.unwrap_or(Err(MemberFailureKind::NoAnswer))?;
+        let (head, tail) = timeout(time_max, asking).await.unwrap_or(Err(MemberFailureKind::NoResponse))?;
         InspectionResult::decode_parts(head.clone(), tail.clone()).map_err(|_| {
             match Response::decode_parts(head, tail) {
                 Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed })) => InspectError::OldRelease,
                 Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden })) => InspectError::Forbidden,
                 Ok(Response::Refused(refusal)) => MemberFailureKind::Refused(refusal).into(),
-                Ok(Response::Answered { .. }) | Err(_) => MemberFailureKind::Malformed.into(),
+                Ok(Response::Success { .. }) | Err(_) => MemberFailureKind::Malformed.into(),
             }
         })
     }
 }
 
-fn audit_in(answer: InspectionResult) -> Result<CatalogAudit, InspectError> {
-    match answer {
+fn audit_in(result: InspectionResult) -> Result<CatalogAudit, InspectError> {
+    match result {
         InspectionResult::Audit(audit) => Ok(audit),
         InspectionResult::Failed(cause) => Err(InspectError::Failed { cause }),
         _ => Err(MemberFailureKind::Malformed.into()),

@@ -1,7 +1,7 @@
 //! For blockraft's server and command line. Any release may change these items.
 
 pub use blockraft_protocol::client::SettingStatus;
-pub use blockraft_protocol::health::{NodeNames, ClusterObservations, HealthVerdict};
+pub use blockraft_protocol::health::{ClusterObservations, HealthVerdict, NodeNames};
 
 /// Collects the members' health reports.
 pub mod reports {

@@ -37,10 +37,10 @@ pub struct ClusterKey {
 }
 
 impl KeyList {
-    pub(crate) fn of(answers: BTreeMap<NodeId, Result<Vec<IpnsKey>, SwarmError>>) -> Self {
+    pub(crate) fn of(responses: BTreeMap<NodeId, Result<Vec<IpnsKey>, SwarmError>>) -> Self {
         let (mut found, mut asked, mut unasked) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
-        for (node, answer) in answers {
-            let keys = match answer {
+        for (node, response) in responses {
+            let keys = match response {
                 Ok(keys) => keys,
                 Err(error) => {
                     unasked.insert(node, error);
@@ -71,7 +71,8 @@ impl KeyList {
 
     /// Whether `holders` are a majority of the voters that may have a swarm.
     pub(crate) fn is_durable_at(&self, holders: &[NodeId]) -> bool {
-        let is_off = |node| matches!(self.unasked.get(node), Some(SwarmError::Failed { fault: SwarmFailureKind::Off, .. }));
+        let is_off =
+            |node| matches!(self.unasked.get(node), Some(SwarmError::Failed { fault: SwarmFailureKind::Off, .. }));
         let voters = self.voters.iter().filter(|node| !is_off(*node));
         voters.clone().count() < 2 * voters.filter(|node| holders.contains(node)).count()
     }
@@ -98,18 +99,20 @@ impl KeyList {
         let found: Vec<_> = named.filter(|key| holder.is_none_or(|node| key.holders.contains(&node))).collect();
         match (found.as_slice(), holder) {
             ([key], _) => Ok(key),
-            ([], Some(node)) => {
-                Err(SwarmError::Failed { node, fault: SwarmFailureKind::Absent, cause: format!("there is no key {name:?}") })
-            }
+            ([], Some(node)) => Err(SwarmError::Failed {
+                node,
+                fault: SwarmFailureKind::Absent,
+                cause: format!("there is no key {name:?}"),
+            }),
             ([], None) => {
                 Err(SwarmError::NoKey { name: name.to_owned(), unasked: self.unasked.keys().copied().collect() })
             }
             (keys, _) => {
-                let place = |key: &&ClusterKey| {
+                let location = |key: &&ClusterKey| {
                     let nodes: Vec<String> = key.holders.iter().map(NodeId::to_string).collect();
                     format!("{} at node {}", key.id, nodes.join(", "))
                 };
-                Err(SwarmError::Conflict { name: name.to_owned(), keys: keys.iter().map(place).collect() })
+                Err(SwarmError::Conflict { name: name.to_owned(), keys: keys.iter().map(location).collect() })
             }
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use blockraft_protocol::client::MemberKind;
-use blockraft_protocol::client::swarm::{IpnsKey, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation};
+use blockraft_protocol::client::swarm::{IpnsKey, KEYS_MAX, PrivateKey, SwarmFailureKind, SwarmOperation, SwarmResult};
 use blockraft_types::NodeId;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
@@ -157,7 +157,7 @@ impl Client {
         for (node, error) in members {
             requests.push(async move {
                 if let Some(StatusError::Unreachable(away)) = error {
-                    return (node, Err(SwarmError::Away { node, trouble: away.trouble }));
+                    return (node, Err(SwarmError::Away { node, failure: away.failure }));
                 }
                 (node, self.keys_of(node).await)
             });
@@ -172,8 +172,8 @@ impl Client {
     ///
     /// [`SwarmError::NoMember`] if no member has a swarm.
     pub async fn published_keys(&self) -> Result<Vec<IpnsKey>, SwarmError> {
-        let MemberResponse { node, answer } = self.ask_any(&SwarmOperation::Keys(None)).await?;
-        let mut keys = self.keys_from(node, answer).await?;
+        let MemberResponse { node, result } = self.ask_any(&SwarmOperation::Keys(None)).await?;
+        let mut keys = self.keys_from(node, result).await?;
         keys.retain(|key| key.reference.is_some());
         Ok(keys)
     }
@@ -182,17 +182,17 @@ impl Client {
         self.keys_from(node, self.ask_member(node, &SwarmOperation::Keys(None)).await?).await
     }
 
-    /// All keys of a member, whose first page is `answer`.
-    async fn keys_from(&self, node: NodeId, mut answer: SwarmResult) -> Result<Vec<IpnsKey>, SwarmError> {
+    /// All keys of a member, whose first page is `result`.
+    async fn keys_from(&self, node: NodeId, mut result: SwarmResult) -> Result<Vec<IpnsKey>, SwarmError> {
         let mut keys: Vec<IpnsKey> = Vec::new();
         for _ in 0..PAGES_MAX {
-            let SwarmResult::Keys(page) = answer else { break };
+            let SwarmResult::Keys(page) = result else { break };
             let is_last = page.len() < KEYS_MAX;
             keys.extend(page);
             if is_last {
                 return Ok(keys);
             }
-            answer = self.ask_member(node, &SwarmOperation::Keys(keys.last().cloned())).await?;
+            result = self.ask_member(node, &SwarmOperation::Keys(keys.last().cloned())).await?;
         }
         Err(unexpected(node))
     }
@@ -429,8 +429,10 @@ impl KeySet {
                 }
                 Err(error @ SwarmError::Cluster(DagError::Unknown { .. })) if is_repeatable => unknown = Some(error),
                 // This member's copy may be damaged.
-                Err(error @ SwarmError::Failed { fault: SwarmFailureKind::Failed, .. }) if is_export => unknown = Some(error),
-                answer => return Ok((node, answer?)),
+                Err(error @ SwarmError::Failed { fault: SwarmFailureKind::Failed, .. }) if is_export => {
+                    unknown = Some(error)
+                }
+                result => return Ok((node, result?)),
             }
         }
         Err(unknown.unwrap_or(SwarmError::NoMember { reasons }))
@@ -439,8 +441,8 @@ impl KeySet {
     async fn at_all(&self, id: String, members: &[NodeId], request: &SwarmOperation) -> KeyChange {
         let mut change = KeyChange { id, changed: Vec::new(), left: self.list.unasked.clone(), is_durable: false };
         let ask = async |node: NodeId| (node, self.client.ask_member(node, request).await);
-        for (node, answer) in join_all(members.iter().copied().map(ask)).await {
-            match answer {
+        for (node, result) in join_all(members.iter().copied().map(ask)).await {
+            match result {
                 Ok(SwarmResult::Key(_)) => change.changed.push(node),
                 other => drop(change.left.insert(node, other.err().unwrap_or(unexpected(node)))),
             }

@@ -37,7 +37,8 @@ struct MemberListState {
 
 impl KnownMembers {
     pub(crate) fn new(dialer: Arc<dyn Dialer>, members: Vec<MemberAddress>, others: UnlistedMembers) -> Self {
-        let slots: Arc<[_]> = members.into_iter().map(|member| Arc::new(MemberHandle::new(member, dialer.clone()))).collect();
+        let slots: Arc<[_]> =
+            members.into_iter().map(|member| Arc::new(MemberHandle::new(member, dialer.clone()))).collect();
         let configured = slots.len();
         let state = MemberListState { slots, as_of: LogIndex::ZERO, asked_at: Instant::now() };
         Self { dialer, others, configured, state: Mutex::new(state) }

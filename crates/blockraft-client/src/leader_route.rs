@@ -15,9 +15,9 @@ use blockraft_types::{NodeId, Term};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::typed_request::SMALL_BYTES_MAX;
 use crate::known_members::KnownMembers;
 use crate::member_handle::MemberHandle;
+use crate::typed_request::SMALL_BYTES_MAX;
 
 /// The leader as the members report it, and the client's recent requests.
 #[derive(Debug)]
@@ -66,7 +66,12 @@ impl LeaderRoute {
 
     /// Counts a request with so many small writes, and returns the leader if the request should go there instead of to
     /// `current`. No request waits for a connection to the leader: the client may be unable to reach that node.
-    pub(crate) fn choose(&self, small_writes: usize, current: NodeId, roster: &KnownMembers) -> Option<Arc<MemberHandle>> {
+    pub(crate) fn choose(
+        &self,
+        small_writes: usize,
+        current: NodeId,
+        known_members: &KnownMembers,
+    ) -> Option<Arc<MemberHandle>> {
         let mut state = self.0.lock();
         if small_writes == 0 {
             state.score = state.score.saturating_sub(OTHER_REQUEST_COST);
@@ -75,7 +80,7 @@ impl LeaderRoute {
         let is_wanted = state.is_allowed && SCORE_MIN <= state.score && !state.failed_at.is_some_and(is_recent);
         state.score = SCORE_MAX.min(state.score + small_writes);
         let (_, leader) = state.leader.filter(|(_, leader)| is_wanted && *leader != current)?;
-        let slot = roster.slot(leader)?;
+        let slot = known_members.slot(leader)?;
         if slot.is_ready() {
             return Some(slot);
         }

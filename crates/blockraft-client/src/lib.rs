@@ -89,14 +89,14 @@ pub mod client;
 mod cluster_time;
 pub mod config;
 pub mod cover;
+pub mod credentials_dir;
 pub mod delete;
 mod dial;
 mod dump;
 mod duplicates;
+mod error_kinds;
 mod fetches;
 mod first_member;
-pub mod credentials_dir;
-mod write_batcher;
 pub mod get;
 pub mod import;
 mod inspection;
@@ -104,11 +104,12 @@ mod inspection;
 pub mod internal;
 mod key_list;
 mod key_set;
-mod error_kinds;
+mod known_members;
 mod leader_route;
 mod leadership;
 mod lifetimes;
 pub mod list;
+mod member_handle;
 pub mod members;
 mod old_node;
 mod owners;
@@ -120,34 +121,33 @@ mod pool;
 mod present;
 mod progress;
 pub mod put;
-mod typed_request;
 mod read_ahead;
 mod read_failure;
 pub mod references;
 mod reports;
-mod known_members;
 mod scoped_import;
 mod session;
-mod member_handle;
 pub mod stat;
 pub mod status;
 mod swarm;
 pub mod target;
+mod typed_request;
 pub mod types;
 pub mod unavailable;
 mod write;
+mod write_batcher;
 
 pub use access::ClientAccess;
 pub use blockraft_blocks::error_kind::ErrorKind;
 pub use blockraft_protocol::client::ClusterTime;
 pub use blockraft_protocol::client::dag::{
-    CollectPurpose, GcMode, PinExtent, PinId, PinProgress, GarbageSurvey, GcSweep,
+    CollectPurpose, GarbageSurvey, GcMode, GcSweep, PinExtent, PinId, PinProgress,
 };
 pub use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFailureKind};
 pub use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_protocol::client::{
-    ChangeMembersOutcome, Consistency, ListCursor, Histogram, KeptVersions, ListedBlock, ListedReference, NodeStatus,
+    ChangeMembersOutcome, Consistency, Histogram, KeptVersions, ListCursor, ListedBlock, ListedReference, NodeStatus,
     OpenImport, PinEdit, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, ReferenceVersion, StageTimes,
     UnpinExtents, UnpinNames, UnpinOptions,
 };
@@ -162,21 +162,21 @@ pub use can_stop::CanStop;
 pub use client::{Client, ConnectError};
 pub use config::{ClientConfig, ClientOptions, MemberAddress, UnlistedMembers};
 pub use cover::{CoverPage, CoveringPin};
-pub use delete::{DeleteError, DeleteOutcome};
-pub use fetches::FetchRequestOutcome;
 pub use credentials_dir::{LoadError, SaveError};
+pub use delete::{DeleteError, DeleteOutcome};
+pub use error_kinds::error_kind;
+pub use fetches::FetchRequestOutcome;
 pub use get::GetError;
 pub use import::Import;
 pub use inspection::InspectError;
 pub use key_list::{ClusterKey, KeyList, SELF_KEY};
 pub use key_set::{KeyChange, KeySet, RecordTimes};
-pub use error_kinds::error_kind;
 pub use leadership::TransferError;
 pub use list::{ListError, ListPage};
 pub use members::ChangeMembersError;
 pub use pin_list::{NamedPin, PinList};
 pub use pin_set::PinSet;
-pub use pins::{GcPage, DagError, PinOutcome};
+pub use pins::{DagError, GcPage, PinOutcome};
 pub use put::{OnUnknownOutcome, PutError};
 pub use references::ReferencePage;
 pub use scoped_import::ScopedImport;

@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::dag::NOTES_MAX;
 use blockraft_protocol::client::reference::KeptVersions;
-use blockraft_protocol::client::{DagResult, DagChange, DagOperation, PinEdit, PinOptions};
+use blockraft_protocol::client::{DagChange, DagOperation, DagResult, PinEdit, PinOptions};
 
 use crate::client::Client;
 use crate::pin_set::PinSet;
@@ -46,8 +46,8 @@ impl PinSet {
 
     async fn change_existing(&self, change: DagChange) -> Result<bool, DagError> {
         match self.client.change(change).await? {
-            MemberResponse { answer: DagResult::ExpirySet { existed }, .. } => Ok(existed),
-            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { result: DagResult::ExpirySet { existed }, .. } => Ok(existed),
+            MemberResponse { result: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -63,8 +63,8 @@ impl Client {
     pub async fn keep_versions(&self, name: &str, versions: u8) -> Result<(), DagError> {
         check(name)?;
         match self.change(DagChange::KeepVersions(name.to_owned(), versions)).await? {
-            MemberResponse { answer: DagResult::ReferenceChanged, .. } => Ok(()),
-            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { result: DagResult::ReferenceChanged, .. } => Ok(()),
+            MemberResponse { result: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -76,8 +76,8 @@ impl Client {
     /// [`DagError`].
     pub async fn kept_versions(&self, name: &str) -> Result<KeptVersions, DagError> {
         check(name)?;
-        match self.ask_graph(DagOperation::KeptVersions(name.to_owned())).await? {
-            MemberResponse { answer: DagResult::KeptVersions(kept), .. } => Ok(kept),
+        match self.ask_dag(DagOperation::KeptVersions(name.to_owned())).await? {
+            MemberResponse { result: DagResult::KeptVersions(kept), .. } => Ok(kept),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }

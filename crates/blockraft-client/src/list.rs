@@ -1,6 +1,8 @@
 //! Listing blocks, page by page.
 
-use blockraft_protocol::client::{OperationResult, BLOCKS_MAX, Consistency, ListCursor, GiveUpReason, ListedBlock, Operation};
+use blockraft_protocol::client::{
+    BLOCKS_MAX, Consistency, GiveUpReason, ListCursor, ListedBlock, Operation, OperationResult,
+};
 use blockraft_types::NodeId;
 use futures::stream::{self, Stream};
 use futures::{StreamExt, TryStreamExt};
@@ -52,8 +54,8 @@ impl Client {
         consistency: Consistency,
     ) -> Result<ListPage, ListError> {
         let operation = Operation::List { cursor, limit: limit.clamp(1, PAGE_BLOCKS_MAX), consistency };
-        let answered = self.pool.ask(&operation, RequestKind::Read, &mut self.pool.attempts()).await;
-        match answered.map(|answered| answered.answer) {
+        let response = self.pool.ask(&operation, RequestKind::Read, &mut self.pool.attempts()).await;
+        match response.map(|response| response.result) {
             Ok(OperationResult::List { blocks, next }) => Ok(ListPage { blocks, next }),
             Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
             Err(error) => Err(list_error(error)),

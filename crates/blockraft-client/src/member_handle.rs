@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::config::MemberAddress;
-use crate::dial::{Dialer, MemberConnection, Liveness};
+use crate::dial::{Dialer, Liveness, MemberConnection};
 use crate::unavailable::MemberFailureKind;
 
 type SharedDial = Shared<BoxFuture<'static, Result<Arc<dyn MemberConnection>, MemberFailureKind>>>;
@@ -25,7 +25,7 @@ type SharedDial = Shared<BoxFuture<'static, Result<Arc<dyn MemberConnection>, Me
 pub(crate) struct MemberHandle {
     pub(crate) member: MemberAddress,
     /// The address that last worked, and alternatives.
-    places: Arc<Mutex<MemberAddresses>>,
+    endpoints: Arc<Mutex<MemberAddresses>>,
     /// When and why the last dial failed, unless it succeeded.
     dial_failure: Arc<Mutex<Option<(Instant, MemberFailureKind)>>>,
     dialer: Arc<dyn Dialer>,
@@ -33,7 +33,7 @@ pub(crate) struct MemberHandle {
     /// The longest expected round trip in microseconds: the duration of the last dial, or of a faster answer since.
     trip_micros: Arc<AtomicU64>,
     /// Begin, end and result of the last liveness check. Many requests fall silent at once, and share a single check.
-    pulse: tokio::sync::Mutex<Option<(Instant, Instant, Liveness)>>,
+    liveness: tokio::sync::Mutex<Option<(Instant, Instant, Liveness)>>,
 }
 
 #[derive(Debug)]
@@ -57,26 +57,26 @@ struct ConnectionState {
 
 impl MemberHandle {
     pub(crate) fn new(member: MemberAddress, dialer: Arc<dyn Dialer>) -> Self {
-        let places = MemberAddresses { reached: member.clone(), told: None };
+        let endpoints = MemberAddresses { reached: member.clone(), told: None };
         Self {
             member,
-            places: Arc::new(Mutex::new(places)),
+            endpoints: Arc::new(Mutex::new(endpoints)),
             dial_failure: Arc::default(),
             dialer,
             state: Mutex::default(),
             trip_micros: Arc::default(),
-            pulse: tokio::sync::Mutex::new(None),
+            liveness: tokio::sync::Mutex::new(None),
         }
     }
 
     /// Where the member was reached last; before the first connection, where it is dialled first.
-    pub(crate) fn place(&self) -> MemberAddress {
-        self.places.lock().reached.clone()
+    pub(crate) fn endpoint(&self) -> MemberAddress {
+        self.endpoints.lock().reached.clone()
     }
 
     /// Records the address that the cluster reports.
     pub(crate) fn learn(&self, address: PeerAddress) {
-        self.places.lock().told = Some(MemberAddress { node: self.member.node, address });
+        self.endpoints.lock().told = Some(MemberAddress { node: self.member.node, address });
     }
 
     /// Whether the member has more than one possible address.
@@ -86,13 +86,13 @@ impl MemberHandle {
 
     /// The connection, dialled if necessary. When the caller's patience ends, the dial goes on in the background, so
     /// that a distant member is reached in the end.
-    pub(crate) async fn link(&self, patience: Duration) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
+    pub(crate) async fn link(&self, time_limit: Duration) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
         let dialing = self.dialing();
-        match timeout(patience, dialing).await {
+        match timeout(time_limit, dialing).await {
             Ok(Ok(link)) => Ok(link),
-            Ok(Err(trouble)) => {
+            Ok(Err(failure_kind)) => {
                 self.avoid();
-                Err(trouble)
+                Err(failure_kind)
             }
             Err(_elapsed) => {
                 self.avoid();
@@ -103,7 +103,7 @@ impl MemberHandle {
 
     /// Why the last dial failed, if it ended at or after `then`. A slow dial often fails while no caller waits for it.
     pub(crate) fn dial_failure_since(&self, then: Instant) -> Option<MemberFailureKind> {
-        self.dial_failure.lock().clone().and_then(|(ended, trouble)| (then <= ended).then_some(trouble))
+        self.dial_failure.lock().clone().and_then(|(ended, failure_kind)| (then <= ended).then_some(failure_kind))
     }
 
     /// Dials the member, unless it is connected or being dialled.
@@ -118,13 +118,13 @@ impl MemberHandle {
 
     /// How long a liveness check waits for an answer: two round trips, since a distant member takes longer than one
     /// nearby.
-    pub(crate) fn knock_patience(&self) -> Duration {
+    pub(crate) fn probe_timeout(&self) -> Duration {
         let trip = Duration::from_micros(self.trip_micros.load(Ordering::Relaxed));
-        (2 * trip).clamp(KNOCK_PATIENCE, KNOCK_PATIENCE_MAX)
+        (2 * trip).clamp(PROBE_TIMEOUT, PROBE_TIMEOUT_MAX)
     }
 
     /// Records the duration of an answer.
-    fn answered_within(&self, time: Duration) {
+    fn record_response_time(&self, time: Duration) {
         self.trip_micros.fetch_min(micros(time), Ordering::Relaxed);
     }
 
@@ -139,7 +139,7 @@ impl MemberHandle {
     }
 
     /// Takes note of an answer.
-    pub(crate) fn answered(&self) {
+    pub(crate) fn record_response(&self) {
         let mut state = self.state.lock();
         state.avoided_until = None;
         state.heard_at = Some(Instant::now());
@@ -147,7 +147,11 @@ impl MemberHandle {
 
     /// Makes sure that the member is alive, with a question if it wasn't heard for `silence_min`. A request sent to a
     /// dead member would be lost, and its outcome unknown.
-    pub(crate) async fn prove(&self, link: &Arc<dyn MemberConnection>, silence_min: Duration) -> Result<(), MemberFailureKind> {
+    pub(crate) async fn prove(
+        &self,
+        link: &Arc<dyn MemberConnection>,
+        silence_min: Duration,
+    ) -> Result<(), MemberFailureKind> {
         if self.state.lock().heard_at.is_some_and(|heard| heard.elapsed() < silence_min) {
             return Ok(());
         }
@@ -155,14 +159,14 @@ impl MemberHandle {
         let proven = tokio::select! {
             biased;
             proven = link.prove() => proven.is_ok(),
-            () = self.until_dead(&**link, silence_min, self.knock_patience()) => false,
+            () = self.until_dead(&**link, silence_min, self.probe_timeout()) => false,
         };
         if !proven {
             self.forget(link);
             return Err(link.silence());
         }
-        self.answered();
-        self.answered_within(begun.elapsed());
+        self.record_response();
+        self.record_response_time(begun.elapsed());
         Ok(())
     }
 
@@ -197,21 +201,21 @@ impl MemberHandle {
             if before < received {
                 silent_since = None;
                 busy = since.elapsed();
-                sleep(wait.max(PULSE_FRESH_FOR)).await;
+                sleep(wait.max(LIVENESS_FRESH_FOR)).await;
                 continue;
             }
-            match self.pulse().await {
+            match self.liveness().await {
                 (_, Liveness::Gone) => return,
                 (_, Liveness::Alive) => {
                     silent_since = None;
-                    sleep(KNOCK_INTERVAL).await;
+                    sleep(PROBE_INTERVAL).await;
                 }
                 (begun, Liveness::Silent) => {
-                    let patience = silence.max((busy / 2).min(PACE_INTERVAL));
-                    if patience <= silent_since.get_or_insert(begun).elapsed() && link.bytes_received() <= received {
+                    let time_limit = silence.max((busy / 2).min(PACE_INTERVAL));
+                    if time_limit <= silent_since.get_or_insert(begun).elapsed() && link.bytes_received() <= received {
                         return;
                     }
-                    sleep(PULSE_FRESH_FOR).await;
+                    sleep(LIVENESS_FRESH_FOR).await;
                 }
             }
         }
@@ -259,32 +263,32 @@ impl MemberHandle {
     }
 
     /// Whether the member is alive, and when the check began.
-    async fn pulse(&self) -> (Instant, Liveness) {
-        let mut last = self.pulse.lock().await;
-        if let Some((begun, ended, pulse)) = *last
-            && ended.elapsed() < PULSE_FRESH_FOR
+    async fn liveness(&self) -> (Instant, Liveness) {
+        let mut last = self.liveness.lock().await;
+        if let Some((begun, ended, liveness)) = *last
+            && ended.elapsed() < LIVENESS_FRESH_FOR
         {
-            return (begun, pulse);
+            return (begun, liveness);
         }
         let begun = Instant::now();
-        let pulse = self.take_pulse().await;
-        if pulse == Liveness::Alive {
-            self.answered_within(begun.elapsed());
+        let liveness = self.check_liveness().await;
+        if liveness == Liveness::Alive {
+            self.record_response_time(begun.elapsed());
         }
-        *last = Some((begun, Instant::now(), pulse));
-        (begun, pulse)
+        *last = Some((begun, Instant::now(), liveness));
+        (begun, liveness)
     }
 
     /// Asks over the existing connection first, at almost no cost. If no answer comes soon, the question may be stuck
     /// behind other requests, and a new connection is tried as well. The new connection comes second because a
     /// handshake costs both ends time, which an overloaded node lacks.
-    async fn take_pulse(&self) -> Liveness {
-        let (patience, mut place) = (self.knock_patience(), self.place());
+    async fn check_liveness(&self) -> Liveness {
+        let (time_limit, mut endpoint) = (self.probe_timeout(), self.endpoint());
         let link = self.open_link().filter(|link| link.is_open());
-        let Some(link) = link else { return self.dialer.knock(&place, patience).await };
+        let Some(link) = link else { return self.dialer.probe(&endpoint, time_limit).await };
         // A name lookup may take longer than the whole check, and holds a thread even after the check has ended.
         if let Some(address) = link.remote_address() {
-            place.address = address.into();
+            endpoint.address = address.into();
         }
         let proven = async {
             if link.prove().await.is_err() {
@@ -292,16 +296,16 @@ impl MemberHandle {
                 pending::<()>().await;
             }
         };
-        let knock = async {
+        let probe = async {
             tokio::select! {
-                () = sleep(patience / 3) => self.dialer.knock(&place, patience - patience / 3).await,
-                () = self.dialer.until_gone(&place) => Liveness::Gone,
+                () = sleep(time_limit / 3) => self.dialer.probe(&endpoint, time_limit - time_limit / 3).await,
+                () = self.dialer.until_gone(&endpoint) => Liveness::Gone,
             }
         };
         tokio::select! {
             biased;
             () = proven => Liveness::Alive,
-            pulse = knock => pulse,
+            liveness = probe => liveness,
         }
     }
 
@@ -317,16 +321,16 @@ impl MemberHandle {
                 return dialing.clone();
             }
         }
-        let (dialer, places, trip_micros) =
-            (Arc::clone(&self.dialer), Arc::clone(&self.places), Arc::clone(&self.trip_micros));
+        let (dialer, endpoints, trip_micros) =
+            (Arc::clone(&self.dialer), Arc::clone(&self.endpoints), Arc::clone(&self.trip_micros));
         let (candidates, dial_failure) = (self.candidates(), Arc::clone(&self.dial_failure));
         let configured = self.member.clone();
         let dialing = async move {
             let begun = Instant::now();
             let dialled = dial_one_of(&*dialer, candidates, &configured).await;
-            *dial_failure.lock() = dialled.as_ref().err().map(|trouble| (Instant::now(), trouble.clone()));
-            let (link, place) = dialled?;
-            places.lock().reached = place;
+            *dial_failure.lock() = dialled.as_ref().err().map(|failure_kind| (Instant::now(), failure_kind.clone()));
+            let (link, endpoint) = dialled?;
+            endpoints.lock().reached = endpoint;
             trip_micros.store(micros(begun.elapsed()), Ordering::Relaxed);
             Ok(link)
         }
@@ -339,11 +343,11 @@ impl MemberHandle {
 
     /// The addresses to dial: first the one that last worked, then all alternatives.
     fn candidates(&self) -> Vec<MemberAddress> {
-        let places = self.places.lock();
-        let mut candidates = vec![places.reached.clone()];
-        for place in [Some(&self.member), places.told.as_ref()].into_iter().flatten() {
-            if !candidates.contains(place) {
-                candidates.push(place.clone());
+        let endpoints = self.endpoints.lock();
+        let mut candidates = vec![endpoints.reached.clone()];
+        for endpoint in [Some(&self.member), endpoints.told.as_ref()].into_iter().flatten() {
+            if !candidates.contains(endpoint) {
+                candidates.push(endpoint.clone());
             }
         }
         candidates
@@ -353,23 +357,23 @@ impl MemberHandle {
 /// Dials all addresses, each a little after the one before, and keeps the first connection or else the last failure.
 async fn dial_one_of(
     dialer: &dyn Dialer,
-    places: Vec<MemberAddress>,
+    endpoints: Vec<MemberAddress>,
     configured: &MemberAddress,
 ) -> Result<(Arc<dyn MemberConnection>, MemberAddress), MemberFailureKind> {
-    let dial = |(turn, place)| async move {
-        if 0 < turn {
-            sleep(HEAD_START * turn).await;
+    let dial = |(dial_index, endpoint)| async move {
+        if 0 < dial_index {
+            sleep(HEAD_START * dial_index).await;
         }
-        (dialer.dial(&place).await, place)
+        (dialer.dial(&endpoint).await, endpoint)
     };
-    let mut dials: FuturesUnordered<_> = (0..).zip(places).map(dial).collect();
+    let mut dials: FuturesUnordered<_> = (0..).zip(endpoints).map(dial).collect();
     let mut failure = MemberFailureKind::Connecting;
-    while let Some((outcome, place)) = dials.next().await {
+    while let Some((outcome, endpoint)) = dials.next().await {
         match outcome {
-            Ok(link) => return Ok((link, place)),
+            Ok(link) => return Ok((link, endpoint)),
             // A stopped container's IP address goes to the next container, whose state says nothing about this member.
-            Err(MemberFailureKind::OtherNode { .. }) if place != *configured => {}
-            Err(trouble) => failure = trouble,
+            Err(MemberFailureKind::OtherNode { .. }) if endpoint != *configured => {}
+            Err(failure_kind) => failure = failure_kind,
         }
     }
     Err(failure)
@@ -384,16 +388,16 @@ const AVOIDED_FOR: Duration = Duration::from_secs(1);
 
 /// The shortest patience of a liveness check. Together with the silence before the check, a silent member is left after
 /// a quarter of a second.
-const KNOCK_PATIENCE: Duration = Duration::from_millis(150);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(150);
 
 /// The longest patience of a liveness check.
-const KNOCK_PATIENCE_MAX: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 
 /// How long one address is dialled before the next is dialled as well.
 const HEAD_START: Duration = Duration::from_millis(50);
 
 /// How long the result of a liveness check is reused.
-const PULSE_FRESH_FOR: Duration = Duration::from_millis(50);
+const LIVENESS_FRESH_FOR: Duration = Duration::from_millis(50);
 
 /// How long a line is observed to tell whether it is in use. With packet loss, a line may stand still for seconds.
 const PACE_INTERVAL: Duration = Duration::from_secs(8);
@@ -403,4 +407,4 @@ const PACE_INTERVAL: Duration = Duration::from_secs(8);
 const PACE_BYTES: u64 = 32 << 10;
 
 /// The pause between liveness checks of a member that is alive and hasn't answered yet.
-const KNOCK_INTERVAL: Duration = Duration::from_millis(250);
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);

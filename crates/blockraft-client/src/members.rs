@@ -1,6 +1,6 @@
 //! Changing the members of the cluster.
 
-use blockraft_protocol::client::{OperationResult, ChangeMembersOutcome, GiveUpReason, Operation};
+use blockraft_protocol::client::{ChangeMembersOutcome, GiveUpReason, Operation, OperationResult};
 use blockraft_protocol::health::{RemovalVerdict, can_remove, furthest_applied};
 use blockraft_types::{MembershipChange, NodeId};
 use thiserror::Error;
@@ -84,10 +84,12 @@ impl Client {
 
     async fn ask_for_change(&self, operation: Operation) -> Result<ChangeMembersOutcome, ChangeMembersError> {
         let mut attempts = self.pool.attempts();
-        let answered = self.pool.ask(&operation, RequestKind::Repeatable, &mut attempts).await;
-        match answered.map(|answered| answered.answer) {
+        let response = self.pool.ask(&operation, RequestKind::Repeatable, &mut attempts).await;
+        match response.map(|response| response.result) {
             // An earlier attempt without an answer may have begun the change.
-            Ok(OperationResult::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo }) if attempts.unknown().is_some() => {
+            Ok(OperationResult::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo })
+                if attempts.unknown().is_some() =>
+            {
                 Ok(ChangeMembersOutcome::Changed)
             }
             Ok(OperationResult::ChangeMembers { outcome }) => Ok(outcome),

@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::owner::{GRANTS_MAX, OWNERS_MAX};
 use blockraft_protocol::client::{
-    DagResult, DagChange, DagOperation, ListedOwner, OwnerRemovalOutcome, OwnerUpdate, UnpinNames, UnpinOptions,
+    DagChange, DagOperation, DagResult, ListedOwner, OwnerRemovalOutcome, OwnerUpdate, UnpinNames, UnpinOptions,
 };
 use blockraft_types::NodeId;
 
@@ -26,8 +26,8 @@ impl Client {
             return Err(DagError::Impossible { reason: format!("an owner has at most {GRANTS_MAX} references") });
         }
         match self.change(DagChange::SetOwner(owner.to_owned(), update)).await? {
-            MemberResponse { answer: DagResult::OwnerChanged, .. } => Ok(()),
-            MemberResponse { answer, node } => Err(refusal(answer, node)),
+            MemberResponse { result: DagResult::OwnerChanged, .. } => Ok(()),
+            MemberResponse { result, node } => Err(refusal(result, node)),
         }
     }
 
@@ -39,9 +39,9 @@ impl Client {
     pub async fn remove_owner(&self, owner: &str) -> Result<bool, DagError> {
         check(owner)?;
         match self.change(DagChange::RemoveOwner(owner.to_owned())).await? {
-            MemberResponse { answer: DagResult::OwnerChanged, .. } => Ok(true),
-            MemberResponse { answer: DagResult::OwnerAbsent, .. } => Ok(false),
-            MemberResponse { answer, node } => Err(refusal(answer, node)),
+            MemberResponse { result: DagResult::OwnerChanged, .. } => Ok(true),
+            MemberResponse { result: DagResult::OwnerAbsent, .. } => Ok(false),
+            MemberResponse { result, node } => Err(refusal(result, node)),
         }
     }
 
@@ -52,9 +52,9 @@ impl Client {
     /// [`DagError`].
     pub async fn owners(&self, after: Option<&str>) -> Result<Vec<ListedOwner>, DagError> {
         after.map_or(Ok(()), check)?;
-        match self.ask_graph(DagOperation::Owners { after: after.map(str::to_owned) }).await? {
-            MemberResponse { answer: DagResult::Owners(owners), .. } => Ok(owners),
-            MemberResponse { answer, node } => Err(refusal(answer, node)),
+        match self.ask_dag(DagOperation::Owners { after: after.map(str::to_owned) }).await? {
+            MemberResponse { result: DagResult::Owners(owners), .. } => Ok(owners),
+            MemberResponse { result, node } => Err(refusal(result, node)),
         }
     }
 
@@ -67,11 +67,11 @@ impl Client {
         let mut all = Vec::new();
         for owners in page.chunks(OWNERS_MAX) {
             let names = owners.iter().map(|owner| owner.name.clone()).collect();
-            match self.ask_graph(DagOperation::OwnerGarbage(names)).await? {
-                MemberResponse { answer: DagResult::OwnerGarbage(bytes), .. } if bytes.len() == owners.len() => {
+            match self.ask_dag(DagOperation::OwnerGarbage(names)).await? {
+                MemberResponse { result: DagResult::OwnerGarbage(bytes), .. } if bytes.len() == owners.len() => {
                     all.extend(bytes);
                 }
-                MemberResponse { answer, node } => return Err(refusal(answer, node)),
+                MemberResponse { result, node } => return Err(refusal(result, node)),
             }
         }
         Ok(all)
@@ -91,14 +91,14 @@ impl PinSet {
             check(name)?;
         }
         match self.client.change(DagChange::RemovePinsOf(root.clone(), options.clone(), owner.clone())).await? {
-            MemberResponse { answer: DagResult::OwnPinsRemoved(removal), .. } => Ok(removal),
-            MemberResponse { answer, node } => Err(refusal(answer, node)),
+            MemberResponse { result: DagResult::OwnPinsRemoved(removal), .. } => Ok(removal),
+            MemberResponse { result, node } => Err(refusal(result, node)),
         }
     }
 }
 
-fn refusal(answer: DagResult, node: NodeId) -> DagError {
-    match answer {
+fn refusal(result: DagResult, node: NodeId) -> DagError {
+    match result {
         DagResult::PinRefused { reason } => DagError::Impossible { reason },
         _ => DagError::Unexpected { node },
     }

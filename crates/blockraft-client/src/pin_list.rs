@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_protocol::client::dag::{self, Pin, PinExtent, PinId};
-use blockraft_protocol::client::{DagResult, DagOperation};
+use blockraft_protocol::client::{DagOperation, DagResult};
 
 use crate::client::Client;
 use crate::pin_set::PinSet;
@@ -80,9 +80,9 @@ impl PinList {
     }
 
     async fn read_nameless(&mut self, after: Option<Multihash>) -> Result<NextPage, DagError> {
-        match self.client.ask_graph(DagOperation::Pins { after }).await? {
+        match self.client.ask_dag(DagOperation::Pins { after }).await? {
             // A listing that doesn't advance would never end.
-            MemberResponse { answer: DagResult::Pins { pins, next }, .. } if next.is_none() || after < next => {
+            MemberResponse { result: DagResult::Pins { pins, next }, .. } if next.is_none() || after < next => {
                 let nameless =
                     |Pin { root, extent }| dag::NamedPin { root, extent, name: String::new(), is_complete: true };
                 self.found.extend(pins.into_iter().map(nameless));
@@ -93,8 +93,8 @@ impl PinList {
     }
 
     async fn read_named(&mut self, after: Option<PinId>) -> Result<NextPage, DagError> {
-        match self.client.ask_graph(DagOperation::NamedPins { after }).await? {
-            MemberResponse { answer: DagResult::NamedPins { pins, next }, .. } if next.is_none() || after < next => {
+        match self.client.ask_dag(DagOperation::NamedPins { after }).await? {
+            MemberResponse { result: DagResult::NamedPins { pins, next }, .. } if next.is_none() || after < next => {
                 self.found.extend(pins);
                 Ok(if next.is_some() { NextPage::Named { after: next } } else { NextPage::End })
             }

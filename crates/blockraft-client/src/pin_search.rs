@@ -1,6 +1,6 @@
 //! Searches among pins.
 
-use blockraft_protocol::client::{DagResult, DagOperation, PinRows, PinSearch};
+use blockraft_protocol::client::{DagOperation, DagResult, PinRows, PinSearch};
 
 use crate::pin_set::PinSet;
 use crate::pins::DagError;
@@ -14,11 +14,13 @@ impl PinSet {
     /// See [`DagError`].
     pub async fn search(&self, search: &PinSearch) -> Result<PinRows, DagError> {
         check(&search.text)?;
-        match self.client.ask_graph(DagOperation::SearchPins(search.clone(), self.terms.owner.clone())).await? {
-            MemberResponse { answer: DagResult::PinRows(rows), .. } if rows.next.is_none() || rows.next != search.after => {
+        match self.client.ask_dag(DagOperation::SearchPins(search.clone(), self.terms.owner.clone())).await? {
+            MemberResponse { result: DagResult::PinRows(rows), .. }
+                if rows.next.is_none() || rows.next != search.after =>
+            {
                 Ok(rows)
             }
-            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { result: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use blockraft_files::PinTarget;
 use blockraft_protocol::client::dag::{NOTES_MAX, PinExtent};
-use blockraft_protocol::client::{DagResult, DagChange, PinOptions, PinOutcome, PinTerms, UnpinOptions};
+use blockraft_protocol::client::{DagChange, DagResult, PinOptions, PinOutcome, PinTerms, UnpinOptions};
 
 use crate::client::Client;
 use crate::pins::{DagError, cid};
@@ -84,14 +84,14 @@ impl PinSet {
         };
         let mut begun_at = None;
         loop {
-            let answered = self.client.change(change.clone()).await;
-            let MemberResponse { node, answer } = answered.map_err(|error| match (error, begun_at) {
+            let response = self.client.change(change.clone()).await;
+            let MemberResponse { node, result } = response.map_err(|error| match (error, begun_at) {
                 // The leader may complete the pin.
                 (DagError::Unavailable(_), Some(node)) => DagError::Unknown { node },
                 (error, _) => error,
             })?;
             begun_at = Some(node);
-            return match answer {
+            return match result {
                 DagResult::Pinned { already: false } => Ok(PinOutcome::Pinned),
                 DagResult::Pinned { already: true } => Ok(PinOutcome::AlreadyPinned),
                 DagResult::PinGoesOn => continue,

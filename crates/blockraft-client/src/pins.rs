@@ -3,9 +3,9 @@
 use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
 pub use blockraft_protocol::client::PinOutcome;
-use blockraft_protocol::client::dag::{CollectPurpose, GarbageSurvey, GcSweep, DagNodeId};
+use blockraft_protocol::client::dag::{CollectPurpose, DagNodeId, GarbageSurvey, GcSweep};
 use blockraft_protocol::client::reference::NAME_BYTES_MAX;
-use blockraft_protocol::client::{Consistency, GiveUpReason, DagResult, DagChange, DagOperation};
+use blockraft_protocol::client::{Consistency, DagChange, DagOperation, DagResult, GiveUpReason};
 use blockraft_types::NodeId;
 use futures::future::BoxFuture;
 use thiserror::Error;
@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::client::Client;
 use crate::get::GetError;
 use crate::old_node::UPGRADE_NODE;
-use crate::pool::{MemberResponse, AskError, RequestKind};
+use crate::pool::{AskError, MemberResponse, RequestKind};
 use crate::unavailable::Unavailable;
 
 /// A page of unpinned blocks that were collected, or counted.
@@ -112,13 +112,13 @@ impl Client {
     /// [`DagError`].
     pub async fn collect(&self, after: Option<Multihash>, purpose: CollectPurpose) -> Result<GcPage, DagError> {
         let operation = DagOperation::Collect { after, limit: PAGE, purpose };
-        match self.ask_graph(operation).await? {
-            MemberResponse { answer: DagResult::Collected { blocks, bytes, next }, node } => {
+        match self.ask_dag(operation).await? {
+            MemberResponse { result: DagResult::Collected { blocks, bytes, next }, node } => {
                 // A listing that doesn't advance would never end.
                 let advances = next.is_none_or(|next| after.is_none_or(|after| after < next));
                 advances.then_some(GcPage { blocks, bytes, next }).ok_or(DagError::Unexpected { node })
             }
-            MemberResponse { answer: DagResult::HeldByImport, .. } => Err(DagError::HeldByImport),
+            MemberResponse { result: DagResult::HeldByImport, .. } => Err(DagError::HeldByImport),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -129,12 +129,12 @@ impl Client {
     ///
     /// [`DagError`].
     pub async fn sweep(&self, after: Option<Multihash>) -> Result<GcSweep, DagError> {
-        match self.ask_graph(DagOperation::Sweep { after }).await? {
+        match self.ask_dag(DagOperation::Sweep { after }).await? {
             // A listing that doesn't advance would never end.
-            MemberResponse { answer: DagResult::Swept(sweep), .. } if sweep.next.is_none() || after < sweep.next => {
+            MemberResponse { result: DagResult::Swept(sweep), .. } if sweep.next.is_none() || after < sweep.next => {
                 Ok(sweep)
             }
-            MemberResponse { answer: DagResult::HeldByImport, .. } => Err(DagError::HeldByImport),
+            MemberResponse { result: DagResult::HeldByImport, .. } => Err(DagError::HeldByImport),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -147,8 +147,8 @@ impl Client {
     ///
     /// [`DagError`].
     pub async fn survey(&self, after: Option<Multihash>) -> Result<GarbageSurvey, DagError> {
-        match self.ask_graph(DagOperation::Survey { after, limit: PAGE }).await? {
-            MemberResponse { answer: DagResult::Surveyed(survey), node } => {
+        match self.ask_dag(DagOperation::Survey { after, limit: PAGE }).await? {
+            MemberResponse { result: DagResult::Surveyed(survey), node } => {
                 // A listing that doesn't advance would never end.
                 let advances = survey.next.is_none_or(|next| after.is_none_or(|after| after < next));
                 advances.then_some(survey).ok_or(DagError::Unexpected { node })
@@ -169,7 +169,7 @@ impl Client {
         Ok(block.and_then(|block| IdentityPlaceholder::identity_cid(&block, root.codec)).unwrap_or_else(|| cid(&root)))
     }
 
-    pub(crate) fn ask_graph(
+    pub(crate) fn ask_dag(
         &self,
         operation: DagOperation,
     ) -> BoxFuture<'_, Result<MemberResponse<DagResult>, DagError>> {
@@ -193,27 +193,27 @@ impl Client {
                 | DagOperation::Collect { .. } => RequestKind::Read,
                 _ => RequestKind::Repeatable,
             };
-            answer(self.pool.ask(&operation, effect, &mut self.pool.attempts()).await)
+            map_response(self.pool.ask(&operation, effect, &mut self.pool.attempts()).await)
         })
     }
 
     /// Has a change carried out once, through whichever node answers.
     pub(crate) async fn change(&self, change: DagChange) -> Result<MemberResponse<DagResult>, DagError> {
-        let operation = |turn| DagOperation::InSession { turn, change: Box::new(change.clone()) };
+        let operation = |request_id| DagOperation::InSession { turn: request_id, change: Box::new(change.clone()) };
         let mut attempts = self.pool.attempts();
-        let answered = answer(Box::pin(self.pool.write(&[], operation, &mut attempts)).await);
-        match (answered, attempts.unknown()) {
+        let response = map_response(Box::pin(self.pool.write(&[], operation, &mut attempts)).await);
+        match (response, attempts.unknown()) {
             // After a lost response, the change may still be carried out.
             (Err(DagError::MemberTooOld { .. }), Some(node)) => Err(DagError::Unknown { node }),
-            (answered, _) => answered,
+            (response, _) => response,
         }
     }
 }
 
-fn answer(asked: Result<MemberResponse<DagResult>, AskError>) -> Result<MemberResponse<DagResult>, DagError> {
+fn map_response(asked: Result<MemberResponse<DagResult>, AskError>) -> Result<MemberResponse<DagResult>, DagError> {
     match asked.map_err(failure)? {
-        MemberResponse { answer: DagResult::MemberTooOld { node }, .. } => Err(DagError::MemberTooOld { node }),
-        answered => Ok(answered),
+        MemberResponse { result: DagResult::MemberTooOld { node }, .. } => Err(DagError::MemberTooOld { node }),
+        response => Ok(response),
     }
 }
 
@@ -227,8 +227,8 @@ pub(crate) fn failure(error: AskError) -> DagError {
     }
 }
 
-pub(crate) const fn cid(vertex: &DagNodeId) -> Cid {
-    Cid::v1(IdentityPlaceholder::unmarked(vertex.codec), vertex.multihash)
+pub(crate) const fn cid(dag_node: &DagNodeId) -> Cid {
+    Cid::v1(IdentityPlaceholder::unmarked(dag_node.codec), dag_node.multihash)
 }
 
 fn first(missing: &[Cid]) -> String {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_protocol::client::{
-    OperationResult, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
+    GiveUpReason, NodeStatus, Operation, OperationResult, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
 };
 use blockraft_transport_quic::RequestError;
 use blockraft_types::frames::EncodeError;
@@ -20,27 +20,27 @@ use crate::attempts::RetryState;
 use crate::config::{ClientOptions, UnlistedMembers};
 use crate::delete::outcome::{DeleteError, DeleteOutcome};
 use crate::duplicates::DuplicatePredictor;
-use crate::write_batcher::WriteBatcher;
+use crate::known_members::{ASKED_EVERY, KnownMembers};
 use crate::leader_route::LeaderRoute;
+use crate::member_handle::MemberHandle;
 use crate::progress::until_stalled;
 use crate::put::error::PutError;
-use crate::typed_request::{TypedRequest, DecodedResponse};
 use crate::read_failure;
-use crate::known_members::{ASKED_EVERY, KnownMembers};
 use crate::session::CurrentSession;
-use crate::member_handle::MemberHandle;
+use crate::typed_request::{DecodedResponse, TypedRequest};
 use crate::unavailable::{MemberFailureKind, Unavailable};
+use crate::write_batcher::WriteBatcher;
 
 /// The members, the current member, and the client's sessions, writes and positions.
 #[derive(Debug)]
 pub(crate) struct MemberPool {
-    pub(crate) roster: KnownMembers,
+    pub(crate) known_members: KnownMembers,
     pub(crate) options: ClientOptions,
     /// The id of the member that gets the next request.
     current: AtomicU64,
     pub(crate) leader_route: LeaderRoute,
     seen: Mutex<ObservedPositions>,
-    turns: Semaphore,
+    request_permits: Semaphore,
     pub(crate) session: CurrentSession,
     /// Has a receiver for each scoped import that isn't ended yet.
     pub(crate) scoped_imports: watch::Sender<()>,
@@ -79,7 +79,7 @@ pub(crate) enum RequestKind {
 #[derive(Debug)]
 pub(crate) struct MemberResponse<A = OperationResult> {
     pub(crate) node: NodeId,
-    pub(crate) answer: A,
+    pub(crate) result: A,
 }
 
 /// Why a request has no answer.
@@ -111,14 +111,19 @@ pub(crate) enum AttemptError {
 }
 
 impl MemberPool {
-    pub(crate) fn new(roster: KnownMembers, first: NodeId, leader_route: LeaderRoute, options: ClientOptions) -> Self {
+    pub(crate) fn new(
+        known_members: KnownMembers,
+        first: NodeId,
+        leader_route: LeaderRoute,
+        options: ClientOptions,
+    ) -> Self {
         Self {
-            roster,
+            known_members,
             options,
             current: AtomicU64::new(first.0),
             leader_route,
             seen: Mutex::default(),
-            turns: Semaphore::new(options.requests_max.max(1)),
+            request_permits: Semaphore::new(options.requests_max.max(1)),
             session: CurrentSession::default(),
             scoped_imports: watch::Sender::new(()),
             duplicates: DuplicatePredictor::default(),
@@ -133,7 +138,7 @@ impl MemberPool {
     }
 
     /// The member that answered last, and the position of its answer.
-    pub(crate) fn last_answer(&self) -> Option<(NodeId, Position)> {
+    pub(crate) fn last_response(&self) -> Option<(NodeId, Position)> {
         self.seen.lock().last
     }
 
@@ -154,20 +159,20 @@ impl MemberPool {
 
     /// The next member to ask; `None` when all members have failed in this round.
     pub(crate) fn next(&self, attempts: &RetryState) -> Option<Arc<MemberHandle>> {
-        attempts.next(&self.roster.slots(), self.current())
+        attempts.next(&self.known_members.slots(), self.current())
     }
 
     /// Connects to a member and makes it the current one.
     pub(crate) async fn reach(&self, slot: &MemberHandle, attempts: &RetryState) -> Result<(), MemberFailureKind> {
         let left = attempts.deadline().saturating_duration_since(Instant::now());
-        slot.link(DIAL_PATIENCE.min(left)).await?;
-        slot.answered();
+        slot.link(DIAL_TIMEOUT.min(left)).await?;
+        slot.record_response();
         self.current.store(slot.member.node.0, Ordering::Relaxed);
         Ok(())
     }
 
     /// Asks a member for all members, in the background.
-    pub(crate) fn ask_for_others(self: &Arc<Self>, slot: Arc<MemberHandle>) {
+    pub(crate) fn discover_members(self: &Arc<Self>, slot: Arc<MemberHandle>) {
         let pool = Arc::clone(self);
         tokio::spawn(async move {
             let deadline = Instant::now() + pool.options.connect_time_max;
@@ -182,7 +187,7 @@ impl MemberPool {
     /// Takes over the members and the leader that a node reports.
     pub(crate) fn learn(&self, status: &NodeStatus) {
         if self.options.others == UnlistedMembers::Learn {
-            self.roster.learn(status);
+            self.known_members.learn(status);
             self.leader_route.learn(status);
         }
     }
@@ -194,14 +199,14 @@ impl MemberPool {
         while self.leader_route.leader() == Some(leader) {
             sleep(LEADER_CHECKED_EVERY).await;
             // The current member comes first. It may be dead, or cut off with the leader, so the others follow in turn.
-            let (slots, current) = (self.roster.slots(), self.current());
+            let (slots, current) = (self.known_members.slots(), self.current());
             let mut others: Vec<_> =
                 slots.iter().filter(|slot| slot.member.node != leader && !slot.is_avoided()).collect();
             others.sort_by_key(|slot| slot.member.node != current);
             if let Some(slot) = others.iter().cycle().nth(checks / CHECKS_PER_MEMBER)
-                && self.roster.is_due(LEADER_CHECKED_EVERY)
+                && self.known_members.is_due(LEADER_CHECKED_EVERY)
             {
-                self.ask_for_others(Arc::clone(slot));
+                self.discover_members(Arc::clone(slot));
             }
             checks += 1;
         }
@@ -215,15 +220,15 @@ impl MemberPool {
         attempts: &'a mut RetryState,
     ) -> BoxFuture<'a, Result<MemberResponse<Q::Output>, AskError>> {
         Box::pin(async move {
-            let under_way = self.options.requests_max.saturating_sub(self.turns.available_permits());
+            let under_way = self.options.requests_max.saturating_sub(self.request_permits.available_permits());
             let small_writes = operation.small_writes(LeaderRoute::block_bytes_max(under_way));
-            let mut leader = self.leader_route.choose(small_writes, self.current(), &self.roster);
+            let mut leader = self.leader_route.choose(small_writes, self.current(), &self.known_members);
             while !attempts.is_over() {
                 let is_routed = leader.is_some();
                 let Some(slot) = leader.take().or_else(|| self.next(attempts)) else {
-                    let unavailable = attempts.unavailable(&self.roster.slots());
+                    let unavailable = attempts.unavailable(&self.known_members.slots());
                     if unavailable.is_unreachable()
-                        && unavailable.members.iter().any(|member| matches!(member.trouble, MemberFailureKind::LostKey))
+                        && unavailable.members.iter().any(|member| matches!(member.failure, MemberFailureKind::LostKey))
                     {
                         break;
                     }
@@ -234,31 +239,31 @@ impl MemberPool {
                 let attempted = tokio::select! {
                     biased;
                     attempted = self.attempt_among(&slot, operation, kind, attempts) => attempted,
-                    () = self.until_replaced(node), if is_routed => Err(AttemptError::Unknown(MemberFailureKind::NoAnswer)),
+                    () = self.until_replaced(node), if is_routed => Err(AttemptError::Unknown(MemberFailureKind::NoResponse)),
                 };
                 if is_routed && !matches!(attempted, Ok(_) | Err(AttemptError::Refused(_))) {
                     self.leader_route.failed();
                 }
                 match attempted {
-                    Ok(answer) => {
+                    Ok(result) => {
                         if !is_routed {
                             self.current.store(node.0, Ordering::Relaxed);
                         }
-                        if self.roster.is_due(ASKED_EVERY) {
-                            self.ask_for_others(slot);
+                        if self.known_members.is_due(ASKED_EVERY) {
+                            self.discover_members(slot);
                         }
-                        return Ok(MemberResponse { node, answer });
+                        return Ok(MemberResponse { node, result });
                     }
-                    Err(AttemptError::Elsewhere(trouble)) => attempts.failed(node, trouble),
-                    Err(AttemptError::Later(trouble)) => {
-                        attempts.failed(node, trouble);
+                    Err(AttemptError::Elsewhere(failure)) => attempts.failed(node, failure),
+                    Err(AttemptError::Later(failure)) => {
+                        attempts.failed(node, failure);
                         attempts.pause().await;
                     }
-                    Err(AttemptError::Unknown(trouble)) => match kind {
-                        RequestKind::Read | RequestKind::Background => attempts.failed(node, trouble),
+                    Err(AttemptError::Unknown(failure)) => match kind {
+                        RequestKind::Read | RequestKind::Background => attempts.failed(node, failure),
                         RequestKind::Repeatable => {
                             attempts.left_open(node);
-                            attempts.failed(node, trouble);
+                            attempts.failed(node, failure);
                         }
                         RequestKind::Write => return Err(AskError::Unknown { node }),
                     },
@@ -283,7 +288,7 @@ impl MemberPool {
     /// The error at the deadline. If no attempt has failed, the operation spent its time behind the client's other
     /// requests, and the current member counts as busy.
     pub(crate) fn too_late(&self, attempts: &mut RetryState) -> Unavailable {
-        let slots = self.roster.slots();
+        let slots = self.known_members.slots();
         if attempts.unavailable(&slots).members.is_empty() {
             attempts.failed(self.current(), MemberFailureKind::Busy);
         }
@@ -311,40 +316,40 @@ impl MemberPool {
     ) -> Result<Q::Output, AttemptError> {
         let deadline = attempts.deadline();
         // Writes that wait at a replaced leader may hold all places, and only a background request ends their wait.
-        let places = u32::from(kind != RequestKind::Background);
-        let _turn = tokio::select! {
-            turn = self.turns.acquire_many(places) => turn,
+        let permit_count = u32::from(kind != RequestKind::Background);
+        let _request_id = tokio::select! {
+            permit = self.request_permits.acquire_many(permit_count) => permit,
             () = sleep_until(deadline) => return Err(AttemptError::Later(MemberFailureKind::Busy)),
         };
-        let patience = DIAL_PATIENCE.min(deadline.saturating_duration_since(Instant::now()));
-        let link = slot.link(patience).await.map_err(AttemptError::Elsewhere)?;
+        let timeout = DIAL_TIMEOUT.min(deadline.saturating_duration_since(Instant::now()));
+        let link = slot.link(timeout).await.map_err(AttemptError::Elsewhere)?;
         // A member that died unnoticed is found before the write is sent, since afterwards the outcome would be
         // unknown.
         if matches!(kind, RequestKind::Repeatable | RequestKind::Write) {
             tokio::select! {
                 proven = slot.prove(&link, self.options.silence_min) => proven.map_err(AttemptError::Elsewhere)?,
-                () = sleep_until(deadline) => return Err(AttemptError::Elsewhere(MemberFailureKind::NoAnswer)),
+                () = sleep_until(deadline) => return Err(AttemptError::Elsewhere(MemberFailureKind::NoResponse)),
             }
         }
         let (header, body) = operation.encode(self.position()).map_err(AttemptError::TooLarge)?.into_parts();
-        let bytes = body.len() as u64 + operation.answer_bytes();
+        let bytes = body.len() as u64 + operation.response_bytes();
         let silence = match kind {
-            RequestKind::Read | RequestKind::Repeatable | RequestKind::Background => slot.knock_patience(),
+            RequestKind::Read | RequestKind::Repeatable | RequestKind::Background => slot.probe_timeout(),
             RequestKind::Write => self.options.silence_max,
         };
-        let overdue = MemberHandle::until_overdue(&*link, attempts.answer_deadline(), bytes);
-        let answered = tokio::select! {
+        let overdue = MemberHandle::until_overdue(&*link, attempts.response_deadline(), bytes);
+        let member_response = tokio::select! {
             biased;
-            answered = link.request(header, body) => answered,
+            member_response = link.request(header, body) => member_response,
             () = slot.until_dead(&*link, self.options.silence_min, silence) => {
                 tracing::info!(node = %slot.member.node, "member_found_dead");
                 Err(RequestError::Unknown)
             }
             () = until_stalled(&*link, slot.member.node, operation, attempts, overdue) => {
-                return Err(AttemptError::Unknown(MemberFailureKind::NoAnswer));
+                return Err(AttemptError::Unknown(MemberFailureKind::NoResponse));
             }
         };
-        let response = match answered {
+        let response = match member_response {
             Ok((header, body)) => operation.read(header, body),
             Err(RequestError::Busy) => return Err(AttemptError::Elsewhere(MemberFailureKind::Busy)),
             Err(RequestError::NotSent) => {
@@ -359,20 +364,20 @@ impl MemberPool {
                 return Err(AttemptError::Unknown(link.silence()));
             }
         };
-        slot.answered();
+        slot.record_response();
         match response {
-            Some(DecodedResponse::Answered { position, answer }) => {
+            Some(DecodedResponse::Success { position, result }) => {
                 self.observe(position);
                 if !operation.is_status() {
                     self.seen.lock().last = Some((slot.member.node, position));
                 }
-                Ok(answer)
+                Ok(result)
             }
             Some(DecodedResponse::Refused(
                 refusal @ Refusal::RetryElsewhere { reason: RetryElsewhereReason::Unreadable, .. },
             )) => {
-                let trouble = Box::pin(read_failure::of_bucket(slot, None)).await;
-                Err(AttemptError::Elsewhere(trouble.unwrap_or(MemberFailureKind::Refused(refusal))))
+                let failure = Box::pin(read_failure::of_bucket(slot, None)).await;
+                Err(AttemptError::Elsewhere(failure.unwrap_or(MemberFailureKind::Refused(refusal))))
             }
             Some(DecodedResponse::Refused(refusal)) => {
                 if refusal == DISK_FULL {
@@ -400,7 +405,7 @@ fn refused(refusal: Refusal) -> AttemptError {
 pub(crate) const DISK_FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
 
 /// How long a caller waits for a dial before it asks another member; the dial goes on.
-const DIAL_PATIENCE: Duration = Duration::from_millis(250);
+const DIAL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// How often a client asks who leads, while a write waits at the leader.
 const LEADER_CHECKED_EVERY: Duration = Duration::from_millis(100);
@@ -409,4 +414,4 @@ const LEADER_CHECKED_EVERY: Duration = Duration::from_millis(100);
 const CHECKS_PER_MEMBER: usize = 5;
 
 /// How long a caller waits for the end of an import. The cluster may be out of reach.
-pub(crate) const END_PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const END_TIMEOUT: Duration = Duration::from_secs(5);

@@ -21,7 +21,7 @@ impl MemberPool {
             return Vec::new();
         }
         // The bytes are at hand, so sending them is better than waiting long for an answer.
-        let mut attempts = RetryState::new(QUESTION_TIME_MAX.min(self.options.request_time_max / 4));
+        let mut attempts = RetryState::new(QUERY_TIME_MAX.min(self.options.request_time_max / 4));
         // The empty block is complete without bytes, so a request can't ask for its name alone.
         let is_asked = |(_, block): &(usize, &Block)| !block.bytes().is_empty();
         let mut asked: Vec<usize> = blocks.iter().enumerate().filter(is_asked).map(|(index, _)| index).collect();
@@ -61,4 +61,4 @@ fn without_bytes(block: &Block) -> UnverifiedBlock {
 const ABSENT_MAX: usize = 4;
 
 /// How long a question may take, at all members together.
-const QUESTION_TIME_MAX: Duration = Duration::from_secs(2);
+const QUERY_TIME_MAX: Duration = Duration::from_secs(2);

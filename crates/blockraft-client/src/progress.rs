@@ -4,7 +4,9 @@ use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
 
-use blockraft_protocol::client::{InspectionRequest, InspectionResult, PutProgress, PutProgressRequest, UnverifiedBlock};
+use blockraft_protocol::client::{
+    InspectionRequest, InspectionResult, PutProgress, PutProgressRequest, UnverifiedBlock,
+};
 use blockraft_types::NodeId;
 use futures::future::maybe_done;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -57,7 +59,7 @@ async fn until_step(link: &dyn MemberConnection, blocks: &[UnverifiedBlock], dea
     let (head, tail) = frame.into_parts();
     let mut lowest = u64::MAX;
     loop {
-        sleep(QUESTION_INTERVAL).await;
+        sleep(QUERY_INTERVAL).await;
         let Ok((header, body)) = link.request(head.clone(), tail.clone()).await else { continue };
         let Ok(progress) = PutProgress::decode_parts(header, body) else { return pending().await };
         let Some(delivered) = progress.delivered_bytes else {
@@ -77,7 +79,7 @@ async fn until_bucket_step(link: &dyn MemberConnection, deadline: Instant, reads
     sleep_until(deadline.checked_sub(STEP_TIME_MAX).unwrap_or(deadline)).await;
     let mut first = None;
     loop {
-        sleep(QUESTION_INTERVAL).await;
+        sleep(QUERY_INTERVAL).await;
         let Ok(frame) = InspectionRequest::Bucket.encode() else { return pending().await };
         let (head, tail) = frame.into_parts();
         let Ok((head, tail)) = link.request(head, tail).await else { continue };
@@ -114,7 +116,7 @@ const BYTES_PER_SECOND_MIN: u64 = 4 << 10;
 const DELAY_MAX: Duration = Duration::from_secs(600);
 
 /// The pause before each question.
-const QUESTION_INTERVAL: Duration = Duration::from_secs(2);
+const QUERY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The most blocks named in a question, so that the questions don't look like a transfer on the client's own line.
 const NAMES_MAX: usize = 16;

@@ -5,21 +5,21 @@ mod partial_outcomes;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Multihash};
-use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation, PutOutcome};
+use blockraft_protocol::client::{GiveUpReason, Operation, OperationResult, PutOutcome};
 pub use error::PutError;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::time::Instant;
 
-use crate::attempts::{RetryState, LAST_ANSWER_PATIENCE};
+use crate::attempts::{LAST_RESPONSE_TIMEOUT, RetryState};
 use crate::batches::{self, RequestWeight};
 use crate::client::Client;
-use crate::write_batcher::BatchedWriteKind;
 use crate::pool::{AskError, RequestKind};
 use crate::progress::BUCKET_DELAY_MAX;
-use crate::put::partial_outcomes::{SETTLEMENT_TIME, PartialPutOutcomes};
+use crate::put::partial_outcomes::{OUTCOME_QUERY_TIME, PartialPutOutcomes};
 use crate::typed_request::SMALL_BYTES_MAX;
 use crate::unavailable::{MemberFailureKind, Unavailable};
+use crate::write_batcher::BatchedWriteKind;
 
 /// What to do when the answer to a put is lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -68,7 +68,11 @@ impl Client {
     /// Puts blocks, many in each request, and returns the outcomes in the order given.
     ///
     /// A failure concerns only the blocks of its batch.
-    pub async fn put_many(&self, blocks: Vec<Block>, on_unknown: OnUnknownOutcome) -> Vec<Result<PutOutcome, PutError>> {
+    pub async fn put_many(
+        &self,
+        blocks: Vec<Block>,
+        on_unknown: OnUnknownOutcome,
+    ) -> Vec<Result<PutOutcome, PutError>> {
         let weight = |block: &Block| RequestWeight {
             header_bytes: block.multihash().as_bytes().len(),
             body_bytes: block.bytes().len(),
@@ -89,7 +93,7 @@ impl Client {
     /// Whether a put has spent its time behind other puts, which wait for uploads to the bucket.
     async fn is_behind_paced_puts(&self, why: &Unavailable, started: Instant) -> bool {
         started.elapsed() < BUCKET_DELAY_MAX
-            && why.members.iter().all(|member| matches!(member.trouble, MemberFailureKind::Busy))
+            && why.members.iter().all(|member| matches!(member.failure, MemberFailureKind::Busy))
             && self.bucket_status_of(self.pool.current()).await.is_ok_and(|status| status.paces_puts)
     }
 
@@ -104,24 +108,29 @@ impl Client {
             let mut pending: Vec<usize> = (0..blocks.len()).collect();
             refuse_oversized(&mut blocks, &mut pending, &mut outcomes);
             let (mut attempts, started) = (RetryState::until(deadline), Instant::now());
-            for number in self.pool.already_present(&blocks, on_unknown == OnUnknownOutcome::Resolve).await.into_iter().rev() {
+            for number in
+                self.pool.already_present(&blocks, on_unknown == OnUnknownOutcome::Resolve).await.into_iter().rev()
+            {
                 blocks.remove(number);
                 settle(&mut outcomes, pending.remove(number), Ok(PutOutcome::AlreadyPresent));
             }
             while !pending.is_empty() {
                 let unverified = || blocks.iter().cloned().map(Into::into).collect();
-                let answered = match on_unknown {
+                let response = match on_unknown {
                     OnUnknownOutcome::Resolve => {
-                        let put_in = |turn| Operation::PutInSession { turn, blocks: unverified() };
+                        let put_in = |request_id| Operation::PutInSession { request_id, blocks: unverified() };
                         let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
-                        match self.pool.write_keeping_turns(&names, put_in, &mut attempts).await {
+                        match self.pool.write_keeping_request_ids(&names, put_in, &mut attempts).await {
                             Err((AskError::Unknown { node }, Some(begun)))
                                 if (1 < blocks.len() && attempts.was_told_unknown())
                                     || self.pool.full_since(started).is_some() =>
                             {
-                                let each =
-                                    Box::pin(PartialPutOutcomes::new(&self.pool, started).run(begun.turn(), &blocks, node))
-                                        .await;
+                                let each = Box::pin(PartialPutOutcomes::new(&self.pool, started).run(
+                                    begun.request_id(),
+                                    &blocks,
+                                    node,
+                                ))
+                                .await;
                                 pending
                                     .drain(..)
                                     .zip(each)
@@ -135,7 +144,7 @@ impl Client {
                         self.pool.ask(&Operation::Put { blocks: unverified() }, RequestKind::Write, &mut attempts).await
                     }
                 };
-                match answered.map(|answered| answered.answer) {
+                match response.map(|response| response.result) {
                     Ok(OperationResult::Put { outcomes: done }) => {
                         for (index, outcome) in pending.drain(..).zip(done) {
                             settle(&mut outcomes, index, Ok(outcome));
@@ -178,12 +187,12 @@ impl Client {
 
 /// Puts of small blocks, which share requests when many are asked for at once.
 static SMALL_PUTS: BatchedWriteKind<Client, Block, Result<PutOutcome, PutError>> = BatchedWriteKind {
-    gathering: |client| &client.pool.small_puts,
+    write_batcher: |client| &client.pool.small_puts,
     name: |block| *block.multihash(),
     write: |client, blocks, deadline| {
         async move { client.put_batch(blocks, OnUnknownOutcome::Resolve, deadline).await }.boxed()
     },
-    overtime: LAST_ANSWER_PATIENCE.saturating_add(SETTLEMENT_TIME),
+    overtime: LAST_RESPONSE_TIMEOUT.saturating_add(OUTCOME_QUERY_TIME),
     unknown: |client| Err(PutError::Unknown { node: client.pool.current() }),
 };
 

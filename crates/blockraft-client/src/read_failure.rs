@@ -13,8 +13,8 @@ use crate::unavailable::MemberFailureKind;
 /// node doesn't tell.
 pub(crate) async fn of_bucket(slot: &MemberHandle, block: Option<Multihash>) -> Option<MemberFailureKind> {
     let (head, tail) = InspectionRequest::BucketFailure(block).encode().ok()?.into_parts();
-    let asking = async { slot.link(PATIENCE).await.ok()?.request(head, tail).await.ok() };
-    let (head, tail) = timeout(PATIENCE, asking).await.ok()??;
+    let asking = async { slot.link(QUERY_TIMEOUT).await.ok()?.request(head, tail).await.ok() };
+    let (head, tail) = timeout(QUERY_TIMEOUT, asking).await.ok()??;
     match InspectionResult::decode_parts(head, tail).ok()? {
         InspectionResult::BucketFailure(cause) if !cause.is_empty() => {
             // The text goes to terminals, and may come from the bucket's server.
@@ -25,4 +25,4 @@ pub(crate) async fn of_bucket(slot: &MemberHandle, block: Option<Multihash>) -> 
 }
 
 /// The node answers from its memory, and has answered a moment ago.
-const PATIENCE: Duration = Duration::from_secs(1);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);

@@ -1,7 +1,7 @@
 //! Named references to CIDs.
 
 use blockraft_protocol::client::reference::{ListedReference, NAME_BYTES_MAX, Reference, ReferenceChange};
-use blockraft_protocol::client::{Consistency, DagResult, DagChange, DagOperation};
+use blockraft_protocol::client::{Consistency, DagChange, DagOperation, DagResult};
 
 use crate::client::Client;
 use crate::pins::DagError;
@@ -25,8 +25,8 @@ impl Client {
     /// [`DagError`].
     pub async fn reference(&self, name: &str, consistency: Consistency) -> Result<Option<Reference>, DagError> {
         check(name)?;
-        match self.ask_graph(DagOperation::Reference { name: name.to_owned(), consistency }).await? {
-            MemberResponse { answer: DagResult::Reference { reference }, .. } => Ok(reference),
+        match self.ask_dag(DagOperation::Reference { name: name.to_owned(), consistency }).await? {
+            MemberResponse { result: DagResult::Reference { reference }, .. } => Ok(reference),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
@@ -49,8 +49,8 @@ impl Client {
         check(prefix)?;
         check(after.unwrap_or_default())?;
         let (prefix, from) = (prefix.to_owned(), after.map(str::to_owned));
-        match self.ask_graph(DagOperation::References { prefix, after: from, limit, consistency }).await? {
-            MemberResponse { answer: DagResult::References { references, next }, node } => {
+        match self.ask_dag(DagOperation::References { prefix, after: from, limit, consistency }).await? {
+            MemberResponse { result: DagResult::References { references, next }, node } => {
                 // A listing that doesn't advance would never end.
                 let advances = next.as_deref().is_none_or(|next| after.is_none_or(|after| after < next));
                 advances.then_some(ReferencePage { references, next }).ok_or(DagError::Unexpected { node })
@@ -72,9 +72,9 @@ impl Client {
     pub async fn change_reference(&self, change: ReferenceChange) -> Result<(), DagError> {
         check(&change.name)?;
         match self.change(DagChange::ChangeReference(change)).await? {
-            MemberResponse { answer: DagResult::ReferenceChanged, .. } => Ok(()),
-            MemberResponse { answer: DagResult::ReferenceDiffers, .. } => Err(DagError::ReferenceDiffers),
-            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { result: DagResult::ReferenceChanged, .. } => Ok(()),
+            MemberResponse { result: DagResult::ReferenceDiffers, .. } => Err(DagError::ReferenceDiffers),
+            MemberResponse { result: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }

@@ -3,7 +3,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use blockraft_protocol::client::{Consistency, GroupStatus, MemberReport, NodeStatus};
-use blockraft_protocol::health::{ClockOffset, NoReport, NodeObservation, ClusterObservations};
+use blockraft_protocol::health::{ClockOffset, ClusterObservations, NoReport, NodeObservation};
 use blockraft_types::{NodeId, Role};
 use futures::future::join_all;
 use tokio::time::timeout;
@@ -54,11 +54,11 @@ async fn report_of(client: &Client, node: NodeId, status: &NodeStatus) -> NodeOb
 
 fn why_silent(error: &StatusError) -> NoReport {
     let StatusError::Unreachable(unreachable) = error else { return NoReport::Unreachable(None) };
-    match &unreachable.trouble {
+    match &unreachable.failure {
         MemberFailureKind::OtherNode { found: NodeId(0) } => NoReport::NotAdmitted,
         // The other members may know more.
-        MemberFailureKind::Connecting | MemberFailureKind::NoAnswer => NoReport::Unreachable(None),
-        trouble => NoReport::Unreachable(Some(trouble.to_string())),
+        MemberFailureKind::Connecting | MemberFailureKind::NoResponse => NoReport::Unreachable(None),
+        failure => NoReport::Unreachable(Some(failure.to_string())),
     }
 }
 

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use crate::client::Client;
 use crate::import::Import;
 use crate::pins::DagError;
-use crate::pool::END_PATIENCE;
+use crate::pool::END_TIMEOUT;
 
 /// An import that the client ends when the value is dropped. [`Client::close`] waits for that end.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ impl ScopedImport {
 
     pub(crate) async fn end(self) {
         drop((self.import, self.in_use));
-        let _goes_on = timeout(END_PATIENCE, self.task).await;
+        let _goes_on = timeout(END_TIMEOUT, self.task).await;
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{Sequence, SessionId, RequestId, RequestSequencer};
+use blockraft_types::{RequestId, RequestSequencer, Sequence, SessionId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -14,9 +14,9 @@ pub(crate) struct CurrentSession(pub(crate) tokio::sync::Mutex<Option<Arc<Sessio
 /// A session of the client. New writes wait while too many are unanswered.
 #[derive(Debug)]
 pub(crate) struct Session {
-    turns: Mutex<RequestSequencer>,
+    sequencer: Mutex<RequestSequencer>,
     /// Abandoned commands that may still be carried out.
-    given_up: Mutex<Vec<AbandonedCommands>>,
+    abandoned: Mutex<Vec<AbandonedCommands>>,
     ended: Notify,
 }
 
@@ -35,12 +35,12 @@ pub(crate) struct PendingCommands {
     first: Sequence,
     /// The block of each command.
     names: Vec<Multihash>,
-    is_answered: bool,
+    has_response: bool,
 }
 
 impl Session {
     pub(crate) fn new(id: SessionId) -> Self {
-        Self { turns: Mutex::new(RequestSequencer::new(id)), given_up: Mutex::default(), ended: Notify::new() }
+        Self { sequencer: Mutex::new(RequestSequencer::new(id)), abandoned: Mutex::default(), ended: Notify::new() }
     }
 
     /// Begins a command for each block. Waits while too many commands are unanswered.
@@ -52,9 +52,9 @@ impl Session {
             let mut ended = std::pin::pin!(self.ended.notified());
             // Enabled before the check, so that no end is missed.
             ended.as_mut().enable();
-            let first = if self.must_wait(&names) { None } else { self.turns.lock().begin(names.len() as u64) };
+            let first = if self.must_wait(&names) { None } else { self.sequencer.lock().begin(names.len() as u64) };
             if let Some(first) = first {
-                return PendingCommands { session: Arc::clone(self), first, names, is_answered: false };
+                return PendingCommands { session: Arc::clone(self), first, names, has_response: false };
             }
             ended.await;
         }
@@ -62,38 +62,38 @@ impl Session {
 
     fn must_wait(&self, names: &[Multihash]) -> bool {
         // No command has this number: the turn tells the first unanswered command of all.
-        let first_unanswered = self.turns.lock().turn(Sequence(u64::MAX)).first_unanswered;
-        let is_ours = |given_up: &AbandonedCommands| given_up.names.iter().any(|name| names.contains(name));
-        self.given_up.lock().iter().any(|given_up| first_unanswered <= given_up.last && is_ours(given_up))
+        let first_unanswered = self.sequencer.lock().request_id(Sequence(u64::MAX)).first_unanswered;
+        let is_ours = |abandoned: &AbandonedCommands| abandoned.names.iter().any(|name| names.contains(name));
+        self.abandoned.lock().iter().any(|abandoned| first_unanswered <= abandoned.last && is_ours(abandoned))
     }
 
     /// Whether an abandoned command may still be carried out.
     pub(crate) fn is_open(&self) -> bool {
-        !self.given_up.lock().is_empty()
+        !self.abandoned.lock().is_empty()
     }
 }
 
 impl PendingCommands {
     /// The turn of the first command, with the first unanswered command as of now.
-    pub(crate) fn turn(&self) -> RequestId {
-        self.session.turns.lock().turn(self.first)
+    pub(crate) fn request_id(&self) -> RequestId {
+        self.session.sequencer.lock().request_id(self.first)
     }
 
-    /// The commands were answered in `turn`: abandoned commands before its first unanswered command are over.
-    pub(crate) fn answered(mut self, turn: RequestId) {
-        self.is_answered = true;
-        self.session.given_up.lock().retain(|given_up| turn.first_unanswered <= given_up.last);
+    /// The commands were answered in `request_id`: abandoned commands before its first unanswered command are over.
+    pub(crate) fn mark_responded(mut self, request_id: RequestId) {
+        self.has_response = true;
+        self.session.abandoned.lock().retain(|abandoned| request_id.first_unanswered <= abandoned.last);
     }
 }
 
 impl Drop for PendingCommands {
     fn drop(&mut self) {
-        if !self.is_answered {
+        if !self.has_response {
             let last = Sequence(self.first.0 + (self.names.len() as u64).saturating_sub(1));
             let names = core::mem::take(&mut self.names);
-            self.session.given_up.lock().push(AbandonedCommands { last, names });
+            self.session.abandoned.lock().push(AbandonedCommands { last, names });
         }
-        self.session.turns.lock().end(self.first);
+        self.session.sequencer.lock().end(self.first);
         self.session.ended.notify_waiters();
     }
 }

@@ -1,7 +1,7 @@
 //! Asking for the presence and length of blocks.
 
 use blockraft_blocks::{CidTarget, Multihash};
-use blockraft_protocol::client::{OperationResult, Consistency, GiveUpReason, Operation, BlockPresence};
+use blockraft_protocol::client::{BlockPresence, Consistency, GiveUpReason, Operation, OperationResult};
 use blockraft_types::NodeId;
 use futures::{StreamExt, stream};
 use thiserror::Error;
@@ -72,9 +72,11 @@ impl Client {
     ) -> Vec<Result<Option<u32>, StatError>> {
         let count = multihashes.len();
         let operation = Operation::Stat { multihashes, consistency };
-        let answered = self.pool.ask(&operation, RequestKind::Read, &mut self.pool.attempts()).await;
-        match answered.map(|answered| answered.answer) {
-            Ok(OperationResult::Stat { presences }) => presences.into_iter().map(|presence| Ok(length(presence))).collect(),
+        let response = self.pool.ask(&operation, RequestKind::Read, &mut self.pool.attempts()).await;
+        match response.map(|response| response.result) {
+            Ok(OperationResult::Stat { presences }) => {
+                presences.into_iter().map(|presence| Ok(length(presence))).collect()
+            }
             Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
             Err(error) => vec![Err(stat_error(error)); count],
         }

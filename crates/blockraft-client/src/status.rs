@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use blockraft_protocol::client::{
-    OperationResult, GiveUpReason, NodeStatus, Operation, PutTimes, PutTimesRequest, Refusal, Response,
+    GiveUpReason, NodeStatus, Operation, OperationResult, PutTimes, PutTimesRequest, Refusal, Response,
 };
 use blockraft_transport_quic::KeyFingerprint;
 use blockraft_transport_quic::pki::authority::Validity;
@@ -15,8 +15,8 @@ use tokio::time::{Instant, timeout};
 
 use crate::client::Client;
 use crate::config::{MemberAddress, UnlistedMembers};
-use crate::pool::{AttemptError, RequestKind};
 use crate::member_handle::MemberHandle;
+use crate::pool::{AttemptError, RequestKind};
 use crate::unavailable::{MemberFailure, MemberFailureKind};
 
 /// Why a node's status isn't known.
@@ -30,7 +30,7 @@ pub enum StatusError {
         node: NodeId,
     },
     /// The node doesn't answer.
-    #[error("node {} at {}: {}", .0.node, .0.address, .0.trouble)]
+    #[error("node {} at {}: {}", .0.node, .0.address, .0.failure)]
     Unreachable(MemberFailure),
 }
 
@@ -51,7 +51,7 @@ impl Client {
     ///
     /// [`StatusError`], after [`connect_time_max`](crate::ClientOptions::connect_time_max) at the latest.
     pub async fn status_of(&self, node: NodeId) -> Result<NodeStatus, StatusError> {
-        let slot = self.pool.roster.slot(node).ok_or(StatusError::UnknownNode { node })?;
+        let slot = self.pool.known_members.slot(node).ok_or(StatusError::UnknownNode { node })?;
         self.status(&slot).await
     }
 
@@ -61,11 +61,11 @@ impl Client {
     ///
     /// As [`status_of`](Self::status_of).
     pub async fn put_times_of(&self, node: NodeId) -> Result<Option<PutTimes>, StatusError> {
-        let slot = self.pool.roster.slot(node).ok_or(StatusError::UnknownNode { node })?;
+        let slot = self.pool.known_members.slot(node).ok_or(StatusError::UnknownNode { node })?;
         let asking = timeout(self.pool.options.connect_time_max, put_times(&slot, self.pool.options.connect_time_max));
-        asking.await.unwrap_or(Err(MemberFailureKind::NoAnswer)).map_err(|trouble| {
+        asking.await.unwrap_or(Err(MemberFailureKind::NoResponse)).map_err(|failure| {
             let (node, address) = (slot.member.node, slot.member.address.clone());
-            StatusError::Unreachable(MemberFailure { node, address, trouble })
+            StatusError::Unreachable(MemberFailure { node, address, failure })
         })
     }
 
@@ -76,21 +76,21 @@ impl Client {
         let mut asked: Vec<(MemberAddress, Result<NodeStatus, StatusError>)> = Vec::new();
         let ask = async |slot: &MemberHandle| {
             let status = self.status(slot).await;
-            (slot.place(), status)
+            (slot.endpoint(), status)
         };
         loop {
-            let slots = self.pool.roster.slots();
+            let slots = self.pool.known_members.slots();
             let unasked = slots.iter().filter(|slot| asked.iter().all(|(member, _)| member.node != slot.member.node));
-            let answers = join_all(unasked.map(|slot| ask(slot))).await;
-            if answers.is_empty() {
+            let responses = join_all(unasked.map(|slot| ask(slot))).await;
+            if responses.is_empty() {
                 break;
             }
-            answers.iter().filter_map(|(_, status)| status.as_ref().ok()).for_each(|said| self.pool.learn(said));
-            asked.extend(answers);
+            responses.iter().filter_map(|(_, status)| status.as_ref().ok()).for_each(|said| self.pool.learn(said));
+            asked.extend(responses);
         }
         // An answer may have named a new address for a silent node.
         for (member, status) in asked.iter_mut().filter(|(_, status)| status.is_err()) {
-            if let Some(slot) = self.pool.roster.slot(member.node).filter(|slot| slot.may_have_moved()) {
+            if let Some(slot) = self.pool.known_members.slot(member.node).filter(|slot| slot.may_have_moved()) {
                 (*member, *status) = ask(&slot).await;
             }
         }
@@ -107,40 +107,42 @@ impl Client {
     /// The validity period of a node's certificate; `None` unless the client is connected to the node.
     #[must_use]
     pub fn certificate_of(&self, node: NodeId) -> Option<Validity> {
-        self.pool.roster.slot(node)?.certificate_validity()
+        self.pool.known_members.slot(node)?.certificate_validity()
     }
 
     /// The fingerprint of the key that a node uses; `None` unless the client is connected to the node.
     #[must_use]
     pub fn key_of(&self, node: NodeId) -> Option<KeyFingerprint> {
-        self.pool.roster.slot(node)?.key_fingerprint()
+        self.pool.known_members.slot(node)?.key_fingerprint()
     }
 
     fn status<'a>(&'a self, slot: &'a MemberHandle) -> BoxFuture<'a, Result<NodeStatus, StatusError>> {
         Box::pin(async move {
             let deadline = Instant::now() + self.pool.options.connect_time_max;
             loop {
-                let trouble = match self.pool.attempt(slot, &Operation::Status, RequestKind::Read, deadline).await {
+                let failure = match self.pool.attempt(slot, &Operation::Status, RequestKind::Read, deadline).await {
                     Ok(OperationResult::Status(status)) => return Ok(status),
                     Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
                     // The dial goes on.
-                    Err(AttemptError::Elsewhere(MemberFailureKind::Connecting)) if Instant::now() < deadline => continue,
+                    Err(AttemptError::Elsewhere(MemberFailureKind::Connecting)) if Instant::now() < deadline => {
+                        continue;
+                    }
                     Err(
-                        AttemptError::Elsewhere(trouble)
-                        | AttemptError::Later(trouble)
-                        | AttemptError::Unknown(trouble),
-                    ) => trouble,
+                        AttemptError::Elsewhere(failure)
+                        | AttemptError::Later(failure)
+                        | AttemptError::Unknown(failure),
+                    ) => failure,
                     Err(AttemptError::Refused(_) | AttemptError::TooLarge(_)) => MemberFailureKind::Malformed,
                 };
-                let MemberAddress { node, address } = slot.place();
-                return Err(StatusError::Unreachable(MemberFailure { node, address, trouble }));
+                let MemberAddress { node, address } = slot.endpoint();
+                return Err(StatusError::Unreachable(MemberFailure { node, address, failure }));
             }
         })
     }
 }
 
-async fn put_times(slot: &MemberHandle, patience: Duration) -> Result<Option<PutTimes>, MemberFailureKind> {
-    let link = slot.link(patience).await?;
+async fn put_times(slot: &MemberHandle, timeout: Duration) -> Result<Option<PutTimes>, MemberFailureKind> {
+    let link = slot.link(timeout).await?;
     let (head, tail) = PutTimesRequest.encode().map_err(|_| MemberFailureKind::Malformed)?.into_parts();
     let (head, tail) = link.request(head, tail).await.map_err(|_| link.silence())?;
     match PutTimes::decode_parts(head.clone(), tail.clone()) {
@@ -148,7 +150,7 @@ async fn put_times(slot: &MemberHandle, patience: Duration) -> Result<Option<Put
         Err(_) => match Response::decode_parts(head, tail) {
             Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed })) => Ok(None),
             Ok(Response::Refused(refusal)) => Err(MemberFailureKind::Refused(refusal)),
-            Ok(Response::Answered { .. }) | Err(_) => Err(MemberFailureKind::Malformed),
+            Ok(Response::Success { .. }) | Err(_) => Err(MemberFailureKind::Malformed),
         },
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use blockraft_protocol::client::swarm::{FetchStatus, SwarmResult, SwarmFailureKind, SwarmOperation};
+use blockraft_protocol::client::swarm::{FetchStatus, SwarmFailureKind, SwarmOperation, SwarmResult};
 use blockraft_protocol::client::{GiveUpReason, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
@@ -15,8 +15,8 @@ use tokio::time::Instant;
 use crate::attempts::RetryState;
 use crate::client::Client;
 use crate::pins::{DagError, failure};
-use crate::pool::{MemberResponse, AskError, AttemptError, RequestKind};
-use crate::typed_request::{TypedRequest, DecodedResponse};
+use crate::pool::{AskError, AttemptError, MemberResponse, RequestKind};
+use crate::typed_request::{DecodedResponse, TypedRequest};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// Why a request about fetches, IPNS keys or names failed.
@@ -27,12 +27,12 @@ pub enum SwarmError {
     #[error(transparent)]
     Cluster(#[from] DagError),
     /// The member that has to do it can't be asked.
-    #[error("node {node} is away: {trouble}")]
+    #[error("node {node} is away: {failure}")]
     Away {
         /// The member.
         node: NodeId,
         /// What happened.
-        trouble: MemberFailureKind,
+        failure: MemberFailureKind,
     },
     /// Each member is down, or lacks a setting.
     #[error("no member can do this ({})", reasons.join("; "))]
@@ -102,7 +102,7 @@ impl Client {
         let name = ["/ipns/", "ipns://"].iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
         let (name, below) = name.split_at(name.find('/').unwrap_or(name.len()));
         match self.ask_any(&SwarmOperation::Resolve { name: name.to_owned(), may_be_cached }).await? {
-            MemberResponse { answer: SwarmResult::Resolved { path, ttl_seconds }, .. } => {
+            MemberResponse { result: SwarmResult::Resolved { path, ttl_seconds }, .. } => {
                 let start = if below.is_empty() { &path } else { path.trim_end_matches('/') };
                 Ok(ResolvedName { path: format!("{start}{below}"), ttl: Duration::from_secs(ttl_seconds) })
             }
@@ -116,8 +116,10 @@ impl Client {
         let (mut attempts, mut declined, begun) = (RetryState::new(time_max), BTreeSet::new(), Instant::now());
         loop {
             let (node, cause) = match self.pool.ask(operation, kind, &mut attempts).await {
-                Ok(MemberResponse { node, answer: SwarmResult::Failed(SwarmFailureKind::Off, cause) }) => (node, cause),
-                Ok(MemberResponse { node, answer }) => return Ok(MemberResponse { node, answer: succeeded(node, answer)? }),
+                Ok(MemberResponse { node, result: SwarmResult::Failed(SwarmFailureKind::Off, cause) }) => (node, cause),
+                Ok(MemberResponse { node, result }) => {
+                    return Ok(MemberResponse { node, result: succeeded(node, result)? });
+                }
                 Err(AskError::TooLarge(error)) => return Err(SwarmError::Invalid { reason: error.to_string() }),
                 Err(error) => return Err(failure(error).into()),
             };
@@ -128,12 +130,12 @@ impl Client {
                 continue;
             }
             // A second answer: all members were asked. Go on only for one that may yet take the request.
-            let mut others = attempts.unavailable(&self.pool.roster.slots()).members;
-            let reasons = others.iter().map(|member| format!("node {}: {}", member.node, member.trouble));
+            let mut others = attempts.unavailable(&self.pool.known_members.slots()).members;
+            let reasons = others.iter().map(|member| format!("node {}: {}", member.node, member.failure));
             let reasons = reasons.collect();
-            others.retain(|member| !matches!(member.trouble, MemberFailureKind::Declined { .. }));
+            others.retain(|member| !matches!(member.failure, MemberFailureKind::Declined { .. }));
             let is_dialled = begun.elapsed() < self.pool.options.connect_time_max
-                && others.iter().any(|member| matches!(member.trouble, MemberFailureKind::Connecting));
+                && others.iter().any(|member| matches!(member.failure, MemberFailureKind::Connecting));
             if !is_dialled && (Unavailable { members: others }).is_unreachable() {
                 return Err(SwarmError::NoMember { reasons });
             }
@@ -142,11 +144,15 @@ impl Client {
 
     /// Asks one member, once.
     pub(crate) async fn ask_member(&self, node: NodeId, operation: &SwarmOperation) -> Result<SwarmResult, SwarmError> {
-        let slot = self.pool.roster.slot(node).ok_or(SwarmError::Away { node, trouble: MemberFailureKind::NoAnswer })?;
+        let slot = self
+            .pool
+            .known_members
+            .slot(node)
+            .ok_or(SwarmError::Away { node, failure: MemberFailureKind::NoResponse })?;
         let ((kind, time_max), begun) = (self.manner(operation), Instant::now());
         loop {
             return Err(match self.pool.attempt(&slot, operation, kind, begun + time_max).await {
-                Ok(answer) => return succeeded(node, answer),
+                Ok(result) => return succeeded(node, result),
                 // The dial goes on.
                 Err(AttemptError::Elsewhere(MemberFailureKind::Connecting))
                     if begun.elapsed() < self.pool.options.connect_time_max.min(time_max) =>
@@ -157,8 +163,10 @@ impl Client {
                 Err(AttemptError::Refused(reason)) => DagError::Refused { node, reason }.into(),
                 Err(AttemptError::Unknown(_)) if kind != RequestKind::Read => DagError::Unknown { node }.into(),
                 Err(
-                    AttemptError::Elsewhere(trouble) | AttemptError::Later(trouble) | AttemptError::Unknown(trouble),
-                ) => SwarmError::Away { node, trouble },
+                    AttemptError::Elsewhere(failure_kind)
+                    | AttemptError::Later(failure_kind)
+                    | AttemptError::Unknown(failure_kind),
+                ) => SwarmError::Away { node, failure: failure_kind },
                 Err(AttemptError::TooLarge(error)) => SwarmError::Invalid { reason: error.to_string() },
             });
         }
@@ -185,10 +193,10 @@ pub(crate) const fn unexpected(node: NodeId) -> SwarmError {
     SwarmError::Cluster(DagError::Unexpected { node })
 }
 
-fn succeeded(node: NodeId, answer: SwarmResult) -> Result<SwarmResult, SwarmError> {
-    match answer {
+fn succeeded(node: NodeId, result: SwarmResult) -> Result<SwarmResult, SwarmError> {
+    match result {
         SwarmResult::Failed(fault, cause) => Err(SwarmError::Failed { node, fault, cause }),
-        answer => Ok(answer),
+        result => Ok(result),
     }
 }
 
@@ -199,13 +207,13 @@ impl TypedRequest for SwarmOperation {
         self.encode()
     }
 
-    fn answer_bytes(&self) -> u64 {
+    fn response_bytes(&self) -> u64 {
         0
     }
 
     fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<SwarmResult>> {
-        if let Ok((position, answer)) = SwarmResult::decode_parts(head.clone(), tail.clone()) {
-            return Some(DecodedResponse::Answered { position, answer });
+        if let Ok((position, result)) = SwarmResult::decode_parts(head.clone(), tail.clone()) {
+            return Some(DecodedResponse::Success { position, result });
         }
         let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
         Some(DecodedResponse::Refused(refusal))

@@ -2,18 +2,18 @@
 
 mod bucket;
 mod connecting;
+mod credentials_dir;
 mod duplicates;
 mod exports;
 mod failover;
-mod credentials_dir;
-mod write_batcher;
 mod leader_route;
 mod members;
 mod outcomes;
+mod partial_outcomes;
 mod progress;
 mod quic;
 mod reads;
 mod references;
 mod scripted;
-mod partial_outcomes;
 mod swarm;
+mod write_batcher;

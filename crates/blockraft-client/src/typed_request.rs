@@ -1,7 +1,7 @@
 //! Requests with the types of their answers.
 
 use blockraft_protocol::client::{
-    OperationResult, DagResult, DagOperation, DagRequest, DagResponse, Operation, Refusal, Request, Response,
+    DagOperation, DagRequest, DagResponse, DagResult, Operation, OperationResult, Refusal, Request, Response,
     UnverifiedBlock,
 };
 use blockraft_types::Position;
@@ -16,7 +16,7 @@ pub(crate) trait TypedRequest: Sync {
     fn encode(&self, position: Position) -> Result<Frame, EncodeError>;
 
     /// The approximate number of bytes of blocks in the answer.
-    fn answer_bytes(&self) -> u64;
+    fn response_bytes(&self) -> u64;
 
     /// The blocks that the node has to pass on to its peers.
     fn blocks(&self) -> &[UnverifiedBlock] {
@@ -25,7 +25,7 @@ pub(crate) trait TypedRequest: Sync {
 
     /// Whether the node may need blocks from a bucket for the answer.
     fn reads_blocks(&self) -> bool {
-        0 < self.answer_bytes()
+        0 < self.response_bytes()
     }
 
     /// The number of writes, if the request is short, may be repeated, and has only deletes or blocks of at most
@@ -44,7 +44,7 @@ pub(crate) trait TypedRequest: Sync {
 /// A response of a node.
 #[derive(Debug)]
 pub(crate) enum DecodedResponse<A> {
-    Answered { position: Position, answer: A },
+    Success { position: Position, result: A },
     Refused(Refusal),
 }
 
@@ -55,9 +55,9 @@ impl TypedRequest for Operation {
         Request { position, operation: self.clone() }.encode()
     }
 
-    fn answer_bytes(&self) -> u64 {
+    fn response_bytes(&self) -> u64 {
         match self {
-            Self::Get { multihashes, .. } => (multihashes.len() as u64 * GOT_BLOCK_BYTES).min(ANSWER_BYTES),
+            Self::Get { multihashes, .. } => (multihashes.len() as u64 * GOT_BLOCK_BYTES).min(RESPONSE_BYTES),
             _ => 0,
         }
     }
@@ -83,11 +83,11 @@ impl TypedRequest for Operation {
 
     fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<OperationResult>> {
         match Response::decode_parts(head, tail) {
-            Ok(Response::Answered { position, answer }) if fits(self, &answer) => {
-                Some(DecodedResponse::Answered { position, answer })
+            Ok(Response::Success { position, result }) if fits(self, &result) => {
+                Some(DecodedResponse::Success { position, result })
             }
             Ok(Response::Refused(refusal)) => Some(DecodedResponse::Refused(refusal)),
-            Ok(Response::Answered { .. }) | Err(_) => None,
+            Ok(Response::Success { .. }) | Err(_) => None,
         }
     }
 
@@ -103,7 +103,7 @@ impl TypedRequest for DagOperation {
         DagRequest { position, operation: self.clone() }.encode()
     }
 
-    fn answer_bytes(&self) -> u64 {
+    fn response_bytes(&self) -> u64 {
         0
     }
 
@@ -114,7 +114,7 @@ impl TypedRequest for DagOperation {
 
     fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<DagResult>> {
         match DagResponse::decode_parts(head, tail).ok()? {
-            DagResponse::Answered { position, answer } => Some(DecodedResponse::Answered { position, answer }),
+            DagResponse::Success { position, result } => Some(DecodedResponse::Success { position, result }),
             DagResponse::Refused(refusal) => Some(DecodedResponse::Refused(refusal)),
         }
     }
@@ -125,13 +125,15 @@ impl TypedRequest for DagOperation {
 }
 
 /// Whether the answer matches the request: the same kind, with an outcome for each block.
-fn fits(operation: &Operation, answer: &OperationResult) -> bool {
-    match (operation, answer) {
+fn fits(operation: &Operation, result: &OperationResult) -> bool {
+    match (operation, result) {
         (Operation::Put { blocks } | Operation::PutInSession { blocks, .. }, OperationResult::Put { outcomes }) => {
             blocks.len() == outcomes.len()
         }
         (Operation::Get { multihashes, .. }, OperationResult::Get { blocks }) => multihashes.len() == blocks.len(),
-        (Operation::Stat { multihashes, .. }, OperationResult::Stat { presences }) => multihashes.len() == presences.len(),
+        (Operation::Stat { multihashes, .. }, OperationResult::Stat { presences }) => {
+            multihashes.len() == presences.len()
+        }
         (
             Operation::Delete { multihashes } | Operation::DeleteInSession { multihashes, .. },
             OperationResult::Delete { outcomes },
@@ -141,7 +143,10 @@ fn fits(operation: &Operation, answer: &OperationResult) -> bool {
             !matches!((cursor, next), (Some(from), Some(next)) if next.after <= from.after)
         }
         (Operation::Status, OperationResult::Status(_))
-        | (Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_), OperationResult::ChangeMembers { .. })
+        | (
+            Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_),
+            OperationResult::ChangeMembers { .. },
+        )
         | (Operation::OpenSession, OperationResult::SessionOpened { .. }) => true,
         (
             Operation::Put { .. }
@@ -172,27 +177,27 @@ const SMALL_WRITES_BYTES_MAX: usize = 64 << 10;
 const GOT_BLOCK_BYTES: u64 = 2 << 20;
 
 /// The most bytes of blocks in an answer; further blocks are left out.
-const ANSWER_BYTES: u64 = 8 << 20;
+const RESPONSE_BYTES: u64 = 8 << 20;
 
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{HashCode, Multihash};
-    use blockraft_protocol::client::{OperationResult, DeleteOutcome, Operation, Response};
+    use blockraft_protocol::client::{DeleteOutcome, Operation, OperationResult, Response};
     use blockraft_test_inputs::check_parser;
     use blockraft_types::Position;
     use bytes::Bytes;
 
-    use super::{TypedRequest, DecodedResponse};
+    use super::{DecodedResponse, TypedRequest};
 
     #[test]
     fn mutated_responses_are_taken_only_with_an_outcome_for_each_block() {
         let request = Operation::Delete { multihashes: vec![Multihash::of(HashCode::Sha2_256, b"a"); 2] };
-        let answer = OperationResult::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] };
-        let sample = Response::Answered { position: Position::ZERO, answer }.encode().unwrap().into_contiguous();
+        let result = OperationResult::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] };
+        let sample = Response::Success { position: Position::ZERO, result }.encode().unwrap().into_contiguous();
         check_parser(&[sample], |bytes| {
             let reply = request.read(Bytes::copy_from_slice(bytes), Bytes::new());
-            let Some(DecodedResponse::Answered { answer, .. }) = reply else { return false };
-            assert!(matches!(&answer, OperationResult::Delete { outcomes } if outcomes.len() == 2), "{answer:?}");
+            let Some(DecodedResponse::Success { result, .. }) = reply else { return false };
+            assert!(matches!(&result, OperationResult::Delete { outcomes } if outcomes.len() == 2), "{result:?}");
             true
         });
     }

@@ -9,10 +9,10 @@ pub use blockraft_blocks::hash::UnsupportedHash;
 pub use blockraft_blocks::multihash::ParseMultihashError;
 pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
 pub use blockraft_files::{AccessError, BlockAccess, PinTarget};
-pub use blockraft_protocol::client::dag::{PinNote, DagNodeId};
+pub use blockraft_protocol::client::dag::{DagNodeId, PinNote};
 pub use blockraft_protocol::client::{
-    Connection, DumpResult, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
-    QuorumReserve, RetryElsewhereReason, RetryLaterReason,
+    Connection, DumpOperation, DumpResult, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus,
+    QuorumReserve, Refusal, RetryElsewhereReason, RetryLaterReason,
 };
 pub use blockraft_transport::PeerAddress;
 pub use blockraft_transport::address::ParseAddressError;

@@ -24,7 +24,7 @@ pub struct MemberFailure {
     /// The member's address.
     pub address: PeerAddress,
     /// The kind of failure.
-    pub trouble: MemberFailureKind,
+    pub failure: MemberFailureKind,
 }
 
 /// The kinds of failures of a member.
@@ -41,7 +41,7 @@ pub enum MemberFailureKind {
     #[error("no connection yet")]
     Connecting,
     /// Another node answers at the address.
-    #[error("{}", who_answers(*found))]
+    #[error("{}", describe_responder(*found))]
     OtherNode {
         /// The node that answered.
         found: NodeId,
@@ -51,7 +51,7 @@ pub enum MemberFailureKind {
     LostKey,
     /// No answer came, or the connection ended.
     #[error("no answer")]
-    NoAnswer,
+    NoResponse,
     /// The member was too busy.
     #[error("the node is busy")]
     Busy,
@@ -104,7 +104,7 @@ impl MemberFailureKind {
                 | Self::Bucket { .. }
                 | Self::Declined { .. }
         );
-        told && matches!(later, Self::NoAnswer | Self::Busy | Self::Connecting)
+        told && matches!(later, Self::NoResponse | Self::Busy | Self::Connecting)
     }
 }
 
@@ -112,13 +112,13 @@ impl Unavailable {
     /// Whether no member could even be connected: the cluster is down, or the addresses are wrong.
     #[must_use]
     pub fn is_unreachable(&self) -> bool {
-        self.members.iter().all(|member| match member.trouble {
+        self.members.iter().all(|member| match member.failure {
             MemberFailureKind::NobodyListens
             | MemberFailureKind::Connect(_)
             | MemberFailureKind::Connecting
             | MemberFailureKind::OtherNode { .. }
             | MemberFailureKind::LostKey => true,
-            MemberFailureKind::NoAnswer
+            MemberFailureKind::NoResponse
             | MemberFailureKind::Busy
             | MemberFailureKind::Refused(_)
             | MemberFailureKind::Unreadable
@@ -134,12 +134,14 @@ impl Unavailable {
     /// Whether no member gave any sign of life, not even a refusal or the certificate of another cluster.
     #[must_use]
     pub fn is_silent(&self) -> bool {
-        self.members.iter().all(|member| match &member.trouble {
+        self.members.iter().all(|member| match &member.failure {
             MemberFailureKind::NobodyListens | MemberFailureKind::Connecting => true,
-            MemberFailureKind::Connect(error) => matches!(**error, ConnectError::Dial { .. } | ConnectError::TimedOut { .. }),
+            MemberFailureKind::Connect(error) => {
+                matches!(**error, ConnectError::Dial { .. } | ConnectError::TimedOut { .. })
+            }
             MemberFailureKind::OtherNode { .. }
             | MemberFailureKind::LostKey
-            | MemberFailureKind::NoAnswer
+            | MemberFailureKind::NoResponse
             | MemberFailureKind::Busy
             | MemberFailureKind::Refused(_)
             | MemberFailureKind::Unreadable
@@ -154,7 +156,7 @@ impl Unavailable {
     #[doc(hidden)]
     #[must_use]
     pub fn may_lack_space(&self) -> bool {
-        self.members.iter().any(|member| member.trouble.may_lack_space())
+        self.members.iter().any(|member| member.failure.may_lack_space())
     }
 
     /// The message without the list of members.
@@ -172,7 +174,7 @@ impl fmt::Display for Unavailable {
         f.write_str(self.outline())?;
         for (number, member) in self.members.iter().enumerate() {
             let separator = if number == 0 { " (" } else { "; " };
-            write!(f, "{separator}node {} at {}: {}", member.node, member.address, member.trouble)?;
+            write!(f, "{separator}node {} at {}: {}", member.node, member.address, member.failure)?;
         }
         if self.members.is_empty() { Ok(()) } else { f.write_str(")") }
     }
@@ -191,7 +193,7 @@ fn chain(error: &dyn std::error::Error) -> String {
 }
 
 /// A member on an empty volume has the id 0 until its admission.
-fn who_answers(found: NodeId) -> String {
+fn describe_responder(found: NodeId) -> String {
     match found {
         NodeId(0) => "a member waits there on an empty volume; see `blockraft members admit --help`".to_owned(),
         _ => format!("node {found} answers there"),

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation};
+use blockraft_protocol::client::{GiveUpReason, Operation, OperationResult};
 use blockraft_types::RequestId;
 use tokio::time::timeout_at;
 
 use crate::attempts::RetryState;
-use crate::pool::{MemberResponse, AskError, MemberPool, RequestKind};
-use crate::typed_request::TypedRequest;
+use crate::pool::{AskError, MemberPool, MemberResponse, RequestKind};
 use crate::session::{PendingCommands, Session};
+use crate::typed_request::TypedRequest;
 
 impl MemberPool {
     /// Has one command per block, or one command without blocks, carried out, once. `operation` builds the request from the turn of the first command.
@@ -22,11 +22,11 @@ impl MemberPool {
         operation: impl Fn(RequestId) -> Q,
         attempts: &mut RetryState,
     ) -> Result<MemberResponse<Q::Output>, AskError> {
-        self.write_keeping_turns(names, operation, attempts).await.map_err(|(error, _)| error)
+        self.write_keeping_request_ids(names, operation, attempts).await.map_err(|(error, _)| error)
     }
 
     /// Like [`write`](Self::write). After an error, the caller may ask about the turns until it drops them.
-    pub(crate) async fn write_keeping_turns<Q: TypedRequest>(
+    pub(crate) async fn write_keeping_request_ids<Q: TypedRequest>(
         self: &Arc<Self>,
         names: &[Multihash],
         operation: impl Fn(RequestId) -> Q,
@@ -38,13 +38,13 @@ impl MemberPool {
             let Ok(begun) = begun else {
                 return Err((AskError::Unavailable(self.too_late(attempts)), None));
             };
-            let turn = begun.turn();
-            match self.ask(&operation(turn), RequestKind::Repeatable, attempts).await {
+            let request_id = begun.request_id();
+            match self.ask(&operation(request_id), RequestKind::Repeatable, attempts).await {
                 // After an earlier attempt with an unknown outcome, the error would be `Unknown`.
                 Err(AskError::Refused { reason: GiveUpReason::SessionExpired, .. }) => self.forget(&session).await,
-                Ok(answered) => {
-                    begun.answered(turn);
-                    return Ok(answered);
+                Ok(response) => {
+                    begun.mark_responded(request_id);
+                    return Ok(response);
                 }
                 Err(error) => return Err((error, Some(begun))),
             }
@@ -60,7 +60,7 @@ impl MemberPool {
             return Ok(Arc::clone(session));
         }
         // A retry may open a second session; the unused session expires.
-        match self.ask(&Operation::OpenSession, RequestKind::Read, attempts).await?.answer {
+        match self.ask(&Operation::OpenSession, RequestKind::Read, attempts).await?.result {
             OperationResult::SessionOpened { session } => {
                 tracing::debug!(%session, "session_opened");
                 let session = Arc::new(Session::new(session));

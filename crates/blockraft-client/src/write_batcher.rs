@@ -26,7 +26,7 @@ pub(crate) struct WriteBatcher<T, O> {
 
 /// How a client `C` carries out writes of one kind.
 pub(crate) struct BatchedWriteKind<C: 'static, T: 'static, O: 'static> {
-    pub(crate) gathering: fn(&C) -> &WriteBatcher<T, O>,
+    pub(crate) write_batcher: fn(&C) -> &WriteBatcher<T, O>,
     /// The name of the block to write.
     pub(crate) name: fn(&T) -> Multihash,
     /// Writes all items in one request, before the deadline. Returns an outcome per item, in the order given.
@@ -65,7 +65,7 @@ struct QueuedWrite<T, O> {
     since: Instant,
     deadline: Instant,
     item: T,
-    asker: oneshot::Sender<O>,
+    requester: oneshot::Sender<O>,
 }
 
 /// A request under way for several callers, with the writes `first` to `last`.
@@ -74,7 +74,7 @@ struct SharedRequest {
     first: u64,
     last: u64,
     /// Blocks of abandoned writes, which go on for the other callers.
-    given_up: Vec<Multihash>,
+    abandoned: Vec<Multihash>,
 }
 
 /// A place among the requests, for a single write. On drop, waiting writes take the place over.
@@ -89,12 +89,12 @@ struct BatchSender<C: BatchingClient, T: Send + 'static, O: Send + 'static> {
     kind: &'static BatchedWriteKind<C, T, O>,
     /// The first number of the shared request under way.
     sending: Option<u64>,
-    has_place: bool,
+    has_permit: bool,
 }
 
 /// A caller whose write waits or is part of a shared request. Dropping the caller abandons the write.
 struct WriteCaller<'a, T, O> {
-    gathering: &'a WriteBatcher<T, O>,
+    write_batcher: &'a WriteBatcher<T, O>,
     number: u64,
     name: Multihash,
 }
@@ -117,24 +117,24 @@ impl<T, O> Default for WriteBatcher<T, O> {
 impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C, T, O> {
     /// Writes `item`: alone if a place for a request is free, otherwise with others.
     pub(crate) async fn carry_out(&'static self, client: &C, item: T, deadline: Instant) -> O {
-        let gathering = (self.gathering)(client);
+        let write_batcher = (self.write_batcher)(client);
         let name = (self.name)(&item);
-        let (asker, mut outcome) = oneshot::channel();
-        let caller = match gathering.enter(item, asker, deadline) {
+        let (requester, mut outcome) = oneshot::channel();
+        let caller = match write_batcher.enter(item, requester, deadline) {
             Ok(item) => {
-                let _place = BatchPermit { client, kind: self };
+                let _index = BatchPermit { client, kind: self };
                 let mut outcomes = (self.write)(client.clone(), vec![item], deadline).await;
                 return outcomes.pop().expect("one write has one outcome");
             }
-            Err(number) => WriteCaller { gathering, number, name },
+            Err(number) => WriteCaller { write_batcher, number, name },
         };
-        if gathering.is_one_more_full() {
+        if write_batcher.is_one_more_full() {
             tokio::spawn(BatchSender::new(client.clone(), self).run());
         }
         let outcome = match timeout(WAIT_MAX, &mut outcome).await {
             Ok(outcome) => outcome,
             Err(_elapsed) => {
-                if gathering.needs_one_more(caller.number) {
+                if write_batcher.needs_one_more(caller.number) {
                     tokio::spawn(BatchSender::new(client.clone(), self).run());
                 }
                 // The request ends at the last deadline of its callers, and then tells whether it was ever sent.
@@ -151,32 +151,32 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C
 impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchSender<C, T, O> {
     /// Takes over a place among the requests.
     const fn new(client: C, kind: &'static BatchedWriteKind<C, T, O>) -> Self {
-        Self { client, kind, sending: None, has_place: true }
+        Self { client, kind, sending: None, has_permit: true }
     }
 
     /// Sends waiting writes until none are left.
     async fn run(mut self) {
-        let gathering = (self.kind.gathering)(&self.client);
+        let write_batcher = (self.kind.write_batcher)(&self.client);
         loop {
             // The callers of the last request may now have their next writes ready.
             yield_now().await;
-            let Some((first, writes)) = gathering.next_request() else {
-                self.has_place = false;
+            let Some((first, writes)) = write_batcher.next_request() else {
+                self.has_permit = false;
                 return;
             };
             self.sending = Some(first);
             let deadline = writes.iter().map(|write| write.deadline).max().unwrap_or_else(Instant::now);
-            let (items, mut askers): (Vec<_>, Vec<_>) =
-                writes.into_iter().map(|write| (write.item, write.asker)).unzip();
+            let (items, mut requesters): (Vec<_>, Vec<_>) =
+                writes.into_iter().map(|write| (write.item, write.requester)).unzip();
             let outcomes = tokio::select! {
                 outcomes = (self.kind.write)(self.client.clone(), items, deadline) => outcomes,
-                () = all_gone(&mut askers) => Vec::new(),
+                () = all_gone(&mut requesters) => Vec::new(),
             };
             self.sending = None;
-            gathering.end(first);
-            for (asker, outcome) in askers.into_iter().zip(outcomes) {
+            write_batcher.end(first);
+            for (requester, outcome) in requesters.into_iter().zip(outcomes) {
                 // The caller may be gone.
-                let _ = asker.send(outcome);
+                let _ = requester.send(outcome);
             }
         }
     }
@@ -188,13 +188,13 @@ impl<T, O> WriteBatcher<T, O> {
     ///
     /// An abandoned write must be over once a later write of the same block is done, so the later write begins only
     /// afterwards.
-    pub(crate) async fn without_given_up(&self, names: &[Multihash], deadline: Instant) -> bool {
+    pub(crate) async fn without_abandoned(&self, names: &[Multihash], deadline: Instant) -> bool {
         loop {
             let mut ended = pin!(self.ended.notified());
             // Enabled before the check, so that no end is missed.
             ended.as_mut().enable();
-            let is_ours = |given_up: &Multihash| names.contains(given_up);
-            if !self.state.lock().shared.iter().any(|shared| shared.given_up.iter().any(is_ours)) {
+            let is_ours = |abandoned: &Multihash| names.contains(abandoned);
+            if !self.state.lock().shared.iter().any(|shared| shared.abandoned.iter().any(is_ours)) {
                 return true;
             }
             if timeout_at(deadline, ended).await.is_err() {
@@ -204,7 +204,7 @@ impl<T, O> WriteBatcher<T, O> {
     }
 
     /// Takes a place for a request with this write alone, or queues the write under a number.
-    fn enter(&self, item: T, asker: oneshot::Sender<O>, deadline: Instant) -> Result<T, u64> {
+    fn enter(&self, item: T, requester: oneshot::Sender<O>, deadline: Instant) -> Result<T, u64> {
         let mut state = self.state.lock();
         let is_light = state.requests == state.alone && state.alone < ALONE_MAX && state.waiting.is_empty();
         if is_light || state.requests < state.requests_max() {
@@ -214,7 +214,7 @@ impl<T, O> WriteBatcher<T, O> {
         }
         let number = state.next;
         state.next += 1;
-        state.waiting.push_back(QueuedWrite { number, since: Instant::now(), deadline, item, asker });
+        state.waiting.push_back(QueuedWrite { number, since: Instant::now(), deadline, item, requester });
         Err(number)
     }
 
@@ -230,7 +230,7 @@ impl<T, O> WriteBatcher<T, O> {
     /// Takes a place beyond the bound if the write still waits and no other caller has taken the additional place.
     fn needs_one_more(&self, number: u64) -> bool {
         let mut state = self.state.lock();
-        let needs = !state.is_one_more && state.place_of(number).is_some();
+        let needs = !state.is_one_more && state.queue_index_of(number).is_some();
         if needs {
             state.is_one_more = true;
             state.late_at = Some(Instant::now());
@@ -253,7 +253,7 @@ impl<T, O> WriteBatcher<T, O> {
             state.requests -= 1;
             return None;
         };
-        state.shared.push(SharedRequest { first, last, given_up: Vec::new() });
+        state.shared.push(SharedRequest { first, last, abandoned: Vec::new() });
         Some((first, state.waiting.drain(..count).collect()))
     }
 
@@ -270,14 +270,14 @@ impl<T, O> BatcherState<T, O> {
     }
 
     /// The index of a write in the queue, if it still waits.
-    fn place_of(&self, number: u64) -> Option<usize> {
+    fn queue_index_of(&self, number: u64) -> Option<usize> {
         self.waiting.binary_search_by_key(&number, |waiting| waiting.number).ok()
     }
 }
 
 impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchPermit<'_, C, T, O> {
     fn drop(&mut self) {
-        let mut state = (self.kind.gathering)(self.client).state.lock();
+        let mut state = (self.kind.write_batcher)(self.client).state.lock();
         state.alone -= 1;
         match Handle::try_current() {
             Ok(runtime) if !state.waiting.is_empty() => {
@@ -293,12 +293,12 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchPerm
 
 impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchSender<C, T, O> {
     fn drop(&mut self) {
-        let gathering = (self.kind.gathering)(&self.client);
+        let write_batcher = (self.kind.write_batcher)(&self.client);
         if let Some(first) = self.sending {
-            gathering.end(first);
+            write_batcher.end(first);
         }
-        if self.has_place {
-            let mut state = gathering.state.lock();
+        if self.has_permit {
+            let mut state = write_batcher.state.lock();
             state.requests -= 1;
             // The ended request may have been the additional one.
             state.is_one_more = false;
@@ -308,23 +308,23 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchSend
 
 impl<T, O> Drop for WriteCaller<'_, T, O> {
     fn drop(&mut self) {
-        let mut state = self.gathering.state.lock();
-        if let Some(place) = state.place_of(self.number) {
-            state.waiting.remove(place);
+        let mut state = self.write_batcher.state.lock();
+        if let Some(index) = state.queue_index_of(self.number) {
+            state.waiting.remove(index);
             return;
         }
         let is_ours = |shared: &&mut SharedRequest| (shared.first..=shared.last).contains(&self.number);
         // Ended requests are no longer in the list.
         if let Some(shared) = state.shared.iter_mut().find(is_ours) {
-            shared.given_up.push(self.name);
+            shared.abandoned.push(self.name);
         }
     }
 }
 
 /// Waits until all callers are gone.
-async fn all_gone<O>(askers: &mut [oneshot::Sender<O>]) {
-    for asker in askers {
-        asker.closed().await;
+async fn all_gone<O>(requesters: &mut [oneshot::Sender<O>]) {
+    for requester in requesters {
+        requester.closed().await;
     }
 }
 
@@ -350,12 +350,12 @@ mod tests {
     use blockraft_blocks::{HashCode, Multihash};
     use tokio::sync::oneshot;
 
-    use super::{ALONE_MAX, WriteBatcher, Instant, BatchedWriteKind, BatchSender};
+    use super::{ALONE_MAX, BatchSender, BatchedWriteKind, Instant, WriteBatcher};
 
     type Numbers = WriteBatcher<usize, ()>;
 
     static KIND: BatchedWriteKind<Arc<Numbers>, usize, ()> = BatchedWriteKind {
-        gathering: |client| client,
+        write_batcher: |client| client,
         name: |number| Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()),
         write: |_, numbers, _| Box::pin(async move { vec![(); numbers.len()] }),
         overtime: std::time::Duration::ZERO,

@@ -39,13 +39,13 @@ async fn main() -> Result<()> {
     let (sender, mut lines) = tokio::sync::mpsc::channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|line| sender.blocking_send(line)));
     while let Some(line) = tokio::select! { line = lines.recv() => line, reason = node.stopped() => bail!(reason) } {
-        println!("{}", answer(&node, line?.trim()).await.unwrap_or_else(describe));
+        println!("{}", respond(&node, line?.trim()).await.unwrap_or_else(describe));
     }
     node.shutdown().await;
     Ok(())
 }
 
-async fn answer(node: &RaftNode<Store>, line: &str) -> Result<String> {
+async fn respond(node: &RaftNode<Store>, line: &str) -> Result<String> {
     Ok(match line.splitn(3, ' ').collect::<Vec<_>>()[..] {
         ["set", key, value] => format!("was {:?}", node.append_entry((key.into(), value.into())).await?),
         ["get", key] => format!("{:?}", node.read(|store| store.0.get(key).cloned()).await?),

@@ -116,14 +116,14 @@ pub(crate) struct AddressReporter {
 
 /// Connects to members at the addresses in the file, and reports this node's address to the cluster, until the file has
 /// no entries left.
-pub(crate) async fn spread(newcomer: AddressReporter) {
-    let AddressReporter { path, node, ourselves: (ourselves, incarnation), transport, pending } = newcomer;
+pub(crate) async fn spread(reporter: AddressReporter) {
+    let AddressReporter { path, node, ourselves: (ourselves, incarnation), transport, pending } = reporter;
     let memberships = node.memberships();
     let before = memberships.borrow().membership.clone();
     for round in 0_u32.. {
         let known = memberships.borrow().membership.clone();
-        let (place, earlier, now) = (path.clone(), before.clone(), known.clone());
-        let told = match spawn_blocking(move || strike_out(&place, ourselves, &earlier, &now)).await {
+        let (file_path, earlier, now) = (path.clone(), before.clone(), known.clone());
+        let told = match spawn_blocking(move || strike_out(&file_path, ourselves, &earlier, &now)).await {
             Ok(Ok(told)) => told,
             Ok(Err(error)) => return warn!(error = &error as &dyn std::error::Error, "addresses_not_told"),
             // The runtime is shutting down.
@@ -181,11 +181,12 @@ fn dial<'a>(
 ) {
     let peers = transport.peers();
     let is_connected = |node| peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
-    let turn =
-        round.checked_sub(2 * ROUNDS_PER_TURN).map_or(round / ROUNDS_PER_TURN, |later| later / ROUNDS_PER_LATER_TURN);
+    let attempt = round
+        .checked_sub(2 * ROUNDS_PER_ATTEMPT)
+        .map_or(round / ROUNDS_PER_ATTEMPT, |later| later / ROUNDS_PER_LATER_ATTEMPT);
     for (node, address) in told.filter(|(node, _)| !is_connected(**node)) {
         let said = known.addresses.get(node).and_then(|said| said.parse().ok());
-        let address = said.filter(|_| turn % 2 == 1).unwrap_or_else(|| address.clone());
+        let address = said.filter(|_| attempt % 2 == 1).unwrap_or_else(|| address.clone());
         transport.set_peer(*node, Some(address));
     }
 }
@@ -208,10 +209,10 @@ const FILE: &str = "addresses.toml";
 const ROUND: Duration = Duration::from_secs(1);
 
 /// How many rounds an address is tried before the other one: a dial over a long distance takes a while.
-const ROUNDS_PER_TURN: u32 = 4;
+const ROUNDS_PER_ATTEMPT: u32 = 4;
 
 /// The same once both addresses have failed: a lookup takes five seconds for each name server that is down.
-const ROUNDS_PER_LATER_TURN: u32 = 12;
+const ROUNDS_PER_LATER_ATTEMPT: u32 = 12;
 
 #[cfg(test)]
 mod tests;

@@ -24,20 +24,20 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use crate::address::NO_PEERS;
+use crate::address_file::MemberAddresses;
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::DataDir;
 use crate::error::{ErrorKind, OrKind, Removed, ServerError};
 use crate::history::second_cluster::ObservedPolicy;
 use crate::parts::custom::{CustomParts, TransportContext};
 use crate::parts::file_watch::FileWatch;
-use crate::parts::stores::{StoreLimits, OpenedStores};
+use crate::parts::stores::{OpenedStores, StoreLimits};
 use crate::rebuild::watch::demand_rebuild;
 use crate::rehearsal::{self, ReadOnly};
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::stored_fence::StoredFence;
-use crate::address_file::MemberAddresses;
-use crate::{revoked_keys, address_file};
+use crate::{address_file, revoked_keys};
 
 /// A started node and its surroundings.
 pub(crate) struct AssembledNode {
@@ -76,8 +76,8 @@ pub(crate) async fn assemble(
     let config = node_config(directory, settings, raft)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
     let stored_fence = StoredFence::read(directory).or_kind(ErrorKind::Storage)?;
-    let room = StoreLimits { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
-    let reserve_bytes = if custom.stores.blocks.is_some() { 0 } else { room.reserve_or_default() };
+    let limits = StoreLimits { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
+    let reserve_bytes = if custom.stores.blocks.is_some() { 0 } else { limits.reserve_or_default() };
     let mut opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
     let is_rehearsal = rehearsal::is_marked(directory).or_kind(ErrorKind::Storage)?;
     if is_rehearsal {
@@ -85,7 +85,7 @@ pub(crate) async fn assemble(
         opener = Arc::new(ReadOnly(opener));
     }
     let OpenedStores { log, blocks, table, file_watch, record, damage, catalog_health } =
-        OpenedStores::open(directory, custom.stores, &config, room).await?;
+        OpenedStores::open(directory, custom.stores, &config, limits).await?;
     let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
     // The node finds missing blocks by itself, but only hashing finds wrong bytes near the damage.
     checkpoint.note_report(damage.as_deref());
@@ -162,7 +162,7 @@ pub(crate) async fn assemble(
     };
     match starting.await {
         Ok(node) => {
-            policy.judge_starts_by(node.heard_starts());
+            policy.set_clone_detector(node.heard_starts());
             node.resume_scrub(checkpoint);
             node.set_file_check(Arc::<FileWatch>::clone(&file_watch));
             node.check_free_space(reserve_bytes).await;

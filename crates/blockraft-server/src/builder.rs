@@ -20,30 +20,30 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use crate::assembly::assemble;
-use crate::bucket::key_file::KeyFile;
-use crate::bucket::opener::DefaultOpener;
-use crate::certificates::{ADMIN_FOLDER, CaDirectory};
-use crate::client_records::replicate;
-use crate::cluster_settings::follower::{SettingsFollower, KnownSettings};
-use crate::cluster_settings::reporter::ListenerProblems;
-use crate::data_dir::{DataDir, DataDirError, NodeFile};
-use crate::denylist_file::DenylistFile;
-use crate::error::{ErrorKind, OrKind, ServerError, blocking};
-use crate::file_access::{check_owner, is_absent, is_directory};
 use crate::bootstrap::name_records;
 use crate::bootstrap::plan::ClusterPlan;
 use crate::bootstrap::vetoes;
 use crate::bootstrap::volume::MemberVolume;
 use crate::bootstrap::waiting;
+use crate::bucket::key_file::KeyFile;
+use crate::bucket::opener::DefaultOpener;
+use crate::certificates::{ADMIN_DIR, CaDirectory};
+use crate::client_records::replicate;
+use crate::cluster_settings::follower::{KnownSettings, SettingsFollower};
+use crate::cluster_settings::reporter::ListenerProblems;
+use crate::data_dir::{DataDir, DataDirError, NodeFile};
+use crate::denylist_file::DenylistFile;
+use crate::error::{ErrorKind, OrKind, ServerError, blocking};
+use crate::file_access::{check_owner, is_absent, is_directory};
 use crate::history::undone_recovery::{ConnectionFiles, RecoveryGuard};
 use crate::http_server::KUBO_ADDRESSES;
-use crate::location::{self, LONE_ADDRESS};
+use crate::location::{self, SINGLE_NODE_ADDRESS};
 use crate::parts::custom::{CustomParts, PartError, RebuildTiming, StoreContext, TransportContext, opener};
 use crate::server::Server;
 use crate::settings::shared::EffectiveSettings;
 use crate::settings::sources::{LoadedSettings, SettingOverrides};
 use crate::settings::swarm::SwarmSettings;
-use crate::settings::{ServiceSettings, Report, Settings};
+use crate::settings::{Report, ServiceSettings, Settings};
 use crate::supervisor::Supervisor;
 use crate::swarm::CheckedSwarm;
 use crate::{address, http_server, rollback_verdict};
@@ -208,19 +208,19 @@ impl ServerBuilder {
         known_answers::check().or_kind(ErrorKind::Failed)?;
         let (found, loaded) = self.load()?;
         let swarm = self.check(found.as_deref(), &loaded)?;
-        let LoadedSettings { settings, beside, report } = loaded;
+        let LoadedSettings { settings, services, report } = loaded;
         info!(file = ?report.file.as_deref().unwrap_or(Path::new("none")), "read_settings");
         let path = match (found, &self.plan) {
             (Some(path), _) => path,
             (None, Some(plan)) => waiting::until_formatted(&self.dir, plan, &settings).await?,
             (None, None) => {
-                let address = settings.listen.or(self.has_standard_ports.then_some(LONE_ADDRESS));
+                let address = settings.listen.or(self.has_standard_ports.then_some(SINGLE_NODE_ADDRESS));
                 let (dir, address) = (self.dir.clone(), address.unwrap_or_else(location::lasting_address));
-                blocking(move || location::form_lone(&dir, address).or_kind(ErrorKind::Storage)).await?
+                blocking(move || location::init_single_node(&dir, address).or_kind(ErrorKind::Storage)).await?
             }
         };
         // In a task, so that a cancelled start leaves no node without a supervisor.
-        tokio::spawn(self.serve(path, settings, beside, swarm)).await.or_kind(ErrorKind::Failed)?
+        tokio::spawn(self.serve(path, settings, services, swarm)).await.or_kind(ErrorKind::Failed)?
     }
 
     /// The settings that [`start`](Self::start) would use, with their sources.
@@ -248,7 +248,7 @@ impl ServerBuilder {
         let (dir, warnings) = (found.as_ref().unwrap_or(&self.dir), &mut loaded.report.warnings);
         let (key_file, second) = KeyFile::find(dir, |name| std::env::var(name).ok());
         warnings.extend(second.into_iter().chain(KeyFile::read(&key_file).err()));
-        if let Some(Err(error)) = loaded.beside.renew_from.as_deref().map(CaDirectory::open) {
+        if let Some(Err(error)) = loaded.services.renew_from.as_deref().map(CaDirectory::open) {
             warnings.push(format!("renew_from can't be used: {:#}", anyhow!(error)));
         }
         self.report(found.as_deref(), loaded)
@@ -264,10 +264,10 @@ impl ServerBuilder {
             Some(file) => Some(file.clone()),
             None => location::settings_file(found.as_ref().unwrap_or(&self.dir)).or_kind(ErrorKind::Configuration)?,
         };
-        let has_defaults = |settings: &Settings, beside: &ServiceSettings| {
+        let has_defaults = |settings: &Settings, services: &ServiceSettings| {
             let address = self.listen_address(found.as_deref(), settings).ok().flatten();
             self.is_standard_single_node(found.as_deref())
-                && address.is_some_and(|it| leaves_kubo_addresses(beside, it))
+                && address.is_some_and(|it| leaves_kubo_addresses(services, it))
         };
         let mut loaded =
             self.overrides.over_defaults(file.as_deref(), has_defaults).or_kind(ErrorKind::Configuration)?;
@@ -281,7 +281,7 @@ impl ServerBuilder {
         }
         // Kubo uses this file without a setting, so its users expect a private network.
         let directories = [file.as_deref().and_then(Path::parent), found.as_deref(), Some(self.dir.as_path())];
-        if loaded.beside.swarm.as_ref().is_some_and(SwarmSettings::is_public)
+        if loaded.services.swarm.as_ref().is_some_and(SwarmSettings::is_public)
             && let Some(key) = directories.iter().flatten().map(|dir| dir.join("swarm.key")).find(|key| !is_absent(key))
         {
             let advice = "any peer can connect until you set swarm_key_file to this file";
@@ -298,35 +298,35 @@ impl ServerBuilder {
     fn check(
         &self,
         data_dir: Option<&Path>,
-        LoadedSettings { settings, beside, report }: &LoadedSettings,
+        LoadedSettings { settings, services, report }: &LoadedSettings,
     ) -> Result<Option<CheckedSwarm>, ServerError> {
         let check = || {
             if self.custom.stores.blocks.is_some() && settings.disk_reserve_bytes.is_some() {
                 return Err(anyhow!("disk_reserve_bytes is a setting of the default block store: remove the setting"));
             }
             let stores = &self.custom.stores;
-            if stores.blocks.is_some() && stores.table.is_some() && beside.database_cache_bytes.is_some() {
+            if stores.blocks.is_some() && stores.table.is_some() && services.database_cache_bytes.is_some() {
                 return Err(anyhow!("database_cache_bytes is a setting of the default stores: remove the setting"));
             }
             settings.check_over(self.overrides.raft)?;
-            http_server::check_settings(beside)?;
-            let denylist = beside.http_denylist.as_deref().map(DenylistFile::open).transpose()?;
+            http_server::check_settings(services)?;
+            let denylist = services.http_denylist.as_deref().map(DenylistFile::open).transpose()?;
             if let Some(((file, _), data_dir)) = denylist.zip(data_dir) {
                 file.check_in(data_dir)?;
             }
-            beside.swarm.clone().map(|swarm| CheckedSwarm::new(swarm, self.swarm_opener.clone())).transpose()
+            services.swarm.clone().map(|swarm| CheckedSwarm::new(swarm, self.swarm_opener.clone())).transpose()
         };
         check().map_err(|error| ErrorKind::Configuration.because(report.blame(error)))
     }
 
     /// Completes the report with the default addresses.
     fn report(&self, data_dir: Option<&Path>, loaded: LoadedSettings) -> Result<Report, ServerError> {
-        let LoadedSettings { settings, beside, mut report } = loaded;
+        let LoadedSettings { settings, services, mut report } = loaded;
         let Some(address) = self.listen_address(data_dir, &settings)? else { return Ok(report) };
         report.set_default("listen", address);
         if self.is_standard_single_node(data_dir) {
-            report.warnings.extend(disabled_kubo_addresses(&beside, address));
-            if leaves_kubo_addresses(&beside, address) {
+            report.warnings.extend(disabled_kubo_addresses(&services, address));
+            if leaves_kubo_addresses(&services, address) {
                 report.set_default("http_api", KUBO_ADDRESSES.api);
                 report.set_default("http_gateway", KUBO_ADDRESSES.gateway);
             }
@@ -339,25 +339,25 @@ impl ServerBuilder {
         let expected = match (&self.plan, data_dir) {
             (Some(plan), _) => Some(address::listening_for(&plan.address)),
             (None, Some(path)) => NodeFile::read(path).or_kind(ErrorKind::Storage)?.itself().map(|own| own.address),
-            (None, None) => settings.listen.or(self.has_standard_ports.then_some(LONE_ADDRESS)),
+            (None, None) => settings.listen.or(self.has_standard_ports.then_some(SINGLE_NODE_ADDRESS)),
         };
         Ok(expected.map(|expected| settings.listen_for(expected)))
     }
 
     fn is_standard_single_node(&self, data_dir: Option<&Path>) -> bool {
-        self.has_standard_ports && self.plan.is_none() && data_dir.is_none_or(location::is_lone)
+        self.has_standard_ports && self.plan.is_none() && data_dir.is_none_or(location::is_single_node)
     }
 
     async fn serve(
         self,
         path: PathBuf,
         settings: Settings,
-        beside: ServiceSettings,
+        services: ServiceSettings,
         swarm: Option<CheckedSwarm>,
     ) -> Result<Server, ServerError> {
         let started = Instant::now();
         // Read again, since the cluster's formation may have taken long.
-        let list = beside.http_denylist.clone();
+        let list = services.http_denylist.clone();
         let read = move || list.as_deref().map(DenylistFile::open).transpose().or_kind(ErrorKind::Configuration);
         let (denylist_file, list) = blocking(read).await?.unzip();
         let denylist = list.map(ActiveDenylist::new).unwrap_or_default();
@@ -367,10 +367,10 @@ impl ServerBuilder {
         let dir = path.clone();
         let used = move || denylist_file.map(|file| file.used_in(&dir)).transpose().or_kind(ErrorKind::Configuration);
         let denylist_file = blocking(used).await?;
-        let (own, dir) = (EffectiveSettings::of(&beside), path.clone());
+        let (own, dir) = (EffectiveSettings::of(&services), path.clone());
         let known = blocking(move || Ok(KnownSettings::read(&dir, own))).await?;
         let default_opener = DefaultOpener::new(&path);
-        let (raft, cache) = (self.overrides.raft, beside.database_cache_bytes);
+        let (raft, cache) = (self.overrides.raft, services.database_cache_bytes);
         let assembled = assemble(&directory, &settings, raft, known.cold(), cache, default_opener, self.custom).await;
         let (assembled, clients) =
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
@@ -378,13 +378,13 @@ impl ServerBuilder {
         let swarm = swarm.filter(|_| !assembled.is_rehearsal);
         let follower = SettingsFollower::start(&node, known, denylist.clone()).await;
         let (hosts, listeners) = (follower.hosts(), follower.listeners());
-        node.memory_budget().set_total(beside.memory_budget_bytes());
-        node.set_scrub_policy(beside.scrub);
-        node.set_inline_under_load(beside.inline_under_load);
+        node.memory_budget().set_total(services.memory_budget_bytes());
+        node.set_scrub_policy(services.scrub);
+        node.set_inline_under_load(services.inline_under_load);
 
         let file = directory.identity.clone();
         let (cluster, id) = (file.cluster, file.node);
-        let renew_from = beside.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
+        let renew_from = services.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
         let files = ConnectionFiles { data_dir: path.clone(), identity: file.clone(), authority: renew_from.clone() };
         let recovery_guard = (!assembled.is_rehearsal).then(|| RecoveryGuard { node: node.clone(), files });
         let mut supervisor = Supervisor::new(directory, assembled, renew_from, started);
@@ -392,8 +392,8 @@ impl ServerBuilder {
             Box::pin(guard.check_at_start()).await;
             supervisor.tasks.spawn("undone recovery", guard.run());
         }
-        supervisor.scan_catalog(beside.scrub.period);
-        let is_lone = volume.is_none() && location::is_lone(&path);
+        supervisor.scan_catalog(services.scrub.period);
+        let is_single_node = volume.is_none() && location::is_single_node(&path);
         if let Some(volume) = volume {
             supervisor.guard_against_second_cluster();
             supervisor.tasks.spawn("client records", replicate::run(node.clone(), volume.path().to_owned()));
@@ -403,17 +403,17 @@ impl ServerBuilder {
         if let Some(file) = denylist_file {
             supervisor.tasks.spawn("denylist", file.keep(denylist.clone()));
         }
-        if self.has_standard_ports && is_lone {
-            disabled_kubo_addresses(&beside, address).for_each(|advice| warn!(advice, "http_default_port_off"));
+        if self.has_standard_ports && is_single_node {
+            disabled_kubo_addresses(&services, address).for_each(|advice| warn!(advice, "http_default_port_off"));
         }
-        let is_default = self.has_standard_ports && leaves_kubo_addresses(&beside, address) && is_lone;
+        let is_default = self.has_standard_ports && leaves_kubo_addresses(&services, address) && is_single_node;
         let listening = async {
             // First, so that no request meets the node without its swarm.
             if let Some(swarm) = swarm {
                 supervisor.swarm = Some(swarm.open(node.clone(), &path, denylist.clone()).await?);
             }
             supervisor.serve_clients(clients);
-            let http = http_server::start(&node, &beside, denylist, hosts, is_default).await;
+            let http = http_server::start(&node, &services, denylist, hosts, is_default).await;
             let http = http.or_kind(ErrorKind::Network)?;
             (supervisor.http, supervisor.http_drain) = (http.threads, http.drain);
             supervisor.tasks.spawn("member names", name_records::keep(node.clone(), path.clone(), http.names));
@@ -424,11 +424,11 @@ impl ServerBuilder {
         let (http_api, http_gateway) = listening.as_ref().copied().unwrap_or_default();
         // After an error, the client that opens the directory reports the cause.
         let client_dir =
-            path.parent().map(|parent| parent.join(ADMIN_FOLDER)).filter(|dir| is_directory(dir).unwrap_or(true));
+            path.parent().map(|parent| parent.join(ADMIN_DIR)).filter(|dir| is_directory(dir).unwrap_or(true));
         let (stops, has_stopped) = watch::channel(false);
         // Without HTTP, as after a failed start, there is no load balancer to wait for.
-        let delay = http_api.or(http_gateway).map(|_| beside.shutdown_delay).unwrap_or_default();
-        let supervisor = tokio::spawn(supervisor.run(stops, delay, beside.drain_timeout));
+        let delay = http_api.or(http_gateway).map(|_| services.shutdown_delay).unwrap_or_default();
+        let supervisor = tokio::spawn(supervisor.run(stops, delay, services.drain_timeout));
         let server = Server { node, cluster, id, address, http_api, http_gateway, client_dir, has_stopped, supervisor };
         if let Err(error) = listening {
             return server.shutdown().await.and(Err(error));
@@ -439,15 +439,15 @@ impl ServerBuilder {
 }
 
 /// Whether the settings leave a lone node at `address` its default addresses for HTTP.
-fn leaves_kubo_addresses(beside: &ServiceSettings, address: SocketAddr) -> bool {
-    !beside.names_http && address == LONE_ADDRESS
+fn leaves_kubo_addresses(services: &ServiceSettings, address: SocketAddr) -> bool {
+    !services.names_http && address == SINGLE_NODE_ADDRESS
 }
 
 /// A warning for each default HTTP address that a single node at `address` loses because of another HTTP setting.
-fn disabled_kubo_addresses(beside: &ServiceSettings, address: SocketAddr) -> impl Iterator<Item = String> {
+fn disabled_kubo_addresses(services: &ServiceSettings, address: SocketAddr) -> impl Iterator<Item = String> {
     let defaults = [("http_api", KUBO_ADDRESSES.api), ("http_gateway", KUBO_ADDRESSES.gateway)].into_iter();
-    let is_affected = beside.names_http && address == LONE_ADDRESS;
-    defaults.filter(move |(key, _)| is_affected && beside.unset_http_addresses.contains(key)).map(|(key, default)| {
+    let is_affected = services.names_http && address == SINGLE_NODE_ADDRESS;
+    defaults.filter(move |(key, _)| is_affected && services.unset_http_addresses.contains(key)).map(|(key, default)| {
         format!("{key} is off, because other HTTP settings disable its default; set it to \"{default}\" or \"off\"")
     })
 }

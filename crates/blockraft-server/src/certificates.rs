@@ -20,7 +20,7 @@ use thiserror::Error;
 use crate::bootstrap_record::{BootstrapRecord, BootstrapRecordError};
 use crate::client_records::record::{COPY, CopiedRecord, KeyRecord, decode_copy};
 use crate::data_dir::{DataDirError, NODE_CERTIFICATE, NODE_KEY, NodeFile};
-use crate::{durable_file, file_access, address_file};
+use crate::{address_file, durable_file, file_access};
 
 /// The folder that `init` made, with the authority's key.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub struct CaDirectory {
     path: PathBuf,
     authority: Authority,
     /// The cluster at its formation.
-    pub birth: BootstrapRecord,
+    pub bootstrap_record: BootstrapRecord,
 }
 
 /// A client with a certificate.
@@ -59,7 +59,7 @@ pub enum SigningAuthority {
 pub enum CertificateError {
     /// The folder was not made by `init`.
     #[error("finding the certificate authority")]
-    Birth(#[from] BootstrapRecordError),
+    BootstrapRecord(#[from] BootstrapRecordError),
     /// The authority's certificate or key can't be read.
     #[error("reading the certificate authority")]
     Authority(#[from] ReadSecretError),
@@ -133,16 +133,16 @@ impl CaDirectory {
     /// # Errors
     /// `init` didn't make the folder, or the authority's key can't be read.
     pub fn open(path: &Path) -> Result<Self, CertificateError> {
-        let birth = BootstrapRecord::read(path)?;
+        let bootstrap_record = BootstrapRecord::read(path)?;
         let certificate_path = path.join(AUTHORITY_CERTIFICATE);
         let certificate = read_text(&certificate_path);
         let certificate = certificate.map_err(|source| ReadSecretError::Io { path: certificate_path, source })?;
         let key = read_secret(&path.join(AUTHORITY_KEY))?;
-        let authority = Authority::from_pem(birth.cluster, &certificate, &key)?;
+        let authority = Authority::from_pem(bootstrap_record.cluster, &certificate, &key)?;
         if !authority.has_certificate() {
             return Err(CertificateError::OtherKey { path: path.to_owned() });
         }
-        Ok(Self { path: path.to_owned(), authority, birth })
+        Ok(Self { path: path.to_owned(), authority, bootstrap_record })
     }
 
     /// The authority.
@@ -205,7 +205,8 @@ impl CaDirectory {
         if !self.authority.has_predecessor() {
             return Err(CertificateError::NoPredecessor);
         }
-        let still = |client: &IssuedClient| client.signer == SigningAuthority::Predecessor && 0 <= client.validity.days_left();
+        let still =
+            |client: &IssuedClient| client.signer == SigningAuthority::Predecessor && 0 <= client.validity.days_left();
         let clients: Vec<_> = self.unrevoked_clients()?.into_iter().filter(still).map(|client| client.name).collect();
         if clients.is_empty() { Ok(()) } else { Err(CertificateError::StillInUse { clients }) }
     }
@@ -213,7 +214,7 @@ impl CaDirectory {
     /// Locks the folder until the returned file is closed, and reads the authority again: another process may have
     /// replaced it.
     fn lock(&mut self) -> Result<File, CertificateError> {
-        let path = self.path.join(BIRTH);
+        let path = self.path.join(BOOTSTRAP_RECORD_FILE);
         let lock = File::options().append(true).open(&path).and_then(|file| file.lock().map(|()| file));
         let lock = lock.map_err(|source| CertificateError::Io { attempt: "locking", path, source })?;
         *self = Self::open(&self.path)?;
@@ -269,15 +270,15 @@ impl CaDirectory {
         if self.unrevoked_clients()?.iter().any(|client| client.name == *name) {
             return Err(CertificateError::NameTaken { name: name.clone() });
         }
-        let cluster = self.birth.cluster;
+        let cluster = self.bootstrap_record.cluster;
         let named = address_file::read(&self.path)?;
         let born = || {
-            self.birth.members.iter().map(|member| {
+            self.bootstrap_record.members.iter().map(|member| {
                 let address = named.get(&member.node).cloned().unwrap_or_else(|| member.address.into());
                 MemberAddress { node: member.node, address }
             })
         };
-        let members = match ClientConfig::load(&self.path.join(ADMIN_FOLDER)) {
+        let members = match ClientConfig::load(&self.path.join(ADMIN_DIR)) {
             Ok(admin) if admin.cluster == cluster => admin.members,
             Ok(_) | Err(_) => born().collect(),
         };
@@ -339,7 +340,8 @@ impl CaDirectory {
         }
         let (mut newest, current) = (BTreeMap::<ClientName, IssuedClient>::new(), self.authority.key_fingerprint());
         for KeyRecord { name, key, validity, issuer } in records.into_iter().chain(copied) {
-            let signer = if issuer == Some(current) { SigningAuthority::Authority } else { SigningAuthority::Predecessor };
+            let signer =
+                if issuer == Some(current) { SigningAuthority::Authority } else { SigningAuthority::Predecessor };
             let rank = |client: &IssuedClient| (client.validity.until, client.signer == SigningAuthority::Authority);
             let found = IssuedClient { name: name.clone(), validity, signer };
             if !ignored.contains(&key) && newest.get(&name).is_none_or(|kept| rank(kept) < rank(&found)) {
@@ -354,7 +356,7 @@ impl CaDirectory {
         let (mut records, mut admin) = (Vec::new(), None);
         for path in self.certificate_files()? {
             let text = read_if_present(&path)?;
-            let ours = self.records_in(&text).filter(|(cluster, _)| *cluster == self.birth.cluster);
+            let ours = self.records_in(&text).filter(|(cluster, _)| *cluster == self.bootstrap_record.cluster);
             let ours: Vec<_> = ours.map(|(_, record)| record).collect();
             // The last file is that of `admin`.
             admin = ours.first().map(|record| record.key);
@@ -373,7 +375,7 @@ impl CaDirectory {
             Err(error) => return Err(failed(error)),
         };
         let certificates = files.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "pem"));
-        Ok(certificates.chain([self.path.join(ADMIN_FOLDER).join(CLIENT_CERTIFICATE)]))
+        Ok(certificates.chain([self.path.join(ADMIN_DIR).join(CLIENT_CERTIFICATE)]))
     }
 
     /// The client certificates in a PEM text, each with its cluster.
@@ -392,7 +394,7 @@ impl CaDirectory {
     }
 
     fn check_cluster(&self, path: &Path, found: ClusterId) -> Result<(), CertificateError> {
-        let authority = self.birth.cluster;
+        let authority = self.bootstrap_record.cluster;
         if found == authority {
             return Ok(());
         }
@@ -410,7 +412,7 @@ impl CaDirectory {
     /// # Errors
     /// The copies of the client certificates can't be read.
     pub fn keys_of(&self, name: &ClientName) -> Result<Vec<KeyFingerprint>, CertificateError> {
-        let admin = self.path.join(ADMIN_FOLDER).join(CLIENT_CERTIFICATE);
+        let admin = self.path.join(ADMIN_DIR).join(CLIENT_CERTIFICATE);
         let text = read_if_present(&self.noted(name))? + &read_if_present(&admin)?;
         let mut keys = Vec::new();
         for held in held_certificates(&text) {
@@ -469,19 +471,19 @@ fn read_optional(path: &Path) -> Result<Option<String>, CertificateError> {
 ///
 /// The key file holds the new certificate too, so that key and certificate match after a power cut.
 pub(crate) fn replace_credentials(
-    folder: &Path,
+    dir: &Path,
     (key, certificate): (&str, &str),
     credentials: &Credentials,
 ) -> Result<(), CertificateError> {
     let Credentials { certificate_pem, authority_pem, .. } = credentials;
     let key_pem = credentials.key_and_certificate_pem();
-    replace(folder, [(AUTHORITY_CERTIFICATE, authority_pem), (key, &key_pem), (certificate, certificate_pem)])
+    replace(dir, [(AUTHORITY_CERTIFICATE, authority_pem), (key, &key_pem), (certificate, certificate_pem)])
 }
 
 /// Replaces the given files of a folder, one after the other.
-fn replace<const N: usize>(folder: &Path, files: [(&str, &str); N]) -> Result<(), CertificateError> {
+fn replace<const N: usize>(dir: &Path, files: [(&str, &str); N]) -> Result<(), CertificateError> {
     for (name, text) in files {
-        let path = folder.join(name);
+        let path = dir.join(name);
         durable_file::replace(&path, text.as_bytes()).map_err(|source| CertificateError::Io {
             attempt: "writing",
             path,
@@ -502,14 +504,14 @@ pub const WARNING_DAYS: i64 = 90;
 pub(crate) const ISSUED: &str = "issued";
 
 /// The folder of the client that `init` makes.
-pub(crate) const ADMIN_FOLDER: &str = "client";
+pub(crate) const ADMIN_DIR: &str = "client";
 
 /// The certificates of the trusted authorities; in the authority's folder and in the folder of each member and client.
 pub(crate) const AUTHORITY_CERTIFICATE: &str = "ca.pem";
 pub(crate) const AUTHORITY_KEY: &str = "ca.key";
 
 /// The file of the authority's folder that is never replaced, and therefore serves as the lock.
-pub(crate) const BIRTH: &str = "cluster.toml";
+pub(crate) const BOOTSTRAP_RECORD_FILE: &str = "cluster.toml";
 
 const CLIENT_CERTIFICATE: &str = "client.pem";
 const CLIENT_KEY: &str = "client.key";

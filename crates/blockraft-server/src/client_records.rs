@@ -23,9 +23,9 @@ use blockraft_client::{Client, Consistency, DagError};
 use blockraft_transport_quic::{ClientName, KeyFingerprint};
 use blockraft_types::NodeId;
 
+use crate::bootstrap::volume::MemberVolume;
 use crate::certificates::CaDirectory;
 use crate::client_records::record::{ADMIN, IN_USE, KEYS, KeyRecord};
-use crate::bootstrap::volume::MemberVolume;
 use crate::own_references::list_through;
 
 /// The unexpired keys that any member has issued under `name`, except the `admin` keys that members' volumes hold now.
@@ -58,16 +58,16 @@ pub async fn members_without_records(client: &Client) -> Result<Vec<NodeId>, Dag
     Ok(members.map(|member| member.node).filter(|node| !in_use.contains_key(&node.to_string())).collect())
 }
 
-/// Blocks for a few seconds at most, until the cluster has recorded the newest key of a client of `folder`.
+/// Blocks for a few seconds at most, until the cluster has recorded the newest key of a client of `dir`.
 ///
-/// Returns false if that is still pending. There is nothing to wait for unless `folder` is a member's volume.
+/// Returns false if that is still pending. There is nothing to wait for unless `dir` is a member's volume.
 #[must_use]
-pub fn await_replication(folder: &CaDirectory, name: &ClientName) -> bool {
-    if name.as_str() == ADMIN || !MemberVolume::at(folder.path()).has_plan() {
+pub fn await_replication(dir: &CaDirectory, name: &ClientName) -> bool {
+    if name.as_str() == ADMIN || !MemberVolume::at(dir.path()).has_plan() {
         return true;
     }
-    let (newest, begun) = (folder.keys_of(name).ok().and_then(|keys| keys.first().copied()), Instant::now());
-    while !folder.copied_records().is_ok_and(|copied| copied.iter().any(|it| Some(it.record.key) == newest)) {
+    let (newest, begun) = (dir.keys_of(name).ok().and_then(|keys| keys.first().copied()), Instant::now());
+    while !dir.copied_records().is_ok_and(|copied| copied.iter().any(|it| Some(it.record.key) == newest)) {
         if REPLICATION_TIMEOUT <= begun.elapsed() {
             return false;
         }

@@ -3,11 +3,11 @@
 //! A value has the form of the setting's variable, and takes the place of each member's own. The denylist is given as
 //! its text, and holds in addition to a member's own list. So does each named list, whose key is `http_denylist.NAME`.
 
+mod cache;
 pub(crate) mod denylists;
 mod differences;
 pub(crate) mod follower;
 mod in_force;
-mod cache;
 mod list_file;
 mod list_load;
 pub(crate) mod operations;

@@ -411,7 +411,7 @@ pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
     let failed =
         |source| DataDirError::Io { attempt: "making", path: path.to_owned(), source: with_owner(path, source) };
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let changed = folders_with_new_names(path);
+    let changed = directories_with_new_names(path);
     fs::create_dir_all(parent).map_err(failed)?;
     match fs::DirBuilder::new().mode(0o700).create(path) {
         Ok(()) => {}
@@ -421,18 +421,18 @@ pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
             // A mount point may belong to another user. The keys inside have permissions of their own.
             let _if_ours = fs::set_permissions(path, fs::Permissions::from_mode(mode & !0o077));
             // The parent of a mount point may be read-only, or unreadable.
-            return File::open(path).and_then(|folder| folder.sync_all()).map_err(failed);
+            return File::open(path).and_then(|dir| dir.sync_all()).map_err(failed);
         }
         Err(_) => return Err(DataDirError::Exists { path: path.to_owned() }),
     }
     // Some file systems reorder writes: without these syncs, a power cut could lose the folder and all files written
     // below.
-    changed.iter().try_for_each(|folder| File::open(folder)?.sync_all()).map_err(failed)
+    changed.iter().try_for_each(|dir| File::open(dir)?.sync_all()).map_err(failed)
 }
 
 /// Whether `path` is a folder that holds nothing but `lost+found`, `blockraft.toml` and `bucket.env`.
 #[must_use]
-pub fn is_empty_folder(path: &Path) -> bool {
+pub fn is_empty_directory(path: &Path) -> bool {
     holds_only(path, &NO_CONTENTS).unwrap_or(false)
 }
 
@@ -454,12 +454,12 @@ pub(crate) fn holds_only(path: &Path, names: &[&str]) -> io::Result<bool> {
 }
 
 /// The folders that get a new name when `path` is made: its missing parents, and the nearest folder that exists.
-fn folders_with_new_names(path: &Path) -> Vec<PathBuf> {
+fn directories_with_new_names(path: &Path) -> Vec<PathBuf> {
     let mut changed = Vec::new();
-    for folder in path.ancestors().skip(1) {
-        let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
-        changed.push(folder.to_owned());
-        if !is_absent(folder) {
+    for dir in path.ancestors().skip(1) {
+        let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
+        changed.push(dir.to_owned());
+        if !is_absent(dir) {
             break;
         }
     }
@@ -556,7 +556,7 @@ pub(crate) const UNFORMED_RESTORE: &str = "restore-begun";
 pub(crate) const DAMAGED_CATALOG: &str = "damaged";
 
 /// The folder of the swarm.
-pub(crate) const SWARM_FOLDER: &str = "swarm";
+pub(crate) const SWARM_DIR: &str = "swarm";
 
 /// The file that marks a directory as rolled back.
 pub(crate) const ROLLBACK_VERDICT: &str = "rolled-back";

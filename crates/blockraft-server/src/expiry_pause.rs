@@ -9,7 +9,8 @@ use anyhow::Context;
 use blockraft_catalog::batch::decode;
 use blockraft_catalog::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS, StoredChunk, cid_of};
 use blockraft_catalog::{
-    AnyCommand, BatchBuilder, BatchLimits, Catalog, DagCommand, Label, ReferenceChange, RequestCommand, Table, ReferenceTarget,
+    AnyCommand, BatchBuilder, BatchLimits, Catalog, DagCommand, Label, ReferenceChange, ReferenceTarget,
+    RequestCommand, Table,
 };
 use blockraft_driver::forced_recovery::TERMS_AHEAD;
 use blockraft_log::{Anchor, Batch, LogStore};
@@ -76,7 +77,7 @@ impl ExpiryPauseState {
             return Ok(());
         }
         for request in decode(&entry.body)? {
-            let AnyCommand::Graph(DagCommand::Request(command)) = request.command else { continue };
+            let AnyCommand::Dag(DagCommand::Request(command)) = request.command else { continue };
             let (author, command) = command.split_author();
             self.is_needed |= author.is_some_and(|author| author.expires.is_some());
             if let RequestCommand::ChangeReference(change) = command
@@ -96,8 +97,11 @@ impl ExpiryPauseState {
         let part = (Label::new(run.part_name(PIN_EXPIRY_PAUSED, 0))?, None, cid_of(&VALUE));
         let heads = heads.into_iter().map(|expected| (name.clone(), expected, head.clone()));
         let changes = [part].into_iter().chain(heads);
-        let changes =
-            changes.map(|(name, expected, target)| ReferenceChange { name, expected, target: Some(ReferenceTarget(target)) });
+        let changes = changes.map(|(name, expected, target)| ReferenceChange {
+            name,
+            expected,
+            target: Some(ReferenceTarget(target)),
+        });
         reference_entry(after, changes).map(Some)
     }
 }

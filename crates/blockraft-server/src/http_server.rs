@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use blockraft_http::{ActiveDenylist, ConnectionDrain, VirtualHosts, HttpConfig, Server, TlsCertificate};
+use blockraft_http::{ActiveDenylist, ConnectionDrain, HttpConfig, Server, TlsCertificate, VirtualHosts};
 use blockraft_input::text;
 use blockraft_node::Node;
 use blockraft_transport_quic::pki::files::read_secret;
@@ -34,14 +34,14 @@ pub(crate) struct HttpService {
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
 pub(crate) async fn start(
     node: &Node,
-    beside: &ServiceSettings,
+    services: &ServiceSettings,
     denylist: ActiveDenylist,
     hosts: watch::Receiver<Arc<VirtualHosts>>,
     at_kubo_addresses: bool,
 ) -> Result<HttpService, anyhow::Error> {
     let (server, certificate) = match at_kubo_addresses {
-        true => (bind_free(node, KUBO_ADDRESSES, without_addresses(beside), &denylist).await?, None),
-        false => bind(node, beside, denylist).await?,
+        true => (bind_free(node, KUBO_ADDRESSES, without_addresses(services), &denylist).await?, None),
+        false => bind(node, services, denylist).await?,
     };
     server.follow_hosts(hosts);
     let (names, drain) = (server.member_names(), server.drain());
@@ -60,26 +60,26 @@ pub(crate) async fn start(
 }
 
 /// Checks the settings for HTTP, and the files that they name.
-pub(crate) fn check_settings(beside: &ServiceSettings) -> Result<(), anyhow::Error> {
-    check(beside, HttpsCertificate::of(beside)?.is_some())
+pub(crate) fn check_settings(services: &ServiceSettings) -> Result<(), anyhow::Error> {
+    check(services, HttpsCertificate::of(services)?.is_some())
 }
 
 /// Binds the addresses for HTTP that the settings name.
 async fn bind(
     node: &Node,
-    beside: &ServiceSettings,
+    services: &ServiceSettings,
     denylist: ActiveDenylist,
 ) -> Result<(Server, Option<HttpsCertificate>), anyhow::Error> {
-    let mut config = without_addresses(beside);
-    let certificate = HttpsCertificate::of(beside)?;
-    (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
+    let mut config = without_addresses(services);
+    let certificate = HttpsCertificate::of(services)?;
+    (config.api, config.gateway) = (services.http_api, services.http_gateway);
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
     let server = Server::bind_sharing(node.clone(), config, denylist).await;
     let server = server.context("listening for HTTP, as the settings http_api and http_gateway say")?;
     for (api, address) in [("api", server.api_address()), ("gateway", server.gateway_address())] {
         if let Some(address) = address {
             info!(api, %address, "serving_http");
-            if beside.http_insecure && !address.ip().is_loopback() {
+            if services.http_insecure && !address.ip().is_loopback() {
                 let advice = "no request needs a token, even with a certificate, until http_insecure is false";
                 warn!(api, %address, advice, "http_open_to_everybody");
             }
@@ -89,19 +89,19 @@ async fn bind(
 }
 
 /// The configuration, apart from the addresses and the certificate.
-fn without_addresses(beside: &ServiceSettings) -> HttpConfig {
-    let mut config = HttpConfig::new(beside.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION));
-    config.release_for_kubo = beside.http_kubo_version.is_none().then(|| VERSION_FOR_KUBO.to_owned());
-    (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
-    config.public_shared = beside.http_public_shared;
-    config.allow_plaintext = beside.http_allow_plaintext;
-    config.tokens_on_loopback = beside.http_tokens_on_loopback;
-    config.trusted_proxies.clone_from(&beside.http_trusted_proxies);
-    config.idle_timeout = beside.http_idle_timeout.unwrap_or(config.idle_timeout);
-    (config.hosts, config.cors) = (beside.http_hosts.clone(), beside.http_cors);
-    config.add_defaults = beside.http_add_defaults;
-    config.api_origins.clone_from(&beside.http_api_origins);
-    config.gateway_url.clone_from(&beside.http_gateway_url);
+fn without_addresses(services: &ServiceSettings) -> HttpConfig {
+    let mut config = HttpConfig::new(services.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION));
+    config.release_for_kubo = services.http_kubo_version.is_none().then(|| VERSION_FOR_KUBO.to_owned());
+    (config.public_reads, config.insecure) = (services.http_public_reads, services.http_insecure);
+    config.public_shared = services.http_public_shared;
+    config.allow_plaintext = services.http_allow_plaintext;
+    config.tokens_on_loopback = services.http_tokens_on_loopback;
+    config.trusted_proxies.clone_from(&services.http_trusted_proxies);
+    config.idle_timeout = services.http_idle_timeout.unwrap_or(config.idle_timeout);
+    (config.hosts, config.cors) = (services.http_hosts.clone(), services.http_cors);
+    config.add_defaults = services.http_add_defaults;
+    config.api_origins.clone_from(&services.http_api_origins);
+    config.gateway_url.clone_from(&services.http_gateway_url);
     config
 }
 
@@ -139,16 +139,16 @@ async fn bind_free(
     Ok(server)
 }
 
-fn check(beside: &ServiceSettings, has_certificate: bool) -> Result<(), anyhow::Error> {
-    if let Some(address) = beside.http_api.filter(|api| api.port() != 0 && beside.http_gateway == Some(*api)) {
+fn check(services: &ServiceSettings, has_certificate: bool) -> Result<(), anyhow::Error> {
+    if let Some(address) = services.http_api.filter(|api| api.port() != 0 && services.http_gateway == Some(*api)) {
         bail!("http_api and http_gateway are both {address}: give each a port of its own");
     }
     let is_for_others = |address: &&SocketAddr| !address.ip().is_loopback();
-    let for_others = [&beside.http_api, &beside.http_gateway].into_iter().flatten().find(is_for_others);
+    let for_others = [&services.http_api, &services.http_gateway].into_iter().flatten().find(is_for_others);
     if let Some(address) = for_others
         && !has_certificate
-        && !beside.http_allow_plaintext
-        && !beside.http_insecure
+        && !services.http_allow_plaintext
+        && !services.http_insecure
     {
         bail!(
             "other machines can reach {address}: set http_certificate = \"FILE\" and http_key = \"FILE\", \
@@ -181,8 +181,8 @@ struct CertificatePem {
 }
 
 impl HttpsCertificate {
-    fn of(beside: &ServiceSettings) -> Result<Option<Self>, anyhow::Error> {
-        let files = match (&beside.http_certificate, &beside.http_key) {
+    fn of(services: &ServiceSettings) -> Result<Option<Self>, anyhow::Error> {
+        let files = match (&services.http_certificate, &services.http_key) {
             (Some(certificate), Some(key)) => CertificateFiles { certificate: certificate.clone(), key: key.clone() },
             (None, None) => return Ok(None),
             _ => bail!("http_certificate and http_key need each other"),

@@ -1,9 +1,9 @@
 //! Makes, lists and removes the tokens for HTTP. Changes need the client `admin`.
 
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Owner, Reserved, ReferenceTarget};
+use blockraft_catalog::{Owner, ReferenceTarget, Reserved};
 use blockraft_client::{Client, Consistency, DagError, ListedReference, OwnerUpdate, ReferenceChange};
-use blockraft_node::token::{TokenScope, TOKENS, Token, TokenName};
+use blockraft_node::token::{TOKENS, Token, TokenName, TokenScope};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use rand::random;

@@ -15,10 +15,10 @@ use rand::random;
 use thiserror::Error;
 
 use crate::address::{ip_of, is_one_host, listening_for};
+use crate::address_file::{self, MemberAddresses};
 use crate::bootstrap_record::BootstrapRecord;
 use crate::data_dir::{DataDir, DataDirError, FORMAT, MemberEntry, NodeFile, make_new};
 use crate::file_access::is_present;
-use crate::address_file::{self, MemberAddresses};
 
 /// The options of `init`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ pub enum InitError {
     Issue(#[from] IssueError),
     /// A folder couldn't be made.
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    Directory(#[from] DataDirError),
 }
 
 /// Forms a cluster.
@@ -151,8 +151,8 @@ pub(crate) fn form_with(
     secret(dir.join("ca.pem"), authority.certificate_pem().as_bytes())?;
     secret(dir.join("ca.key"), authority.key_pem().as_bytes())?;
 
-    let birth = BootstrapRecord { format: FORMAT, cluster, members: members.clone() };
-    secret(dir.join("cluster.toml"), birth.to_text().as_bytes())?;
+    let bootstrap_record = BootstrapRecord { format: FORMAT, cluster, members: members.clone() };
+    secret(dir.join("cluster.toml"), bootstrap_record.to_text().as_bytes())?;
     if has_names {
         address_file::write(&dir, &told)?;
     }
@@ -195,7 +195,7 @@ pub(crate) fn draw_reset_key() -> [u8; 64] {
 
 /// The data directory of a lone node, inside the folder that `serve` makes.
 #[must_use]
-pub fn lone_data_dir(dir: &Path) -> PathBuf {
+pub fn single_node_data_dir(dir: &Path) -> PathBuf {
     dir.join("node-1")
 }
 
@@ -203,8 +203,8 @@ fn check(addresses: &[PeerAddress]) -> Result<(), InitError> {
     if !matches!(addresses.len(), 1 | 3 | 5 | 7) {
         return Err(InitError::Size { members: addresses.len() });
     }
-    for (place, named) in addresses.iter().enumerate() {
-        let is_shared = addresses.iter().skip(place + 1).any(|other| other == named);
+    for (index, named) in addresses.iter().enumerate() {
+        let is_shared = addresses.iter().skip(index + 1).any(|other| other == named);
         let Some(address) = ip_of(named) else {
             if is_shared {
                 return Err(InitError::SharedName { address: named.clone() });

@@ -1,13 +1,13 @@
 //! For blockraft's command line and tests. Any release may change these items.
 
 pub use crate::backup::repository::source::SwarmKey;
-pub use crate::cluster_settings::denylists::{appended_rules, denylist_blocks};
-pub use crate::repair_advice::cure_for;
 pub use crate::bootstrap::name_records::recorded_names;
 pub use crate::bootstrap::names::MemberNames;
+pub use crate::cluster_settings::denylists::{appended_rules, denylist_blocks};
 pub use crate::native::{NodeInfo, OutgoingResponse, Service};
 pub use crate::rebuild::replacement::request_rebuild;
 pub use crate::recover::{bucket_prefix, fenced_by, is_rehearsal, starts_with_secret};
+pub use crate::repair_advice::advice_for;
 pub use crate::settings::sources::unknown_variables;
 
 /// Replicates the records of issued client keys.

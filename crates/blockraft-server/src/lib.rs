@@ -54,6 +54,7 @@
 //! [`ServerError`], whose [`kind`](ServerError::kind) says what to do next.
 
 pub mod address;
+pub mod address_file;
 pub mod backup;
 pub mod bootstrap_record;
 pub mod certificates;
@@ -63,27 +64,26 @@ pub mod http_tokens;
 pub mod init;
 #[doc(hidden)]
 pub mod internal;
-pub mod revoked_keys;
 pub mod recover;
 pub mod renewal_token;
+pub mod revoked_keys;
 pub mod settings;
 pub mod token;
-pub mod address_file;
 
 mod assembly;
+mod bootstrap;
 mod bucket;
 mod builder;
 mod client_records;
-mod repair_advice;
 mod denylist_file;
 mod durable_file;
 mod error;
 mod expiry_pause;
 mod file_access;
 mod files_api;
-mod bootstrap;
 mod history;
 mod http_server;
+mod input_rules;
 mod location;
 mod native;
 mod open_files;
@@ -91,6 +91,7 @@ mod own_references;
 mod parts;
 mod rebuild;
 mod rehearsal;
+mod repair_advice;
 mod rollback_verdict;
 mod scrub_file;
 mod server;
@@ -100,7 +101,6 @@ mod stored_fence;
 mod supervisor;
 mod swarm;
 mod tasks;
-mod input_rules;
 
 pub use blockraft_blocks as blocks;
 pub use blockraft_client as client;
@@ -113,12 +113,12 @@ pub use blockraft_objects as objects;
 pub use blockraft_table::table;
 pub use blockraft_transport as transport;
 pub use blockraft_types as types;
-pub use builder::ServerBuilder;
-pub use error::{ErrorKind, Removed, ServerError};
-pub use files_api::AddError;
 pub use bootstrap::admission::{AdmitError, AdmittedMember, admit};
 pub use bootstrap::plan::{ClusterPlan, PlanError};
 pub use bootstrap::secret::{ClusterSecret, SecretError};
+pub use builder::ServerBuilder;
+pub use error::{ErrorKind, Removed, ServerError};
+pub use files_api::AddError;
 pub use parts::custom::{PartError, StoreContext, TransportContext};
 pub use server::Server;
 

@@ -11,33 +11,36 @@ use tracing::info;
 
 use crate::data_dir::{DataDir, UNFINISHED_RESTORE, UNFORMED_RESTORE};
 use crate::file_access::{is_absent, is_present};
-use crate::init::{self, InitOptions, lone_data_dir};
+use crate::init::{self, InitOptions, single_node_data_dir};
 
-/// The data directory: `folder` itself, or the only one inside.
-pub(crate) fn find(folder: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
-    let lone = lone_data_dir(folder);
-    for marker in [folder.join(UNFORMED_RESTORE), folder.join(UNFINISHED_RESTORE), lone.join(UNFINISHED_RESTORE)] {
-        if is_present(&marker).with_context(|| format!("reading {}", folder.display()))? {
-            bail!("{} holds an unfinished restore; repeat `blockraft backup restore`", folder.display());
+/// The data directory: `directory` itself, or the only one inside.
+pub(crate) fn find(directory: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
+    let single_node = single_node_data_dir(directory);
+    for marker in
+        [directory.join(UNFORMED_RESTORE), directory.join(UNFINISHED_RESTORE), single_node.join(UNFINISHED_RESTORE)]
+    {
+        if is_present(&marker).with_context(|| format!("reading {}", directory.display()))? {
+            bail!("{} holds an unfinished restore; repeat `blockraft backup restore`", directory.display());
         }
     }
-    let found =
-        [folder.to_owned(), lone.clone(), folder.join(ON_VOLUME)].into_iter().find(|path| DataDir::exists(path));
+    let found = [directory.to_owned(), single_node.clone(), directory.join(ON_VOLUME)]
+        .into_iter()
+        .find(|path| DataDir::exists(path));
     if let Some(found) = &found {
         is_present(&found.join("node.toml")).with_context(|| format!("reading {}", found.display()))?;
     }
-    if found.as_ref() == Some(&lone) && !is_lone(&lone) {
-        bail!("{} holds several members; name one with --data", folder.display());
+    if found.as_ref() == Some(&single_node) && !is_single_node(&single_node) {
+        bail!("{} holds several members; name one with --data", directory.display());
     }
     Ok(found)
 }
 
-/// Forms a cluster of one node in `folder`, and returns the data directory.
-pub(crate) fn form_lone(folder: &Path, address: SocketAddr) -> Result<PathBuf, anyhow::Error> {
-    init::run(InitOptions { dir: folder.to_owned(), addresses: vec![free_port(address)?] })
-        .with_context(|| format!("forming a cluster of one node in {}", folder.display()))?;
-    info!(dir = %folder.display(), "formed_lone_node");
-    Ok(lone_data_dir(folder))
+/// Forms a cluster of one node in `directory`, and returns the data directory.
+pub(crate) fn init_single_node(directory: &Path, address: SocketAddr) -> Result<PathBuf, anyhow::Error> {
+    init::run(InitOptions { dir: directory.to_owned(), addresses: vec![free_port(address)?] })
+        .with_context(|| format!("forming a cluster of one node in {}", directory.display()))?;
+    info!(dir = %directory.display(), "formed_lone_node");
+    Ok(single_node_data_dir(directory))
 }
 
 /// The only settings file among the [`files`] of `dir`.
@@ -64,8 +67,8 @@ pub(crate) fn ignored_settings_files(dir: &Path, used: Option<&Path>) -> Vec<Pat
 ///
 /// `dir` is the data directory, or else the named folder. A file that can't be examined counts, so that reading it fails.
 pub(crate) fn files(dir: &Path, name: &str) -> Vec<PathBuf> {
-    let files =
-        successors(Some(dir.components().as_path().to_owned()), |dir| around(dir)).map(|folder| folder.join(name));
+    let files = successors(Some(dir.components().as_path().to_owned()), |dir| around(dir))
+        .map(|directory| directory.join(name));
     let mut files: Vec<_> = files.filter(|file| file.is_symlink() || !is_absent(file)).collect();
     files.dedup_by_key(|file| file.canonicalize().ok());
     files
@@ -74,13 +77,14 @@ pub(crate) fn files(dir: &Path, name: &str) -> Vec<PathBuf> {
 /// The folder in which [`find`] finds `dir` too.
 pub(crate) fn around(dir: &Path) -> Option<PathBuf> {
     let dir = absolute(dir).ok()?;
-    let is_inner = dir.ends_with(ON_VOLUME) || is_lone(&dir);
+    let is_inner = dir.ends_with(ON_VOLUME) || is_single_node(&dir);
     dir.parent().filter(|outer| is_inner && !DataDir::exists(outer)).map(Path::to_owned)
 }
 
 /// Whether the directory was formed for a lone node.
-pub(crate) fn is_lone(path: &Path) -> bool {
-    path.parent().is_some_and(|folder| lone_data_dir(folder) == path && is_absent(&folder.join("node-2")))
+pub(crate) fn is_single_node(path: &Path) -> bool {
+    path.parent()
+        .is_some_and(|directory| single_node_data_dir(directory) == path && is_absent(&directory.join("node-2")))
 }
 
 /// Returns `address`, with a free port in place of port 0.
@@ -94,12 +98,12 @@ pub(crate) fn free_port(address: SocketAddr) -> Result<SocketAddr, anyhow::Error
 
 /// A free address on loopback that is likely to be free after a restart too.
 pub(crate) fn lasting_address() -> SocketAddr {
-    let at = |port| SocketAddr::new(LONE_ADDRESS.ip(), port);
+    let at = |port| SocketAddr::new(SINGLE_NODE_ADDRESS.ip(), port);
     (0..64).map(|_| at(random_range(LASTING_PORTS))).find(|address| UdpSocket::bind(address).is_ok()).unwrap_or(at(0))
 }
 
 /// The listen address of the program's lone node.
-pub(crate) const LONE_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4001);
+pub(crate) const SINGLE_NODE_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4001);
 
 /// The data directory on the volume of a member that was started with a secret.
 pub(crate) const ON_VOLUME: &str = "node";

@@ -19,14 +19,13 @@
 //!    full, a request is rejected as overloaded. Blocks that don't fit in one response are omitted.
 
 mod actions;
-mod response_budget;
 mod audit;
 mod buckets;
-mod dumps;
 mod dags;
+mod dumps;
+mod host_cache;
 mod inspections;
 mod lifetimes;
-mod host_cache;
 mod operations;
 mod owners;
 mod pin_lists;
@@ -34,6 +33,7 @@ mod pinning;
 mod read_failures;
 mod reads;
 mod references;
+mod response_budget;
 mod served_node;
 mod service;
 mod status;

@@ -33,7 +33,9 @@ pub(crate) async fn list_through(
     loop {
         let page = client.references(prefix, after.as_deref(), u32::MAX, consistency).await?;
         for listed in page.references {
-            listing.extend(listed.name.strip_prefix(prefix).map(|key| (key.to_owned(), ReferenceTarget(listed.current.target))));
+            listing.extend(
+                listed.name.strip_prefix(prefix).map(|key| (key.to_owned(), ReferenceTarget(listed.current.target))),
+            );
         }
         after = page.next;
         if after.is_none() || LISTED_MAX <= listing.len() {
@@ -62,7 +64,11 @@ pub(crate) async fn set(
 }
 
 /// On the leader, deletes the references that are named after the id of a removed member.
-pub(crate) async fn delete_those_of_removed(node: &Node, prefix: &str, listing: &ReferenceListing) -> Result<(), anyhow::Error> {
+pub(crate) async fn delete_those_of_removed(
+    node: &Node,
+    prefix: &str,
+    listing: &ReferenceListing,
+) -> Result<(), anyhow::Error> {
     let membership = node.memberships().borrow().membership.clone();
     let is_removed = |id| membership.incarnation(id).is_none() && Some(id) <= membership.removed_through;
     for key in listing.keys() {

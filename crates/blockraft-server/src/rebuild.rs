@@ -17,8 +17,8 @@
 //! An embedded server stops with `ErrorKind::CatalogDamaged` instead of restarting, and waits for its turn only with
 //! `ServerBuilder::rebuild_in_turn`. A server with a custom log or table never rebuilds.
 
-pub(crate) mod previous_stores;
 pub(crate) mod membership_file;
-pub(crate) mod replacement;
 mod permit;
+pub(crate) mod previous_stores;
+pub(crate) mod replacement;
 pub(crate) mod watch;

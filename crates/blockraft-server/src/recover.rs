@@ -24,11 +24,11 @@ use blockraft_node_core::tiering::BucketPrefix;
 use blockraft_table::KeyRange;
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Position};
 
-use crate::backup::repository::{BackupManifest, Repository, IntactSearchOptions};
+use crate::backup::repository::{BackupManifest, IntactSearchOptions, Repository};
+use crate::bootstrap::volume::MemberVolume;
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;
-use crate::bootstrap::volume::MemberVolume;
 use crate::history::former_members;
 use crate::rebuild::previous_stores;
 use crate::stored_fence::{self, StoredFence};
@@ -52,13 +52,13 @@ pub struct RecoveryOutcome {
     pub plan: RecoveryPlan,
 }
 
-/// The data directory on the volume `folder`, or else `folder` itself.
+/// The data directory on the volume `dir`, or else `dir` itself.
 ///
 /// # Errors
 ///
 /// The folder holds several members, or an unfinished restore.
-pub fn data_dir_in(folder: &Path) -> Result<PathBuf, anyhow::Error> {
-    Ok(location::find(folder)?.unwrap_or_else(|| folder.to_owned()))
+pub fn data_dir_in(dir: &Path) -> Result<PathBuf, anyhow::Error> {
+    Ok(location::find(dir)?.unwrap_or_else(|| dir.to_owned()))
 }
 
 /// Whether a data directory is on the volume of a member that starts with a secret.
@@ -93,15 +93,18 @@ pub fn survey(path: &Path) -> Result<DataDirSurvey, anyhow::Error> {
 /// # Errors
 ///
 /// As for [`survey`], or the bucket can't be read with the node's keys.
-pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(BackupManifest, String)>, anyhow::Error> {
-    let Some(folder) = bucket_prefix(path)? else { return Ok(None) };
+pub async fn further_checkpoint(
+    path: &Path,
+    reach: Position,
+) -> Result<Option<(BackupManifest, String)>, anyhow::Error> {
+    let Some(dir) = bucket_prefix(path)? else { return Ok(None) };
     let opener = DefaultOpener::new(path);
     let mut search = IntactSearchOptions::default();
     search.beyond = Some(reach);
-    let finding = async { Repository::new(opener.open(&folder).await?).newest_intact(&search).await };
+    let finding = async { Repository::new(opener.open(&dir).await?).newest_intact(&search).await };
     let found = finding.await;
     opener.stop().await;
-    Ok(found?.state.map(|backup| (backup, folder)))
+    Ok(found?.state.map(|backup| (backup, dir)))
 }
 
 /// The address of a stopped node's prefix in its bucket, if it has one.
@@ -111,19 +114,19 @@ pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(
 /// As for [`survey`].
 #[doc(hidden)]
 pub fn bucket_prefix(path: &Path) -> Result<Option<String>, anyhow::Error> {
-    bucket_folder(&DataDir::open_as_owner(path)?)
+    cluster_prefix(&DataDir::open_as_owner(path)?)
 }
 
-fn bucket_folder(directory: &DataDir) -> Result<Option<String>, anyhow::Error> {
+fn cluster_prefix(directory: &DataDir) -> Result<Option<String>, anyhow::Error> {
     let genesis = directory.identity.genesis();
     let StoppedMember { cluster, table, .. } = match before_rebuild(directory, &genesis)? {
         Some((stopped, _)) => stopped,
         None => stopped(directory, &directory.catalog(), &genesis)?,
     };
     let tier = Catalog::open(table, GROUP, ChainDigest::genesis(cluster, GROUP, &genesis))?.reader().tier()?.value;
-    Ok(tier
-        .filter(BucketTier::is_in_use)
-        .map(|tier| format!("{}/{}", tier.address.as_str().trim_end_matches('/'), BucketPrefix::name_of(cluster, &tier))))
+    Ok(tier.filter(BucketTier::is_in_use).map(|tier| {
+        format!("{}/{}", tier.address.as_str().trim_end_matches('/'), BucketPrefix::name_of(cluster, &tier))
+    }))
 }
 
 /// The kept catalog and log, if the node has dropped its log for a rebuild and hasn't got the entries back.
@@ -219,7 +222,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
     former_members::record(&directory, before.membership()).context("recording the removed members' addresses")?;
     expiry_pause::after_recovery(&stopped, log).context("pausing pin expiry")?;
     blocks.close().await.context("closing the block store")?;
-    opened.take_place(&directory)?;
+    opened.replace_log(&directory)?;
     drop(stopped);
     if goes_back {
         previous_stores::put_back(&directory).context("going back to the files from before the rebuild")?;
@@ -295,8 +298,8 @@ impl LogOfRecovery {
         stopped: &StoppedMember<'_>,
         may_go_on: &mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>,
     ) -> Result<Self, anyhow::Error> {
-        let (place, recovered) = (directory.log(), recovered(directory));
-        let damaged = if is_present(&place)? { place } else { recovered };
+        let (target, recovered) = (directory.log(), recovered(directory));
+        let damaged = if is_present(&target)? { target } else { recovered };
         let opened = RocksLog::open_although(&damaged, RocksLogConfig::default(), &mut *may_go_on);
         let error = match opened {
             Err(error) if error.is_damage() => error,
@@ -314,31 +317,31 @@ impl LogOfRecovery {
     }
 
     /// Replaces the damaged log by the salvaged one, and keeps the damaged log beside it.
-    fn take_place(self, directory: &DataDir) -> Result<(), anyhow::Error> {
+    fn replace_log(self, directory: &DataDir) -> Result<(), anyhow::Error> {
         let Self { log, salvaged } = self;
         drop(log);
         let Some(salvaged) = salvaged else { return Ok(()) };
-        let (place, recovered) = (directory.log(), recovered(directory));
+        let (target, recovered) = (directory.log(), recovered(directory));
         if is_present(&recovered)? {
             // Left over from a recovery that ended before the damaged log was moved away.
             fs::remove_dir_all(&recovered).with_context(|| format!("removing {}", recovered.display()))?;
         }
         // After this rename the recovered log is complete, and the next attempt finds it if a later step fails.
         fs::rename(&salvaged.0, &recovered).context("keeping the recovered log")?;
-        let mut numbered = (1_u32..).map(|number| place.with_extension(format!("damaged-{number}")));
+        let mut numbered = (1_u32..).map(|number| target.with_extension(format!("damaged-{number}")));
         let kept = numbered.find(|kept| !matches!(is_present(kept), Ok(true))).context("keeping the damaged log")?;
-        fs::rename(&place, &kept).with_context(|| format!("keeping the damaged log as {}", kept.display()))?;
+        fs::rename(&target, &kept).with_context(|| format!("keeping the damaged log as {}", kept.display()))?;
         put_in_place(directory)
     }
 }
 
 /// Finishes a recovery after an interruption between the last two steps.
 pub(crate) fn put_in_place(directory: &DataDir) -> Result<(), anyhow::Error> {
-    let (place, recovered) = (directory.log(), recovered(directory));
-    if is_present(&place)? || !is_present(&recovered)? {
+    let (target, recovered) = (directory.log(), recovered(directory));
+    if is_present(&target)? || !is_present(&recovered)? {
         return Ok(());
     }
-    durable_file::rename(&recovered, &place).context("putting the recovered log in its place")
+    durable_file::rename(&recovered, &target).context("putting the recovered log in its place")
 }
 
 /// The path of a salvaged and recovered log until the damaged log is moved away.
@@ -346,7 +349,11 @@ fn recovered(directory: &DataDir) -> PathBuf {
     directory.log().with_extension("recovered")
 }
 
-fn stopped<'a>(directory: &DataDir, catalog: &Path, genesis: &'a Membership) -> Result<StoppedMember<'a>, anyhow::Error> {
+fn stopped<'a>(
+    directory: &DataDir,
+    catalog: &Path,
+    genesis: &'a Membership,
+) -> Result<StoppedMember<'a>, anyhow::Error> {
     let file = &directory.identity;
     let table = RocksTable::open(catalog, &RocksTableOptions::default()).context("opening the catalog")?;
     let (cluster, node, incarnation, table) = (file.cluster, file.node, file.incarnation, Arc::new(table));

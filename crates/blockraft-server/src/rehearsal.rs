@@ -56,8 +56,8 @@ impl ObjectStore for ReadOnly<Arc<dyn ObjectStore>> {
         self.0.get_watched(key, range, progress).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        self.0.list(folder)
+    fn list(&self, dir: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        self.0.list(dir)
     }
 
     async fn delete(&self, _key: &str) -> Result<(), ObjectError> {

@@ -70,13 +70,13 @@ impl RenewalToken {
     /// # Errors
     /// The authority can't issue the certificate.
     pub fn issue(
-        folder: &CaDirectory,
+        dir: &CaDirectory,
         node: NodeId,
         incarnation: Incarnation,
         lifetime: Duration,
     ) -> Result<(Self, Validity), CertificateError> {
         let credentials =
-            folder.authority().issue(&Subject::Node { cluster: folder.birth.cluster, node, incarnation })?;
+            dir.authority().issue(&Subject::Node { cluster: dir.bootstrap_record.cluster, node, incarnation })?;
         let validity = credentials.validity()?;
         let expires = since_1970(SystemTime::now()).saturating_add(lifetime).as_secs().min(i64::MAX.unsigned_abs());
         let Credentials { certificate_pem: certificate, key_pem: key, authority_pem: authority } = credentials;

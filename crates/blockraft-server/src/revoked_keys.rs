@@ -158,8 +158,8 @@ mod tests {
 
     #[test]
     fn the_list_survives_its_file_and_a_damaged_line_costs_no_other() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("lost-keys");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("lost-keys");
         assert_eq!(read(&path), BTreeSet::new());
         let keys: BTreeSet<_> = [1, 2].map(|byte| KeyFingerprint::from_bytes([byte; 32])).into();
         fs::write(&path, text_of(&keys)).unwrap();

@@ -28,7 +28,7 @@ pub(crate) async fn keep(
     mut shown: Credentials,
 ) {
     let mut checked: Option<Instant> = None;
-    let mut trouble = String::new();
+    let mut problem = String::new();
     loop {
         // The clock may be set at any moment, so the interval is chosen anew each time.
         let interval = if shown.check_time().is_ok() { CHECK_INTERVAL } else { INVALID_CHECK_INTERVAL };
@@ -52,13 +52,13 @@ pub(crate) async fn keep(
                 let days = found.validity().map(|validity| validity.days_left()).unwrap_or_default();
                 info!(days, "certificate_renewed");
                 shown = found;
-                trouble.clear();
+                problem.clear();
             }
             Err(error) => {
                 let said = format!("{error:#}");
-                if trouble != said {
+                if problem != said {
                     warn!(error = said, "new_certificate_unusable");
-                    trouble = said;
+                    problem = said;
                 }
             }
         }
@@ -69,16 +69,16 @@ pub(crate) async fn keep(
 async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir: PathBuf) -> bool {
     let ends_soon = shown.validity().is_ok_and(|validity| validity.days_left() < RENEWAL_DAYS);
     let is_needed = ends_soon || is_from_the_future(shown);
-    let (Some(folder), shown) = (renew_from, shown.clone()) else { return false };
+    let (Some(dir), shown) = (renew_from, shown.clone()) else { return false };
     let renewing = move || {
-        let folder = CaDirectory::open(&folder)?;
-        let is_due = is_needed || folder.authority().certificate_pem() != shown.authority_pem;
-        let is_behind = leads_back(&shown, folder.authority().certificate_pem())?;
+        let dir = CaDirectory::open(&dir)?;
+        let is_due = is_needed || dir.authority().certificate_pem() != shown.authority_pem;
+        let is_behind = leads_back(&shown, dir.authority().certificate_pem())?;
         if is_due && is_behind {
             let advice = "replace it by a copy of the folder of today, or remove the setting renew_from";
             warn!(advice, "renew_from_names_an_outdated_folder");
         }
-        (is_due && !is_behind).then(|| folder.renew_node(&data_dir)).transpose()
+        (is_due && !is_behind).then(|| dir.renew_node(&data_dir)).transpose()
     };
     match spawn_blocking(renewing).await {
         Ok(Ok(renewed)) => renewed.is_some(),

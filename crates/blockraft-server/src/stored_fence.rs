@@ -27,7 +27,8 @@ impl StoredFence {
         let path = directory.path().join(fence_file::NAME);
         let by = fence_file::decode(fs::read(&path)).with_context(|| format!("reading {}", path.display()))?;
         let other = path.with_file_name(lifted_fence_file::NAME);
-        let undone = lifted_fence_file::decode(fs::read(&other)).with_context(|| format!("reading {}", other.display()))?;
+        let undone =
+            lifted_fence_file::decode(fs::read(&other)).with_context(|| format!("reading {}", other.display()))?;
         Ok(Self { by, path, undone })
     }
 
@@ -53,7 +54,8 @@ pub(crate) fn lift(directory: &DataDir) -> Result<bool, anyhow::Error> {
     let path = directory.path().join(fence_file::NAME);
     if let Ok(Some(by)) = fence_file::decode(fs::read(&path)) {
         let path = path.with_file_name(lifted_fence_file::NAME);
-        let recorded = lifted_fence_file::add(fs::read(&path), by).and_then(|bytes| durable_file::replace(&path, &bytes));
+        let recorded =
+            lifted_fence_file::add(fs::read(&path), by).and_then(|bytes| durable_file::replace(&path, &bytes));
         recorded.with_context(|| format!("writing {}", path.display()))?;
     }
     let lifted = path.try_exists().and_then(|existed| durable_file::remove(&path).map(|()| existed));

@@ -8,9 +8,9 @@ use std::time::Instant;
 
 use anyhow::anyhow;
 use blockraft_http::ConnectionDrain;
-use blockraft_node::{Node, MembershipStatus, StopReason};
-use blockraft_peers::known_members::{ExitReason, KnownMembers};
+use blockraft_node::{MembershipStatus, Node, StopReason};
 use blockraft_peers::high_water_file::keep_marks;
+use blockraft_peers::known_members::{ExitReason, KnownMembers};
 use blockraft_transport::Transport;
 use blockraft_transport_quic::ClientListener;
 use blockraft_types::{LogIndex, NodeId};
@@ -19,18 +19,18 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use crate::address_file::{AddressReporter, MemberAddresses};
 use crate::assembly::{AssembledNode, refused_as_copy};
+use crate::bootstrap::{inquiry, unfinished_data_dir};
 use crate::data_dir::DataDir;
 use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
-use crate::bootstrap::{inquiry, unfinished_data_dir};
 use crate::history::second_cluster;
 use crate::native::{NodeInfo, Service};
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::side_threads::SideThreads;
 use crate::swarm::RunningSwarm;
 use crate::tasks::BackgroundTasks;
-use crate::address_file::{AddressReporter, MemberAddresses};
-use crate::{durable_file, revoked_keys, rollback_verdict, shown_certificate, address_file};
+use crate::{address_file, durable_file, revoked_keys, rollback_verdict, shown_certificate};
 
 /// The owner of a running node.
 pub(crate) struct Supervisor {
@@ -105,7 +105,7 @@ impl Supervisor {
 
     /// Begins to answer native clients.
     pub(crate) fn serve_clients(&mut self, clients: ClientListener) {
-        let answerer = inquiry::answerer(&self.directory, &self.assembled.node, self.pending_addresses.clone());
+        let answerer = inquiry::responder(&self.directory, &self.assembled.node, self.pending_addresses.clone());
         self.tasks.spawn("native service", self.service.clone().run_with(clients, answerer));
     }
 
@@ -165,7 +165,7 @@ impl Supervisor {
         let begun = Instant::now();
         self.http_drain.run(time_max).await;
         // Native clients fail over between any two requests. They are served until now, in case no other member is up.
-        if !self.service.drain(time_max.saturating_sub(begun.elapsed()).max(LAST_ANSWERS_TIMEOUT)).await {
+        if !self.service.drain(time_max.saturating_sub(begun.elapsed()).max(LAST_RESPONSES_TIMEOUT)).await {
             warn!("native_requests_cut_off");
         }
     }
@@ -187,7 +187,7 @@ impl Supervisor {
         let ended = tokio::select! {
             biased;
             Some(index) = follow_members(node, id, policy) => Err(ErrorKind::Removed.because(Removed::ByEntry { node: id, index })),
-            why = policy.disowned(node.roles()) => Err(ended_by_others(id, why)),
+            why = policy.exit_reason(node.roles()) => Err(ended_by_others(id, why)),
             failed = quic.failed() => Err(ErrorKind::Network.because(failed)),
             reason = node.stopped() => return report(reason).map_err(explained),
             () = drained => Ok(()),
@@ -199,8 +199,8 @@ impl Supervisor {
             node.save_to_bucket(LAST_POINT_TIMEOUT).await;
         }
         // Answers the pending requests before the node stops; from here on, clients ask other members.
-        tokio::join!(self.service.finish(LAST_ANSWERS_TIMEOUT), node.finish(LAST_ANSWERS_TIMEOUT));
-        let _late = tokio::join!(timeout(ANSWERS_ARRIVE_TIMEOUT, quic.answers_arrived()), sleep(FRAMES_LEAVE));
+        tokio::join!(self.service.finish(LAST_RESPONSES_TIMEOUT), node.finish(LAST_RESPONSES_TIMEOUT));
+        let _late = tokio::join!(timeout(RESPONSES_ARRIVE_TIMEOUT, quic.responses_arrived()), sleep(FRAMES_LEAVE));
         match timeout(STOP_TIMEOUT, node.shutdown()).await {
             Ok(reason) => report(reason).map_err(explained).and(ended),
             Err(_) => Err(ErrorKind::Failed
@@ -261,7 +261,7 @@ async fn follow_members(node: &Node, ourselves: NodeId, policy: &KnownMembers) -
     loop {
         let in_force = memberships.borrow_and_update().clone();
         policy.learn(&in_force);
-        if in_force.standing == MembershipStatus::Committed && in_force.membership.is_removed(ourselves) {
+        if in_force.membership_status == MembershipStatus::Committed && in_force.membership.is_removed(ourselves) {
             return Some(in_force.index);
         }
         memberships.changed().await.ok()?;
@@ -279,14 +279,14 @@ fn report(reason: StopReason) -> Result<(), ServerError> {
 const LAST_POINT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a stopping node waits for the answers to pending requests.
-const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
+const LAST_RESPONSES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long answers to other nodes have to leave QUIC's buffers.
 const FRAMES_LEAVE: Duration = Duration::from_millis(50);
 
 /// How long the last answers may take to arrive at clients. A client that died while an answer was on its way delays a
 /// stop by this time.
-const ANSWERS_ARRIVE_TIMEOUT: Duration = Duration::from_secs(5);
+const RESPONSES_ARRIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a stop may take. Acknowledged writes don't depend on a clean stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -9,7 +9,7 @@ use blockraft_node::Node;
 use blockraft_node::swarm::{Swarm, SwarmErrorKind, SwarmOpener};
 use tokio::runtime::Handle;
 
-use crate::data_dir::SWARM_FOLDER;
+use crate::data_dir::SWARM_DIR;
 use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::settings::swarm::SwarmSettings;
 use crate::side_threads::SideThreads;
@@ -30,7 +30,7 @@ impl CheckedSwarm {
     /// Checks the settings, without a file or a socket.
     pub(crate) fn new(settings: SwarmSettings, opener: Option<Arc<dyn SwarmOpener>>) -> Result<Self, anyhow::Error> {
         let opener = opener.context(NO_OPENER)?;
-        opener.check(&settings.config(SWARM_FOLDER.into()))?;
+        opener.check(&settings.config(SWARM_DIR.into()))?;
         Ok(Self { settings, opener })
     }
 
@@ -42,7 +42,7 @@ impl CheckedSwarm {
         denylist: ActiveDenylist,
     ) -> Result<RunningSwarm, ServerError> {
         let Self { settings, opener } = self;
-        let mut config = settings.config(data_dir.join(SWARM_FOLDER));
+        let mut config = settings.config(data_dir.join(SWARM_DIR));
         config.is_denied = Arc::new(move |name| denylist.denies(name));
         let threads = SideThreads::start("swarm", Handle::current().metrics().num_workers());
         let threads = threads.context("starting the threads for the swarm").or_kind(ErrorKind::Failed)?;

@@ -84,16 +84,16 @@ impl JoinToken {
     /// The authority can't issue the certificate.
     pub fn issue(
         authority: &Authority,
-        birth: &BootstrapRecord,
+        bootstrap_record: &BootstrapRecord,
         node: NodeId,
         address: SocketAddr,
         lifetime: Duration,
     ) -> Result<Self, IssueError> {
-        let (cluster, incarnation) = (birth.cluster, Incarnation::from_bytes(random()));
+        let (cluster, incarnation) = (bootstrap_record.cluster, Incarnation::from_bytes(random()));
         let credentials = authority.issue(&Subject::Node { cluster, node, incarnation })?;
         let expires = since_1970(SystemTime::now()).saturating_add(lifetime).as_secs();
         let Credentials { certificate_pem: certificate, key_pem: key, authority_pem: authority } = credentials;
-        let members = birth.members.clone();
+        let members = bootstrap_record.members.clone();
         Ok(Self { format: FORMAT, cluster, node, incarnation, address, expires, certificate, key, authority, members })
     }
 

@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use crate::backlog::{AnnounceBacklog, BacklogKey, AnnouncePriority};
+use crate::backlog::{AnnounceBacklog, AnnouncePriority, BacklogKey};
 use crate::counters::SwarmCounters;
 use crate::dht::keyspace_map::KeyspaceMap;
 use crate::dht::space::{KeyspacePoint, point_of};
@@ -53,7 +53,7 @@ pub(crate) struct PendingAnnouncements {
     /// By [`track_of`], so that new roots never wait for a sweep of other keys. The rest take one new root each.
     pub(crate) tracks: [SweepQueue; 2 + OVERTAKING_MAX],
     /// What recent sweeps have learned about the DHT.
-    atlas: Arc<Mutex<KeyspaceMap>>,
+    keyspace: Arc<Mutex<KeyspaceMap>>,
     /// Keys that this round announced before a restart. Each is skipped once.
     earlier: HashSet<KeyspacePoint>,
     /// Announced keys that the file of receipts lacks.
@@ -139,8 +139,8 @@ impl Announcer {
             });
             tokio::select! {
                 Some(Ok(outcome)) = work.tasks.join_next() => {
-                    if let Err(trouble) = work.take(outcome, &mut round.backlog) {
-                        self.counters.note(SUBJECT, Some(trouble.to_owned()));
+                    if let Err(problem) = work.take(outcome, &mut round.backlog) {
+                        self.counters.note(SUBJECT, Some(problem.to_owned()));
                         resume = Instant::now() + FAILURE_PAUSE;
                     }
                 }
@@ -183,23 +183,30 @@ impl Announcer {
         let has_moved = *saved != RoundPosition { clock: saved.clock, age: saved.age, ..position.clone() };
         if has_moved || !announced.is_empty() || SAVE_PERIOD <= position.age.saturating_sub(saved.age) {
             saved.clone_from(position);
-            let (receipts, position, folder) =
+            let (receipts, position, dir) =
                 (self.receipts(position), position.clone(), self.share.config.folder.clone());
-            let trouble = spawn_blocking(move || {
-                let error = receipts.append(&announced).and(position.write(&folder.join(FILE))).err()?;
-                Some(format!("a restart repeats announcements, unless {} can be written: {error}", folder.display()))
+            let problem = spawn_blocking(move || {
+                let error = receipts.append(&announced).and(position.write(&dir.join(FILE))).err()?;
+                Some(format!("a restart repeats announcements, unless {} can be written: {error}", dir.display()))
             });
-            self.counters.note("the position", trouble.await.unwrap_or_default());
+            self.counters.note("the position", problem.await.unwrap_or_default());
         }
     }
 
-    fn start_checks(&self, work: &mut PendingAnnouncements, backlog: &mut AnnounceBacklog, is_due: impl Fn(AnnouncePriority) -> bool) {
+    fn start_checks(
+        &self,
+        work: &mut PendingAnnouncements,
+        backlog: &mut AnnounceBacklog,
+        is_due: impl Fn(AnnouncePriority) -> bool,
+    ) {
         while work.checking.len() < CHECKS_MAX
             && let Some(key) = backlog.pop(|rank| is_due(rank) && work.tracks[track_of(rank)].checked.len() < BATCH_MAX)
         {
-            let (announcer, has_graph) = (self.clone(), key.has_graph && backlog.has_room(AnnouncePriority::Entry));
+            let (announcer, has_dag) = (self.clone(), key.has_dag && backlog.has_capacity(AnnouncePriority::Entry));
             work.checking.push(key);
-            work.tasks.spawn(async move { AnnounceOutcome::Checked(key, announcer.check(BacklogKey { has_graph, ..key }).await) });
+            work.tasks.spawn(async move {
+                AnnounceOutcome::Checked(key, announcer.check(BacklogKey { has_dag, ..key }).await)
+            });
         }
     }
 
@@ -210,7 +217,7 @@ impl Announcer {
             }
             track.sweeping = take(&mut track.checked);
             track.unswept.store(track.sweeping.len(), Ordering::Relaxed);
-            let names = track.sweeping.iter().map(|key| key.vertex.multihash).collect();
+            let names = track.sweeping.iter().map(|key| key.dag_node.multihash).collect();
             let (counters, unswept) = (Arc::clone(&self.counters), Arc::clone(&track.unswept));
             let unsaved = Arc::clone(&work.unsaved);
             let count = move |keys: Vec<KeyspacePoint>| {
@@ -219,34 +226,34 @@ impl Announcer {
                 unswept.fetch_sub(keys.len(), Ordering::Relaxed);
                 unsaved.lock().extend(keys);
             };
-            let table_peers = self.host.table.lock().answering().count();
-            if !work.atlas.lock().is_reusable(table_peers) {
-                work.atlas = Arc::default();
+            let table_peers = self.host.table.lock().responsive().count();
+            if !work.keyspace.lock().is_reusable(table_peers) {
+                work.keyspace = Arc::default();
             }
-            let sweep = ProvideSweep::new(self.host.clone(), addresses, Arc::clone(&work.atlas));
+            let sweep = ProvideSweep::new(self.host.clone(), addresses, Arc::clone(&work.keyspace));
             work.tasks.spawn(async move { AnnounceOutcome::Swept(number, sweep.run(names, count).await) });
         }
     }
 
     async fn check(&self, key: BacklogKey) -> Result<Option<Vec<BacklogKey>>, ReadError> {
-        let descends = key.has_graph && !key.vertex.is_raw();
-        if (key.is_announced && !descends) || self.share.length(key.vertex.multihash).await?.is_none() {
+        let descends = key.has_dag && !key.dag_node.is_raw();
+        if (key.is_announced && !descends) || self.share.length(key.dag_node.multihash).await?.is_none() {
             return Ok(None);
         }
         Ok(Some(if descends { self.below(key).await.unwrap_or_default() } else { Vec::new() }))
     }
 
     async fn below(&self, above: BacklogKey) -> Option<Vec<BacklogKey>> {
-        let DagNodeId { multihash, codec } = above.vertex;
+        let DagNodeId { multihash, codec } = above.dag_node;
         let block = self.share.node.get(multihash, Consistency::Local).await.ok()?.value?;
         let node = (codec == Codec::DAG_PB).then(|| UnixFsNode::read(&Cid::v1(codec, multihash), block.bytes()).ok());
-        let is_folder = node.flatten().is_some_and(|node| FOLDERS.contains(&node.message.kind));
-        let rank = if is_folder { AnnouncePriority::Entry } else { AnnouncePriority::Other };
+        let is_directory = node.flatten().is_some_and(|node| DIRECTORY_KINDS.contains(&node.message.kind));
+        let rank = if is_directory { AnnouncePriority::Entry } else { AnnouncePriority::Other };
         let cids = stored(links(codec, block.bytes(), LinksLimits::WIDE).ok()?, LinksLimits::WIDE).ok()?;
         Some(
             cids.iter()
                 .filter_map(DagNodeId::of)
-                .map(|vertex| BacklogKey { vertex, rank, is_announced: false, ..above })
+                .map(|dag_node| BacklogKey { dag_node, rank, is_announced: false, ..above })
                 .collect(),
         )
     }
@@ -267,16 +274,17 @@ impl PendingAnnouncements {
     fn take(&mut self, outcome: AnnounceOutcome, backlog: &mut AnnounceBacklog) -> Result<(), &'static str> {
         match outcome {
             AnnounceOutcome::Checked(key, checked) => {
-                if let Some(place) = self.checking.iter().position(|other| *other == key) {
-                    self.checking.swap_remove(place);
+                if let Some(index) = self.checking.iter().position(|other| *other == key) {
+                    self.checking.swap_remove(index);
                 }
                 let Ok(shared) = checked else {
                     backlog.queue(key.rank).push_back(key);
                     return Err("announcing: the catalog can't be read");
                 };
-                let is_announced = key.is_announced || self.earlier.remove(&point_of(key.vertex.multihash.as_bytes()));
+                let is_announced =
+                    key.is_announced || self.earlier.remove(&point_of(key.dag_node.multihash.as_bytes()));
                 if shared.is_some() && !is_announced {
-                    self.tracks[track_of(key.rank)].checked.push(BacklogKey { has_graph: false, ..key });
+                    self.tracks[track_of(key.rank)].checked.push(BacklogKey { has_dag: false, ..key });
                 }
                 shared.into_iter().flatten().for_each(|below| backlog.push(below));
             }
@@ -286,8 +294,8 @@ impl PendingAnnouncements {
                 track.unswept.store(0, Ordering::Relaxed);
                 if !left.is_empty() {
                     // It may blame peers for the outage.
-                    self.atlas = Arc::default();
-                    let failed = swept.into_iter().filter(|key| left.contains(&key.vertex.multihash));
+                    self.keyspace = Arc::default();
+                    let failed = swept.into_iter().filter(|key| left.contains(&key.dag_node.multihash));
                     failed.chain(take(&mut track.checked)).rev().for_each(|key| backlog.put_back(key));
                     return Err("announcing: no peer of the DHT answers; check swarm_bootstrap and swarm_dht");
                 }
@@ -319,7 +327,7 @@ const NO_PUBLIC_ADDRESS: &str = "announcing: peers of the public DHT can't reach
 
 const SUBJECT: &str = "announcing";
 
-const FOLDERS: [UnixFsKind; 2] = [UnixFsKind::Directory, UnixFsKind::HamtShard];
+const DIRECTORY_KINDS: [UnixFsKind; 2] = [UnixFsKind::Directory, UnixFsKind::HamtShard];
 
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 

@@ -3,7 +3,7 @@
 use std::collections::{HashSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 
-use blockraft_catalog::{PinId, DagNodeId};
+use blockraft_catalog::{DagNodeId, PinId};
 
 #[derive(Debug)]
 pub(crate) struct AnnounceBacklog {
@@ -20,10 +20,10 @@ pub(crate) struct AnnounceBacklog {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BacklogKey {
-    pub(crate) vertex: DagNodeId,
+    pub(crate) dag_node: DagNodeId,
     pub(crate) rank: AnnouncePriority,
     /// False for the root of a direct pin.
-    pub(crate) has_graph: bool,
+    pub(crate) has_dag: bool,
     /// The pin that led here, if its root has [`AnnouncePriority::NewRoot`].
     pub(crate) new_pin: Option<PinId>,
     /// True for a root of which only the graph is left after a restart.
@@ -49,11 +49,11 @@ impl AnnounceBacklog {
 
     pub(crate) fn push(&mut self, key: BacklogKey) {
         if matches!(key.rank, AnnouncePriority::Entry | AnnouncePriority::Other) {
-            let hash = self.hasher.hash_one(key.vertex);
+            let hash = self.hasher.hash_one(key.dag_node);
             if self.taken.contains(&hash) {
                 return;
             }
-            if !self.has_room(key.rank) {
+            if !self.has_capacity(key.rank) {
                 self.left_out += 1;
                 return;
             }
@@ -63,7 +63,7 @@ impl AnnounceBacklog {
         self.queue(key.rank).push_back(key);
     }
 
-    pub(crate) fn has_room(&self, rank: AnnouncePriority) -> bool {
+    pub(crate) fn has_capacity(&self, rank: AnnouncePriority) -> bool {
         self.taken.len() < self.budget && (rank != AnnouncePriority::Other || self.others < self.budget / 2)
     }
 

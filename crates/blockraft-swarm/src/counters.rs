@@ -10,7 +10,7 @@ use tracing::warn;
 pub(crate) struct SwarmCounters {
     status: Mutex<SwarmStatus>,
     /// By their subject: a part of the swarm, a configured peer or a published key.
-    troubles: Mutex<BTreeMap<String, String>>,
+    problems: Mutex<BTreeMap<String, String>>,
 }
 
 impl SwarmCounters {
@@ -19,22 +19,22 @@ impl SwarmCounters {
     }
 
     /// Sets or clears the trouble of a subject.
-    pub(crate) fn note(&self, subject: &str, trouble: Option<String>) {
-        let mut troubles = self.troubles.lock();
-        match trouble {
-            Some(trouble) if troubles.insert(subject.to_owned(), trouble.clone()).is_none() => {
-                warn!(trouble, "swarm_trouble");
+    pub(crate) fn note(&self, subject: &str, problem: Option<String>) {
+        let mut problems = self.problems.lock();
+        match problem {
+            Some(problem) if problems.insert(subject.to_owned(), problem.clone()).is_none() => {
+                warn!(trouble = problem, "swarm_trouble");
             }
             Some(_) => {}
-            None => drop(troubles.remove(subject)),
+            None => drop(problems.remove(subject)),
         }
     }
 
     pub(crate) fn status(&self) -> SwarmStatus {
         let mut status = self.status.lock().clone();
-        status.troubles = self.troubles.lock().values().take(TROUBLES_MAX).cloned().collect();
+        status.problems = self.problems.lock().values().take(PROBLEMS_MAX).cloned().collect();
         status
     }
 }
 
-const TROUBLES_MAX: usize = 20;
+const PROBLEMS_MAX: usize = 20;

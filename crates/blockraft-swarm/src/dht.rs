@@ -30,8 +30,8 @@ use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::bitswap::peer::BitswapPeer;
-use crate::dht::lookup::PATIENCE_MIN;
-use crate::dht::message::{DhtResponse, FIND_NODE, GET_PROVIDERS, GET_VALUE, DhtMessage, PUT_VALUE, DhtRecord};
+use crate::dht::lookup::RESPONSE_TIMEOUT_MIN;
+use crate::dht::message::{DhtMessage, DhtRecord, DhtResponse, FIND_NODE, GET_PROVIDERS, GET_VALUE, PUT_VALUE};
 use crate::dht::space::{DhtContact, REPLICAS};
 use crate::host::SwarmHost;
 use crate::providers::Provider;
@@ -43,27 +43,27 @@ pub(crate) struct NoDhtResponse;
 impl SwarmHost {
     /// The providers in each response of a lookup.
     pub(crate) fn providers(&self, name: Multihash) -> BoxStream<'static, Vec<Provider>> {
-        self.answers(DhtMessage::new(GET_PROVIDERS, name.as_bytes()), |answer| Some(answer.providers))
+        self.responses(DhtMessage::new(GET_PROVIDERS, name.as_bytes()), |response| Some(response.providers))
     }
 
     /// Dials a peer. The DHT is asked for other addresses if the given ones fail or stay silent.
     pub(crate) async fn reach(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<BitswapPeer>, String> {
         let (has_address, mut dials) = (!addresses.is_empty(), FuturesUnordered::new());
         dials.push(self.dial(peer, addresses));
-        let mut failure = match timeout(PATIENCE_MIN, dials.select_next_some()).await {
+        let mut failure = match timeout(RESPONSE_TIMEOUT_MIN, dials.select_next_some()).await {
             Ok(Err(reason)) if peer != self.id => Some(reason),
             Ok(result) => return result,
             Err(_) => None,
         };
         let searching = async {
-            let mut place = self.peer_lookups.acquire().await.ok();
-            let sought = move |answer: DhtResponse| answer.closer.into_iter().find(|named| named.id == peer);
-            let mut found = self.answers(DhtMessage::new(FIND_NODE, &peer.to_bytes()), sought);
+            let mut permit = self.peer_lookups.acquire().await.ok();
+            let sought = move |response: DhtResponse| response.closer.into_iter().find(|named| named.id == peer);
+            let mut found = self.responses(DhtMessage::new(FIND_NODE, &peer.to_bytes()), sought);
             loop {
                 tokio::select! {
-                    named = found.next(), if place.is_some() => match named {
+                    named = found.next(), if permit.is_some() => match named {
                         Some(named) => dials.push(self.dial(peer, named.addresses)),
-                        None => place = None,
+                        None => permit = None,
                     },
                     Some(result) = dials.next() => failure = failure.take().filter(|_| has_address).or(result.err()),
                     else => break,
@@ -80,7 +80,8 @@ impl SwarmHost {
     /// Offers a record to the closest peers. Their answers prove nothing: some silently keep a better record.
     pub(crate) async fn put(&self, key: Vec<u8>, value: Vec<u8>) {
         let Some(closest) = self.look_up(DhtMessage::new(FIND_NODE, &key), Vec::new(), drop).await else { return };
-        let request = DhtMessage { record: Some(DhtRecord { key: key.clone(), value }), ..DhtMessage::new(PUT_VALUE, &key) };
+        let request =
+            DhtMessage { record: Some(DhtRecord { key: key.clone(), value }), ..DhtMessage::new(PUT_VALUE, &key) };
         let offer = |peers: Vec<DhtContact>| {
             peers.into_iter().map(|peer| self.clone().request(peer, request.clone())).collect::<FuturesUnordered<_>>()
         };
@@ -89,16 +90,20 @@ impl SwarmHost {
     }
 
     /// The records under a key that pass `check`, from [`RECORDS_MAX`] peers at most.
-    pub(crate) async fn get<T>(&self, key: Vec<u8>, check: impl Fn(&[u8]) -> Option<T>) -> Result<Vec<T>, NoDhtResponse> {
-        let mut values = self.answers(DhtMessage::new(GET_VALUE, &key), |answer| Some(answer.value));
-        let (mut records, mut is_answered) = (Vec::new(), false);
+    pub(crate) async fn get<T>(
+        &self,
+        key: Vec<u8>,
+        check: impl Fn(&[u8]) -> Option<T>,
+    ) -> Result<Vec<T>, NoDhtResponse> {
+        let mut values = self.responses(DhtMessage::new(GET_VALUE, &key), |response| Some(response.value));
+        let (mut records, mut has_response) = (Vec::new(), false);
         while records.len() < RECORDS_MAX
             && let Some(value) = values.next().await
         {
-            is_answered = true;
+            has_response = true;
             records.extend(value.and_then(|value| check(&value)));
         }
-        if is_answered { Ok(records) } else { Err(NoDhtResponse) }
+        if has_response { Ok(records) } else { Err(NoDhtResponse) }
     }
 
     /// Fills the table, and stays connected to the peers closest to this node. Readers ask those for the address that a
@@ -116,13 +121,13 @@ impl SwarmHost {
     }
 
     /// Parts of a look-up's answers. A task runs the look-up until the stream is dropped, so a busy reader makes no peer late.
-    fn answers<T: Send + 'static>(
+    fn responses<T: Send + 'static>(
         &self,
         request: DhtMessage,
         part: impl Fn(DhtResponse) -> Option<T> + Send + 'static,
     ) -> BoxStream<'static, T> {
         let (host, (mut sender, parts)) = (self.clone(), mpsc::channel(UNREAD_MAX));
-        let see = move |answer| drop(part(answer).map(|part| sender.try_send(part)));
+        let see = move |response| drop(part(response).map(|part| sender.try_send(part)));
         let task =
             AbortOnDropHandle::new(self.tasks.spawn(async move { host.look_up(request, Vec::new(), see).await }));
         Box::pin(parts.inspect(move |_| {

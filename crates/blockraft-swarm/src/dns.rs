@@ -17,7 +17,7 @@ use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use tracing::info;
 
-use crate::address::{PeerAddress, AddressParts, id_of, parse_list, without_id};
+use crate::address::{AddressParts, PeerAddress, id_of, parse_list, without_id};
 use crate::dial_failure::DialFailure;
 
 /// Opens sockets only for look-ups.

@@ -24,10 +24,10 @@ use tokio::sync::{AcquireError, Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::bitswap::requester::FetchFailure;
-use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, BitswapInbox};
-use crate::bitswap::receive_budget::ReceiveBudget;
+use crate::bitswap::inbox::{BLOCKS_BUDGET_BYTES, BitswapInbox};
 use crate::bitswap::liveness::SenderLiveness;
+use crate::bitswap::receive_budget::ReceiveBudget;
+use crate::bitswap::requester::FetchFailure;
 use crate::bitswap::wants::{ReceivedBlock, WantType};
 use crate::read_ahead::{CarDownload, ReadAhead};
 use crate::tasks::SwarmTasks;
@@ -39,13 +39,13 @@ pub(crate) struct GatewayPool {
     web: Arc<WebClient>,
     named: Vec<Url>,
     block_bytes_max: usize,
-    intake: Arc<ReceiveBudget>,
-    room: Arc<Semaphore>,
+    receive_budget: Arc<ReceiveBudget>,
+    budget: Arc<Semaphore>,
     tasks: SwarmTasks,
     /// The places of each named gateway, and of each stranger by scheme, host and port.
     servers: Mutex<HashMap<String, Weak<GatewaySlots>>>,
     /// The places of all strangers together.
-    strangers: GatewaySlots,
+    unknown_servers: GatewaySlots,
 }
 
 /// One fetch's use of one gateway.
@@ -57,7 +57,7 @@ pub(crate) struct GatewaySupplier {
     server: Arc<GatewaySlots>,
     /// This fetch's places, so that blocks which the gateway searches in vain hold up no other fetch.
     own: GatewaySlots,
-    pulse: SenderLiveness,
+    liveness: SenderLiveness,
     /// The last failure, which ends the wants that wait for a place.
     failure: watch::Sender<String>,
     ahead: Arc<ReadAhead>,
@@ -76,7 +76,7 @@ struct GatewaySlots {
 
 #[derive(Debug)]
 struct SlotPool {
-    places: Semaphore,
+    slots: Semaphore,
     /// A request to a stranger needs its server's pass, or one of the passes of all strangers. So a few silent servers
     /// can't take all places.
     passes: Semaphore,
@@ -93,12 +93,12 @@ impl GatewayPool {
         Arc::new(Self {
             web: Arc::clone(web),
             named: named.to_vec(),
-            block_bytes_max: block_bytes_max.min(BLOCKS_ROOM_BYTES - 1),
-            intake: Arc::clone(&inbox.intake),
-            room: Arc::clone(&inbox.blocks_room),
+            block_bytes_max: block_bytes_max.min(BLOCKS_BUDGET_BYTES - 1),
+            receive_budget: Arc::clone(&inbox.receive_budget),
+            budget: Arc::clone(&inbox.blocks_budget),
             tasks: tasks.clone(),
             servers: Mutex::default(),
-            strangers: GatewaySlots::new(OF_ALL_STRANGERS),
+            unknown_servers: GatewaySlots::new(ALL_UNKNOWN_SERVERS_LIMITS),
         })
     }
 
@@ -111,7 +111,7 @@ impl GatewayPool {
         let (named_by, name, limits) = if self.named.contains(url) {
             (NamedBy::Operator, url.to_string(), OF_NAMED)
         } else {
-            (NamedBy::Stranger, name_of(url), OF_STRANGER)
+            (NamedBy::Untrusted, name_of(url), UNKNOWN_SERVER_LIMITS)
         };
         let mut servers = self.servers.lock();
         let server = servers.get(&name).and_then(Weak::upgrade).unwrap_or_else(|| {
@@ -126,9 +126,9 @@ impl GatewayPool {
             named_by,
             server,
             own: GatewaySlots::new(OF_FETCH),
-            pulse: SenderLiveness::default(),
+            liveness: SenderLiveness::default(),
             failure: watch::Sender::default(),
-            ahead: Arc::new(ReadAhead::new(Arc::clone(&self.room))),
+            ahead: Arc::new(ReadAhead::new(Arc::clone(&self.budget))),
             end: CancellationToken::new(),
         })
     }
@@ -145,26 +145,26 @@ impl GatewaySupplier {
 
     /// Takes places from the narrowest to the widest, so that a request which waits holds no place that more others need.
     pub(crate) async fn admit(&self, wanted: WantType) -> Result<Vec<SemaphorePermit<'_>>, AcquireError> {
-        let [own, server, strangers] = [&self.own, &*self.server, &self.all.strangers]
-            .map(|places| if wanted == WantType::Block { &places.requests } else { &places.searches });
-        let mut held = vec![own.places.acquire().await?, server.places.acquire().await?];
-        if self.named_by == NamedBy::Stranger {
+        let [own, server, unknown_servers] = [&self.own, &*self.server, &self.all.unknown_servers]
+            .map(|slots| if wanted == WantType::Block { &slots.requests } else { &slots.searches });
+        let mut held = vec![own.slots.acquire().await?, server.slots.acquire().await?];
+        if self.named_by == NamedBy::Untrusted {
             held.push(tokio::select! {
                 biased;
                 pass = server.passes.acquire() => pass?,
-                pass = strangers.passes.acquire() => pass?,
+                pass = unknown_servers.passes.acquire() => pass?,
             });
-            held.push(strangers.places.acquire().await?);
+            held.push(unknown_servers.slots.acquire().await?);
         }
         Ok(held)
     }
 
     async fn ask_alone(&self, cid: &Cid, wanted: WantType) -> Result<ReceivedBlock, FetchFailure> {
         let mut failure = self.failure.subscribe();
-        let _places = tokio::select! {
+        let _slots = tokio::select! {
             biased;
             _ = failure.changed(), if wanted == WantType::Block => return Err(FetchFailure::Failed(self.failure.borrow().clone())),
-            places = self.admit(wanted) => places,
+            slots = self.admit(wanted) => slots,
         };
         let received = Box::pin(self.request(cid)).await;
         if let (Err(reason), WantType::Block) = (&received, wanted) {
@@ -174,44 +174,44 @@ impl GatewaySupplier {
     }
 
     async fn request(&self, cid: &Cid) -> Result<Option<ReceivedBlock>, String> {
-        let GatewayPool { web, intake, block_bytes_max, .. } = &*self.all;
+        let GatewayPool { web, receive_budget, block_bytes_max, .. } = &*self.all;
         let url = format!("{}ipfs/{cid}?format=raw", self.url);
-        let answer =
+        let response =
             timeout(SEARCH_TIME_MAX, web.request(&url, self.named_by, RAW, None)).await.map_err(|_| SILENT)??;
-        match answer.status() {
+        match response.status() {
             StatusCode::OK => {}
             StatusCode::NOT_FOUND | StatusCode::GONE | StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS => return Ok(None),
-            _ => return Err(refusal(&answer)),
+            _ => return Err(refusal(&response)),
         }
-        let length_max = match answer.content_length() {
+        let length_max = match response.content_length() {
             Some(length) => usize::try_from(length).ok().filter(|length| length <= block_bytes_max).ok_or(TOO_LONG)?,
             None => block_bytes_max + 1,
         };
-        let read = intake.read(&mut body(answer).into_async_read(), length_max, &self.pulse).await;
-        let (bytes, room) = read.map_err(|error| format!("broke off its answer: {error}"))?;
+        let read = receive_budget.read(&mut body(response).into_async_read(), length_max, &self.liveness).await;
+        let (bytes, budget) = read.map_err(|error| format!("broke off its answer: {error}"))?;
         if *block_bytes_max < bytes.len() {
             return Err(TOO_LONG.to_owned());
         }
         let block = Block::for_cid(cid, bytes).map_err(|_| "sent wrong bytes")?;
-        Ok(Some(ReceivedBlock { block, room: Some(Arc::new(room)) }))
+        Ok(Some(ReceivedBlock { block, permit: Some(Arc::new(budget)) }))
     }
 
     /// Begins to read a CAR file, if places are free.
     fn begin(&self, file: Arc<CarDownload>) -> bool {
-        let strangers = (self.named_by == NamedBy::Stranger).then_some(&self.all.strangers);
-        let places = [&self.own, &*self.server].into_iter().chain(strangers);
-        let places = places.map(|places| Arc::clone(&places.files).try_acquire_owned());
-        let Ok(places) = places.collect::<Result<Vec<_>, _>>() else { return false };
+        let unknown_servers = (self.named_by == NamedBy::Untrusted).then_some(&self.all.unknown_servers);
+        let slots = [&self.own, &*self.server].into_iter().chain(unknown_servers);
+        let slots = slots.map(|slots| Arc::clone(&slots.files).try_acquire_owned());
+        let Ok(slots) = slots.collect::<Result<Vec<_>, _>>() else { return false };
         let (web, ahead, named_by) = (Arc::clone(&self.all.web), Arc::clone(&self.ahead), self.named_by);
         let url = format!("{}ipfs/{}?format=car&dag-scope=all", self.url, file.root);
         let parts = async move {
-            let answer = web.request(&url, named_by, CAR, None).await.ok();
-            stream::iter(answer.filter(|answer| answer.status() == StatusCode::OK)).flat_map(body)
+            let response = web.request(&url, named_by, CAR, None).await.ok();
+            stream::iter(response.filter(|response| response.status() == StatusCode::OK)).flat_map(body)
         };
         let parts = parts.flatten_stream().filter_map(|part| ready(part.ok())).boxed();
         self.all.tasks.spawn(self.end.clone().run_until_cancelled_owned(async move {
             ahead.read(&file, parts).await;
-            drop(places);
+            drop(slots);
         }));
         true
     }
@@ -225,7 +225,7 @@ impl Drop for GatewaySupplier {
 
 impl GatewaySlots {
     fn new(GatewayLimits { requests, passes, files }: GatewayLimits) -> Self {
-        let pool = || SlotPool { places: Semaphore::new(requests), passes: Semaphore::new(passes) };
+        let pool = || SlotPool { slots: Semaphore::new(requests), passes: Semaphore::new(passes) };
         Self { searches: pool(), requests: pool(), files: Arc::new(Semaphore::new(files)) }
     }
 }
@@ -237,12 +237,12 @@ struct GatewayLimits {
 }
 
 /// An error is the last item.
-fn body(answer: Response) -> BoxStream<'static, io::Result<Bytes>> {
-    let next = |mut answer: Response| async move {
-        let part = answer.chunk().await.map_err(|error| io::Error::other(reason(&error)))?;
-        Ok(part.map(|part| (part, answer)))
+fn body(response: Response) -> BoxStream<'static, io::Result<Bytes>> {
+    let next = |mut response: Response| async move {
+        let part = response.chunk().await.map_err(|error| io::Error::other(reason(&error)))?;
+        Ok(part.map(|part| (part, response)))
     };
-    stream::try_unfold(answer, next).boxed()
+    stream::try_unfold(response, next).boxed()
 }
 
 const RAW: &str = "application/vnd.ipld.raw";
@@ -258,6 +258,6 @@ const OF_FETCH: GatewayLimits = GatewayLimits { requests: 8, passes: 0, files: 8
 
 const OF_NAMED: GatewayLimits = GatewayLimits { requests: 128, passes: 0, files: 16 };
 
-const OF_STRANGER: GatewayLimits = GatewayLimits { requests: 32, passes: 1, files: 8 };
+const UNKNOWN_SERVER_LIMITS: GatewayLimits = GatewayLimits { requests: 32, passes: 1, files: 8 };
 
-const OF_ALL_STRANGERS: GatewayLimits = GatewayLimits { requests: 512, passes: 256, files: 32 };
+const ALL_UNKNOWN_SERVERS_LIMITS: GatewayLimits = GatewayLimits { requests: 512, passes: 256, files: 32 };

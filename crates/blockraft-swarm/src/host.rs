@@ -24,9 +24,9 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::interval;
 
 use crate::address::socket_of;
+use crate::bitswap::connection_slots::{INCOMING_MAX, surplus};
 use crate::bitswap::exchange::BitswapExchange;
 use crate::bitswap::peer::BitswapPeer;
-use crate::bitswap::connection_slots::{INCOMING_MAX, surplus};
 use crate::bitswap::protocol::Bitswap;
 use crate::counters::SwarmCounters;
 use crate::dht::streams::DhtStreams;
@@ -48,7 +48,7 @@ pub(crate) struct SwarmHost {
     /// `None` without a DHT.
     pub(crate) streams: Option<DhtStreams>,
     pub(crate) tasks: SwarmTasks,
-    orders: mpsc::Sender<HostCommand>,
+    commands: mpsc::Sender<HostCommand>,
 }
 
 type HostCommand = Box<dyn FnOnce(&mut HostDriver) + Send>;
@@ -63,7 +63,7 @@ pub(crate) struct HostDriver {
     pub(crate) swarm: Swarm<Behaviours>,
     plan: SwarmPlan,
     counters: Arc<SwarmCounters>,
-    orders: mpsc::Receiver<HostCommand>,
+    commands: mpsc::Receiver<HostCommand>,
     dials: HashMap<PeerId, Vec<PendingDial>>,
     table: Arc<Mutex<RoutingTable>>,
 }
@@ -93,7 +93,7 @@ impl SwarmHost {
         act: impl FnOnce(&mut HostDriver) -> T + Send + 'static,
     ) -> Option<T> {
         let (done, result) = oneshot::channel();
-        self.orders.send(Box::new(|driver| drop(done.send(act(driver))))).await.ok()?;
+        self.commands.send(Box::new(|driver| drop(done.send(act(driver))))).await.ok()?;
         result.await.ok()
     }
 
@@ -144,14 +144,14 @@ impl HostDriver {
         let config = libp2p::swarm::Config::with_tokio_executor()
             .with_idle_connection_timeout(IDLE_TIME_MAX)
             .with_max_negotiating_inbound_streams(NEGOTIATIONS_MAX);
-        let (swarm, (sender, orders)) = (Swarm::new(transport, behaviours, id, config), mpsc::channel(ORDERS_MAX));
-        let mut driver = Self { swarm, plan, counters, orders, dials: HashMap::new(), table: Arc::clone(&table) };
+        let (swarm, (sender, commands)) = (Swarm::new(transport, behaviours, id, config), mpsc::channel(COMMANDS_MAX));
+        let mut driver = Self { swarm, plan, counters, commands, dials: HashMap::new(), table: Arc::clone(&table) };
         for address in driver.plan.addresses.iter().chain(&driver.plan.gateway_addresses) {
             driver.swarm.add_external_address(address.clone());
         }
         driver.tell_addresses();
         let [peer_lookups, unawaited] = [PEER_LOOKUPS_MAX, UNAWAITED_MAX].map(Semaphore::new).map(Arc::new);
-        (driver, SwarmHost { id, exchange, peer_lookups, unawaited, table, streams, tasks, orders: sender })
+        (driver, SwarmHost { id, exchange, peer_lookups, unawaited, table, streams, tasks, commands: sender })
     }
 
     /// Opens the listening sockets, and waits until each has told an address.
@@ -178,18 +178,18 @@ impl HostDriver {
                 }
             };
             // A machine may have no address of this family yet.
-            let _none_yet = tokio::time::timeout(ADDRESS_PATIENCE, first_address).await;
+            let _none_yet = tokio::time::timeout(ADDRESS_TIMEOUT, first_address).await;
         }
         Ok(())
     }
 
     pub(crate) async fn run(mut self) {
-        let mut chores = interval(CHORES_PERIOD);
+        let mut maintenance = interval(MAINTENANCE_PERIOD);
         loop {
             tokio::select! {
                 event = self.swarm.select_next_some() => self.take(event),
-                Some(order) = self.orders.recv() => order(&mut self),
-                _ = chores.tick() => self.do_chores(),
+                Some(command) = self.commands.recv() => command(&mut self),
+                _ = maintenance.tick() => self.run_maintenance(),
             }
         }
     }
@@ -201,7 +201,8 @@ impl HostDriver {
         }
         let dials = self.dials.entry(peer).or_default();
         let is_full = DIALS_MAX <= dials.len();
-        let covers = |dial: &&mut PendingDial| is_full || addresses.iter().all(|address| dial.addresses.contains(address));
+        let covers =
+            |dial: &&mut PendingDial| is_full || addresses.iter().all(|address| dial.addresses.contains(address));
         if let Some(running) = dials.iter_mut().find(covers) {
             return running.waiting.push(done);
         }
@@ -271,7 +272,7 @@ impl HostDriver {
     }
 
     /// Disconnects surplus and stalled peers, and counts the routing table.
-    fn do_chores(&mut self) {
+    fn run_maintenance(&mut self) {
         let (peers, dht) = (self.swarm.behaviour().bitswap.0.peers(), self.swarm.behaviour().dht.as_ref());
         let dialled = dialled_surplus(&peers, |peer| dht.is_some_and(|dht| dht.has_stream(peer)));
         for idle in surplus(&peers).into_iter().chain(dialled) {
@@ -282,7 +283,7 @@ impl HostDriver {
                 let _is_gone_already = self.swarm.disconnect_peer_id(peer.id);
             }
         }
-        let peers = self.table.lock().answering().count() as u64;
+        let peers = self.table.lock().responsive().count() as u64;
         self.counters.change(|status| status.dht_peers = peers);
     }
 }
@@ -313,9 +314,9 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 /// Well below the limit of outgoing connections.
 const DIALLED_KEPT_MAX: usize = 640;
 
-const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(1);
 
-const CHORES_PERIOD: Duration = Duration::from_millis(500);
+const MAINTENANCE_PERIOD: Duration = Duration::from_millis(500);
 
 /// Streams beyond this number wait in the muxer.
 const NEGOTIATIONS_MAX: usize = 128;
@@ -325,7 +326,7 @@ const BYPASS_BELOW: usize = 2_048;
 
 const PEER_LOOKUPS_MAX: usize = 32;
 
-const ORDERS_MAX: usize = 256;
+const COMMANDS_MAX: usize = 256;
 
 /// Dials of one peer at once. All may succeed, and a further connection would be refused.
 const DIALS_MAX: usize = 3;

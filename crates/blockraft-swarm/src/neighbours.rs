@@ -40,8 +40,8 @@ pub(crate) struct PeerCacheFile {
 }
 
 impl PeerCacheFile {
-    pub(crate) fn new(folder: &Path, plan: &SwarmPlan) -> Self {
-        Self { path: folder.join("peers"), heading: plan.network() }
+    pub(crate) fn new(dir: &Path, plan: &SwarmPlan) -> Self {
+        Self { path: dir.join("peers"), heading: plan.network() }
     }
 
     pub(crate) fn read(&self) -> Vec<PeerAddress> {

@@ -68,9 +68,12 @@ async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
     let plan = SwarmPlan::of(&config).map_err(|reason| Invalid.because(reason))?;
     let (tasks, counters) = (SwarmTasks::new(), Arc::<SwarmCounters>::default());
     let _ends_tasks = tasks.end.clone().drop_guard();
-    let (folder, server) = (config.folder.clone(), config.dns_server);
+    let (dir, server) = (config.folder.clone(), config.dns_server);
     let files = spawn_blocking(move || {
-        Ok::<_, SwarmError>((KeyStore::open(&folder)?, DnsResolver::new(server).map_err(|error| Failed.from_error(&error))?))
+        Ok::<_, SwarmError>((
+            KeyStore::open(&dir)?,
+            DnsResolver::new(server).map_err(|error| Failed.from_error(&error))?,
+        ))
     });
     let ((keys, key), dns) = files.await.map_err(|error| Failed.from_error(&error))??;
     let host = start_host(&key, &plan, &dns, &share, &counters, &tasks).await?;
@@ -128,7 +131,8 @@ async fn start_host(
     let layers = ConnectionLayers::new(key, plan.key).map_err(|error| Failed.from_error(&error))?;
     let transport = filtered(layers, plan.filter.clone(), dns.clone());
     let exchange = BitswapExchange::new(share.clone(), counters, tasks.clone());
-    let (mut driver, host) = HostDriver::new(key, transport, plan.clone(), exchange, Arc::clone(counters), tasks.clone());
+    let (mut driver, host) =
+        HostDriver::new(key, transport, plan.clone(), exchange, Arc::clone(counters), tasks.clone());
     counters.change(|status| {
         let protocols = [PROTOCOL, identify::PROTOCOL_NAME, identify::PUSH_PROTOCOL_NAME, ping::PROTOCOL_NAME];
         status.protocols = protocols.iter().map(ToString::to_string).collect();

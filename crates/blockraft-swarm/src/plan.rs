@@ -58,7 +58,7 @@ impl SwarmPlan {
             filter,
         };
         let (shares, listens) = (config.share != SharingPolicy::Off, !plan.listen.is_empty());
-        let lack = if shares && !listens && config.peers.is_empty() {
+        let reason = if shares && !listens && config.peers.is_empty() {
             "swarm_share needs swarm_listen or swarm_peers, for example swarm_listen = \"0.0.0.0:4002\""
         } else if config.announce && !(shares && listens && plan.dht.is_some()) {
             "swarm_announce needs swarm_share, swarm_listen and swarm_bootstrap"
@@ -67,7 +67,7 @@ impl SwarmPlan {
         } else {
             return Ok(plan);
         };
-        Err(lack.to_owned())
+        Err(reason.to_owned())
     }
 
     pub(crate) fn has_public_dht(&self) -> bool {

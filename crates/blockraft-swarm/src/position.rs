@@ -82,11 +82,11 @@ impl RoundPosition {
     }
 
     pub(crate) fn pass(&mut self, pin: &PinInfo) {
-        if let Some(landmark) = PinFingerprint::of(pin)
-            && let Err(place) = self.landmarks.binary_search_by_key(&landmark.id, |known| known.id)
+        if let Some(fingerprint) = PinFingerprint::of(pin)
+            && let Err(index) = self.landmarks.binary_search_by_key(&fingerprint.id, |known| known.id)
         {
-            self.landmarks.insert(place, landmark);
-            self.landmarks.drain(..self.landmarks.len().saturating_sub(LANDMARKS_MAX));
+            self.landmarks.insert(index, fingerprint);
+            self.landmarks.drain(..self.landmarks.len().saturating_sub(FINGERPRINTS_MAX));
         }
     }
 
@@ -99,7 +99,7 @@ impl RoundPosition {
 
 impl PinFingerprint {
     pub(crate) fn of(pin: &PinInfo) -> Option<Self> {
-        Some(Self { id: pin.id?, root: pin.root.vertex().multihash, created: pin.created })
+        Some(Self { id: pin.id?, root: pin.root.dag_node().multihash, created: pin.created })
     }
 }
 
@@ -112,7 +112,7 @@ pub(crate) const FILE: &str = "announced";
 
 pub(crate) const WAITING_MAX: usize = 1_024;
 
-const LANDMARKS_MAX: usize = 16;
+const FINGERPRINTS_MAX: usize = 16;
 
 /// Records last 48 hours, so each key is renewed in time from any place in a round.
 const ROUND_TIME: Duration = Duration::from_secs(22 * 3_600);

@@ -32,7 +32,7 @@ pub(crate) struct ReadAhead {
     keys: RandomState,
     /// The bytes that files may still bring in vain, as they do for stored blocks and those of other sources.
     credit: AtomicI64,
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
 }
 
 /// A secret hash of a multihash, at a fraction of the size.
@@ -57,8 +57,8 @@ struct DownloadState {
 }
 
 impl ReadAhead {
-    pub(crate) fn new(room: Arc<Semaphore>) -> Self {
-        Self { expected: Mutex::default(), keys: RandomState::new(), credit: AtomicI64::new(FIRST_CREDIT), room }
+    pub(crate) fn new(budget: Arc<Semaphore>) -> Self {
+        Self { expected: Mutex::default(), keys: RandomState::new(), credit: AtomicI64::new(FIRST_CREDIT), budget }
     }
 
     /// Gets a block from a file, or from `alone`. `begin` says whether it has spawned [`read`](Self::read) for a file.
@@ -79,7 +79,7 @@ impl ReadAhead {
         let may_begin = 0 < self.credit.load(Ordering::Relaxed);
         let (want, arrival) = oneshot::channel();
         let received = match file.want(key, want, || may_begin && begin(Arc::clone(&file))) {
-            Some(block) => Ok(self.credited(self.with_room(block).await)),
+            Some(block) => Ok(self.credited(self.with_permit(block).await)),
             None => tokio::select! {
                 biased;
                 Ok(received) = arrival => Ok(self.credited(received)),
@@ -128,7 +128,7 @@ impl ReadAhead {
                 let block = Block::for_cid(&cid, bytes.to_vec()).ok()?;
                 (in_vain, *blocks) = (in_vain.saturating_sub(weight(&block)), *blocks + 1);
                 self.expect_links(&cid, &block, file);
-                if !file.deliver(key, self.with_room(block).await) {
+                if !file.deliver(key, self.with_permit(block).await) {
                     self.expected.lock().remove(&key);
                 }
                 file.drained_below(EARLY_BYTES_MAX).await?;
@@ -144,8 +144,8 @@ impl ReadAhead {
         for key in links.iter().flatten().take(EXPECTED_MAX / 2).map(|link| self.key(link)) {
             if EXPECTED_MAX <= expected.len() {
                 // Links to blocks that the fetch never wants pile up.
-                let mut places = 0..EXPECTED_MAX / 2;
-                expected.retain(|key, of| (Arc::ptr_eq(of, file) || of.brings(*key)) && places.next().is_some());
+                let mut quota = 0..EXPECTED_MAX / 2;
+                expected.retain(|key, of| (Arc::ptr_eq(of, file) || of.brings(*key)) && quota.next().is_some());
             }
             if !expected.get(&key).is_some_and(|of| of.brings(key)) {
                 expected.insert(key, Arc::clone(file));
@@ -153,9 +153,9 @@ impl ReadAhead {
         }
     }
 
-    async fn with_room(&self, block: Block) -> ReceivedBlock {
-        let room = Arc::clone(&self.room).acquire_many_owned(block.bytes().len() as u32).await; // about 1 MiB at most
-        ReceivedBlock { block, room: room.ok().map(Arc::new) }
+    async fn with_permit(&self, block: Block) -> ReceivedBlock {
+        let budget = Arc::clone(&self.budget).acquire_many_owned(block.bytes().len() as u32).await; // about 1 MiB at most
+        ReceivedBlock { block, permit: budget.ok().map(Arc::new) }
     }
 
     /// A wanted block pays for itself, and for half as much in vain.
@@ -171,7 +171,12 @@ impl ReadAhead {
 
 impl CarDownload {
     /// Takes an early block, or leaves a want.
-    fn want(&self, key: BlockFingerprint, want: oneshot::Sender<ReceivedBlock>, begin: impl FnOnce() -> bool) -> Option<Block> {
+    fn want(
+        &self,
+        key: BlockFingerprint,
+        want: oneshot::Sender<ReceivedBlock>,
+        begin: impl FnOnce() -> bool,
+    ) -> Option<Block> {
         let mut state = self.state.lock();
         if !state.has_begun && begin() {
             (state.has_begun, state.moved) = (true, Some(Instant::now()));
@@ -207,8 +212,8 @@ impl CarDownload {
     async fn stalled(&self) {
         let flows = || {
             let state = self.state.lock();
-            let patience = if state.early_bytes < EARLY_BYTES_MAX { PATIENCE } else { LOOK_PERIOD };
-            state.moved.is_some_and(|moved| moved.elapsed() < patience)
+            let stall_timeout = if state.early_bytes < EARLY_BYTES_MAX { STALL_TIMEOUT } else { LOOK_PERIOD };
+            state.moved.is_some_and(|moved| moved.elapsed() < stall_timeout)
         };
         // The wants that make room may be just behind this one.
         let mut waits = self.state.lock().moved.is_some();
@@ -247,7 +252,7 @@ const FAILURES_MAX: i64 = 4;
 
 const EXPECTED_MAX: usize = 50_000;
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const STALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 const LOOK_PERIOD: Duration = Duration::from_millis(50);
 

@@ -19,8 +19,8 @@ pub(crate) struct AnnounceReceipts {
 }
 
 impl AnnounceReceipts {
-    pub(crate) fn new(folder: &Path, salt: u64, kept: usize) -> Self {
-        Self { path: folder.join("receipts"), salt, kept_bytes: kept.saturating_mul(ENTRY_BYTES) }
+    pub(crate) fn new(dir: &Path, salt: u64, kept: usize) -> Self {
+        Self { path: dir.join("receipts"), salt, kept_bytes: kept.saturating_mul(ENTRY_BYTES) }
     }
 
     pub(crate) fn read(&self) -> HashSet<KeyspacePoint> {

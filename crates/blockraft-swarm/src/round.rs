@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{PinId, DagNodeId};
+use blockraft_catalog::{DagNodeId, PinId};
 use blockraft_node::{Consistency, PinExtent, PinInfo, ReadError};
 
-use crate::backlog::{AnnounceBacklog, BacklogKey, AnnouncePriority};
+use crate::backlog::{AnnounceBacklog, AnnouncePriority, BacklogKey};
 use crate::incomplete::IncompletePins;
 use crate::position::{PinFingerprint, RoundPosition, RoundStage, WAITING_MAX, wall_clock};
 use crate::share::SharePolicy;
@@ -31,18 +31,27 @@ pub(crate) struct AnnounceRound {
 
 impl AnnounceRound {
     /// Goes on at a saved position if it fits the catalog, and counts the shared pins.
-    pub(crate) async fn begin(share: SharePolicy, terms: String, saved: Option<RoundPosition>) -> Result<Self, ReadError> {
+    pub(crate) async fn begin(
+        share: SharePolicy,
+        terms: String,
+        saved: Option<RoundPosition>,
+    ) -> Result<Self, ReadError> {
         let (node, mut position) = (share.node.clone(), saved.unwrap_or_default());
         while let Some(last) = position.landmarks.last().copied()
-            && node.pin_set().get(last.id, Consistency::Local).await?.as_ref().and_then(PinFingerprint::of) != Some(last)
+            && node.pin_set().get(last.id, Consistency::Local).await?.as_ref().and_then(PinFingerprint::of)
+                != Some(last)
         {
             position.landmarks.pop();
         }
         let known = position.newest();
-        position.landmarks.retain(|landmark| Some(landmark.id) <= known);
+        position.landmarks.retain(|fingerprint| Some(fingerprint.id) <= known);
         if known.is_none() {
-            position =
-                RoundPosition { terms, salt: RandomState::new().hash_one(0), clock: wall_clock(), ..RoundPosition::default() };
+            position = RoundPosition {
+                terms,
+                salt: RandomState::new().hash_one(0),
+                clock: wall_clock(),
+                ..RoundPosition::default()
+            };
         }
         let (mut unlisted, mut listing) = (0, Some(None));
         while let Some(after) = listing {
@@ -104,12 +113,15 @@ impl AnnounceRound {
 
     /// Moves the position up to the keys that wait in the backlog or are `under_way`.
     pub(crate) fn advance<'a>(&'a mut self, under_way: impl Iterator<Item = &'a BacklogKey>) {
-        let mut stage = self.listing.map_or(RoundStage::Done, |after| after.map_or(RoundStage::Begin, RoundStage::Root));
+        let mut stage =
+            self.listing.map_or(RoundStage::Done, |after| after.map_or(RoundStage::Begin, RoundStage::Root));
         let mut waiting: BTreeSet<PinId> = self.incomplete.oldest_first().take(WAITING_MAX).collect();
         for key in self.backlog.keys().chain(under_way) {
             match key.new_pin {
                 Some(pin) => drop(waiting.insert(pin)),
-                None if key.rank == AnnouncePriority::OldRoot => stage = stage.min(RoundStage::Root(key.vertex.multihash)),
+                None if key.rank == AnnouncePriority::OldRoot => {
+                    stage = stage.min(RoundStage::Root(key.dag_node.multihash))
+                }
                 None => stage = stage.min(RoundStage::Blocks),
             }
         }
@@ -123,12 +135,14 @@ impl AnnounceRound {
             if let Some(id) = pin.id {
                 self.incomplete.insert(id);
             }
-        } else if let Some(vertex) = DagNodeId::of(&pin.cid) {
-            let (has_graph, new_pin) = (pin.extent == PinExtent::Recursive, pin.id.filter(|_| rank == AnnouncePriority::NewRoot));
-            let is_announced =
-                rank == AnnouncePriority::OldRoot && pin.id.is_some() && RoundStage::Root(vertex.multihash) < self.resumed;
+        } else if let Some(dag_node) = DagNodeId::of(&pin.cid) {
+            let (has_dag, new_pin) =
+                (pin.extent == PinExtent::Recursive, pin.id.filter(|_| rank == AnnouncePriority::NewRoot));
+            let is_announced = rank == AnnouncePriority::OldRoot
+                && pin.id.is_some()
+                && RoundStage::Root(dag_node.multihash) < self.resumed;
             if !is_announced || self.resumed < RoundStage::Done {
-                self.backlog.push(BacklogKey { vertex, rank, has_graph, new_pin, is_announced });
+                self.backlog.push(BacklogKey { dag_node, rank, has_dag, new_pin, is_announced });
             }
         }
     }

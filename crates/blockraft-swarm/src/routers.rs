@@ -35,8 +35,8 @@ pub(crate) struct DelegatedRouter {
 
 impl DelegatedRouter {
     pub(crate) fn all(web: &Arc<WebClient>, urls: &[Url]) -> Vec<Arc<Self>> {
-        let places = || Semaphore::new(REQUESTS_MAX);
-        let router = |url: &Url| Self { web: Arc::clone(web), url: url.clone(), lookups: places(), names: places() };
+        let slots = || Semaphore::new(REQUESTS_MAX);
+        let router = |url: &Url| Self { web: Arc::clone(web), url: url.clone(), lookups: slots(), names: slots() };
         urls.iter().map(router).map(Arc::new).collect()
     }
 
@@ -64,37 +64,37 @@ impl DelegatedRouter {
 
     /// The bytes of an IPNS record, unverified.
     pub(crate) async fn get_record(&self, name: PeerId) -> Result<Option<Vec<u8>>, String> {
-        let mut answer = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, None).await?;
+        let mut response = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, None).await?;
         // Without a record, newer servers answer with status 200 and a text.
-        let keeps_none = answer.response.status() == StatusCode::NOT_IMPLEMENTED;
-        if keeps_none || !(answer.is_found()? && has_media(&answer.response, IPNS)) {
+        let keeps_none = response.response.status() == StatusCode::NOT_IMPLEMENTED;
+        if keeps_none || !(response.is_found()? && has_media(&response.response, IPNS)) {
             return Ok(None);
         }
-        while answer.read(IPNS_BYTES_MAX).await? {}
-        Ok(Some(answer.unread.to_vec()))
+        while response.read(IPNS_BYTES_MAX).await? {}
+        Ok(Some(response.unread.to_vec()))
     }
 
     /// False if the router takes no records.
     pub(crate) async fn put_record(&self, name: PeerId, record: Vec<u8>) -> Result<bool, String> {
-        let answer = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, Some(&record)).await?;
-        match answer.response.status().as_u16() {
+        let response = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, Some(&record)).await?;
+        match response.response.status().as_u16() {
             200..300 => Ok(true),
             404 | 405 | 501 => Ok(false),
-            _ => Err(refusal(&answer.response)),
+            _ => Err(refusal(&response.response)),
         }
     }
 
     fn records(&self, path: String) -> BoxStream<'_, Result<PeerRecord, String>> {
         let records = async move {
-            let mut answer = self.request(&self.lookups, &path, LISTS, None).await?;
-            if !answer.is_found()? {
+            let mut response = self.request(&self.lookups, &path, LISTS, None).await?;
+            if !response.is_found()? {
                 return Ok(stream::empty().boxed());
             }
-            if has_media(&answer.response, NDJSON) {
-                return Ok(stream::try_unfold(answer, RouterResponse::next_record).boxed());
+            if has_media(&response.response, NDJSON) {
+                return Ok(stream::try_unfold(response, RouterResponse::next_record).boxed());
             }
-            while answer.read(LIST_BYTES_MAX).await? {}
-            let list: RecordList = serde_json::from_slice(&answer.unread).map_err(|_| NO_LIST.to_owned())?;
+            while response.read(LIST_BYTES_MAX).await? {}
+            let list: RecordList = serde_json::from_slice(&response.unread).map_err(|_| NO_LIST.to_owned())?;
             let records = list.records.into_iter().flatten().filter_map(|record| serde_json::from_value(record).ok());
             Ok(stream::iter(records.take(RECORDS_MAX).map(Ok).collect::<Vec<_>>()).boxed())
         };
@@ -103,16 +103,16 @@ impl DelegatedRouter {
 
     async fn request<'a>(
         &self,
-        places: &'a Semaphore,
+        slots: &'a Semaphore,
         path: &str,
         media: &str,
         body: Option<&[u8]>,
     ) -> Result<RouterResponse<'a>, String> {
-        let (url, end) = (format!("{}routing/v1/{path}", self.url), Instant::now() + ANSWER_TIME_MAX);
-        let _place = timeout_at(end, places.acquire()).await.map_err(|_| SILENT)?.ok();
+        let (url, end) = (format!("{}routing/v1/{path}", self.url), Instant::now() + RESPONSE_TIME_MAX);
+        let _permit = timeout_at(end, slots.acquire()).await.map_err(|_| SILENT)?.ok();
         let request = Box::pin(self.web.request(&url, NamedBy::Operator, media, body));
         let response = timeout_at(end, request).await.map_err(|_| SILENT)??;
-        Ok(RouterResponse { response, end, length: 0, unread: BytesMut::new(), _place })
+        Ok(RouterResponse { response, end, length: 0, unread: BytesMut::new(), _permit })
     }
 }
 
@@ -122,7 +122,7 @@ struct RouterResponse<'a> {
     end: Instant,
     length: usize,
     unread: BytesMut,
-    _place: Option<SemaphorePermit<'a>>,
+    _permit: Option<SemaphorePermit<'a>>,
 }
 
 impl RouterResponse<'_> {
@@ -151,7 +151,7 @@ impl RouterResponse<'_> {
         let mut searched = 0;
         loop {
             let length = match self.unread.iter().skip(searched).position(|byte| *byte == b'\n') {
-                Some(place) => searched + place + 1,
+                Some(offset) => searched + offset + 1,
                 None => {
                     searched = self.unread.len();
                     if self.read(LIST_BYTES_MAX).await? {
@@ -224,7 +224,7 @@ const IPNS: &str = "application/vnd.ipfs.ipns-record";
 const NO_LIST: &str = "sent no list of /routing/v1: check swarm_routers";
 
 /// A router may walk a DHT before it answers.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
 
 const REQUESTS_MAX: usize = 64;
 

@@ -7,7 +7,9 @@ use async_trait::async_trait;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_node::Consistency;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid, Unreachable};
-use blockraft_node::swarm::{BlockSource, Publishing, ResolvedIpnsName, Swarm, SwarmError, SwarmKey, SwarmPeer, SwarmStatus};
+use blockraft_node::swarm::{
+    BlockSource, Publishing, ResolvedIpnsName, Swarm, SwarmError, SwarmKey, SwarmPeer, SwarmStatus,
+};
 use tokio_util::sync::DropGuard;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -45,6 +45,7 @@ impl SharePolicy {
 
     /// Whether a pin's blocks may be shared. [`length`](Self::length) decides, and knows the rights of owners.
     pub(crate) fn includes(&self, pin: &PinInfo) -> bool {
-        matches!(self.sharing(), SharingPolicy::All | SharingPolicy::Pinned) || pin.name.as_str().starts_with(SHARED_PREFIX)
+        matches!(self.sharing(), SharingPolicy::All | SharingPolicy::Pinned)
+            || pin.name.as_str().starts_with(SHARED_PREFIX)
     }
 }

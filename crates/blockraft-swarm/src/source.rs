@@ -2,9 +2,9 @@
 
 mod contact;
 pub(crate) mod dispatch;
-mod supplier_rate;
 pub(crate) mod schedule;
 mod search;
+mod supplier_rate;
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -65,9 +65,9 @@ impl BlockSource for FetchSource {
     }
 
     async fn get(&self, cid: &Cid) -> FetchedBlock {
-        let ReceivedBlock { block, room } = self.search.dispatch.get(cid).await;
+        let ReceivedBlock { block, permit } = self.search.dispatch.get(cid).await;
         *self.reported.lock() = None;
-        FetchedBlock::new(block, room)
+        FetchedBlock::new(block, permit)
     }
 
     fn asked(&self) -> Vec<String> {

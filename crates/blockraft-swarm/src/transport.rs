@@ -24,7 +24,7 @@ use crate::dial_failure::DialFailure;
 use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
 use crate::transport::handshakes::PendingHandshakes;
-use crate::transport::layers::{MuxedConnection, ConnectionLayers};
+use crate::transport::layers::{ConnectionLayers, MuxedConnection};
 
 pub(crate) fn filtered(layers: ConnectionLayers, filter: DialFilter, dns: DnsResolver) -> Boxed<MuxedConnection> {
     let (listening, arrivals) = (layers.stack(None), PendingHandshakes::default());

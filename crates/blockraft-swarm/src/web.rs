@@ -45,7 +45,7 @@ type ServerKey = (NamedBy, String);
 pub(crate) enum NamedBy {
     Operator,
     /// A client, a router or a redirect.
-    Stranger,
+    Untrusted,
 }
 
 impl WebClient {
@@ -84,23 +84,23 @@ impl WebClient {
             if let Some(host) = &hop.host {
                 request = request.header(HOST, host);
             }
-            let answer = request.send().await.map_err(|error| reason(&error))?;
-            self.note_overload(server, &answer);
-            if !matches!((answer.status().as_u16(), body), (301 | 302 | 307 | 308, _) | (303, None)) {
-                return Ok(answer);
+            let response = request.send().await.map_err(|error| reason(&error))?;
+            self.note_overload(server, &response);
+            if !matches!((response.status().as_u16(), body), (301 | 302 | 307 | 308, _) | (303, None)) {
+                return Ok(response);
             }
-            let location = answer.headers().get(LOCATION).and_then(|location| location.to_str().ok());
+            let location = response.headers().get(LOCATION).and_then(|location| location.to_str().ok());
             hop = location.and_then(|location| hop.next(location)).ok_or("redirects to no HTTP address")?;
         }
         Err("redirects too often".to_owned())
     }
 
-    fn note_overload(&self, server: ServerKey, answer: &Response) {
-        let Some(pause) = requested_pause(answer) else { return };
+    fn note_overload(&self, server: ServerKey, response: &Response) {
+        let Some(pause) = requested_pause(response) else { return };
         let (mut pauses, now) = (self.pauses.lock(), Instant::now());
         pauses.retain(|_, (end, _)| now < *end);
         if pauses.len() < PAUSES_MAX || server.0 == NamedBy::Operator {
-            let (end, _) = pauses.entry(server).or_insert_with(|| (now, refusal(answer)));
+            let (end, _) = pauses.entry(server).or_insert_with(|| (now, refusal(response)));
             *end = (now + pause.min(PAUSE_MAX)).max(*end);
         }
     }
@@ -108,7 +108,7 @@ impl WebClient {
     async fn client(&self, url: &Url, named_by: NamedBy) -> Result<&Client, String> {
         let guard = match named_by {
             NamedBy::Operator => None,
-            NamedBy::Stranger => Some(self.guard.clone().ok_or(CLOSED)?),
+            NamedBy::Untrusted => Some(self.guard.clone().ok_or(CLOSED)?),
         };
         // A literal address never reaches the resolver. `Url` has brought it into the usual form.
         if let (Some(guard), Some(ip)) = (&guard, ip_of(url)) {
@@ -133,13 +133,13 @@ impl WebClient {
 }
 
 /// With other statuses, such as a gateway's 504, `Retry-After` is about one CID.
-fn requested_pause(answer: &Response) -> Option<Duration> {
+fn requested_pause(response: &Response) -> Option<Duration> {
     let named = || {
-        let text = answer.headers().get(RETRY_AFTER)?.to_str().ok()?;
+        let text = response.headers().get(RETRY_AFTER)?.to_str().ok()?;
         let until_date = || httpdate::parse_http_date(text).ok()?.duration_since(SystemTime::now()).ok();
         text.parse().ok().map(Duration::from_secs).or_else(until_date)
     };
-    match answer.status() {
+    match response.status() {
         StatusCode::TOO_MANY_REQUESTS => named().or(Some(DEFAULT_PAUSE)),
         StatusCode::SERVICE_UNAVAILABLE => named(),
         _ => None,
@@ -166,7 +166,7 @@ impl RedirectHop {
         } else if next.origin() == self.url.origin() {
             self.host.clone()
         } else {
-            return Some(Self { url: next, named_by: NamedBy::Stranger, host: None });
+            return Some(Self { url: next, named_by: NamedBy::Untrusted, host: None });
         };
         // Only the same server gets the password again.
         let mut url = self.url.clone();
@@ -185,9 +185,9 @@ struct FilteringResolver {
 
 impl FilteringResolver {
     fn allowed(&self, mut ips: Vec<IpAddr>) -> Result<Vec<IpAddr>, &'static str> {
-        let lack = if ips.is_empty() { "has no address in DNS" } else { FILTERED };
+        let reason = if ips.is_empty() { "has no address in DNS" } else { FILTERED };
         ips.retain(|ip| self.filter.allows(*ip));
-        if ips.is_empty() { Err(lack) } else { Ok(ips) }
+        if ips.is_empty() { Err(reason) } else { Ok(ips) }
     }
 }
 
@@ -206,13 +206,13 @@ pub(crate) fn name_of(url: &Url) -> String {
     url.origin().ascii_serialization()
 }
 
-pub(crate) fn has_media(answer: &Response, media: &str) -> bool {
-    let named = answer.headers().get(CONTENT_TYPE).and_then(|named| named.to_str().ok()?.split(';').next());
+pub(crate) fn has_media(response: &Response, media: &str) -> bool {
+    let named = response.headers().get(CONTENT_TYPE).and_then(|named| named.to_str().ok()?.split(';').next());
     named.is_some_and(|named| named.trim().eq_ignore_ascii_case(media))
 }
 
-pub(crate) fn refusal(answer: &Response) -> String {
-    format!("answered with status {}", answer.status())
+pub(crate) fn refusal(response: &Response) -> String {
+    format!("answered with status {}", response.status())
 }
 
 pub(crate) fn reason(error: &reqwest::Error) -> String {
@@ -247,7 +247,7 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use reqwest::Url;
 
-    use super::{RedirectHop, NamedBy};
+    use super::{NamedBy, RedirectHop};
 
     #[test]
     fn mutated_redirect_locations_pass_trust_and_password_only_to_the_same_server() {

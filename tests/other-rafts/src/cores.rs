@@ -16,7 +16,7 @@ pub(crate) trait Members: Sized {
     fn propose(&mut self, commands: Vec<Vec<u8>>) -> Result<()>;
 
     /// Lets each member with new input finish all resulting work, then delivers every sent message.
-    fn turn(&mut self) -> Result<()>;
+    fn round(&mut self) -> Result<()>;
 
     /// The number of commands that every member has applied.
     fn applied(&self) -> u64;
@@ -36,13 +36,13 @@ pub(crate) enum Until {
 /// Keeps `clients` commands in flight, and returns how many a second were applied by all three members.
 pub(crate) fn measure<M: Members>(members: &mut M, clients: u64, until: Until) -> Result<f64> {
     let started = Instant::now();
-    let (mut proposed, mut applied, mut compacted, mut turns) = (0, 0, 0, 0_u64);
-    let is_over = |applied, turns: u64| match until {
+    let (mut proposed, mut applied, mut compacted, mut rounds) = (0, 0, 0, 0_u64);
+    let is_over = |applied, rounds: u64| match until {
         // Reading the clock costs as much as a command, and so happens only now and then.
-        Until::Passed(time) => turns.is_multiple_of(64) && time <= started.elapsed(),
+        Until::Passed(time) => rounds.is_multiple_of(64) && time <= started.elapsed(),
         Until::Applied(count) => count <= applied,
     };
-    while !is_over(applied, turns) {
+    while !is_over(applied, rounds) {
         let wanted = applied + clients;
         if proposed < wanted {
             members.propose((proposed..wanted).map(command).collect())?;
@@ -53,7 +53,7 @@ pub(crate) fn measure<M: Members>(members: &mut M, clients: u64, until: Until) -
             members.compact()?;
             compacted = applied;
         }
-        turns += 1;
+        rounds += 1;
     }
     let rate = applied as f64 / started.elapsed().as_secs_f64();
     while applied < proposed {
@@ -63,10 +63,10 @@ pub(crate) fn measure<M: Members>(members: &mut M, clients: u64, until: Until) -
     Ok(rate)
 }
 
-/// Calls `turn` until more than `applied` commands are applied.
+/// Calls `round` until more than `applied` commands are applied.
 fn advance<M: Members>(members: &mut M, applied: u64) -> Result<u64> {
-    for _ in 0..STILL_TURNS_MAX {
-        members.turn()?;
+    for _ in 0..STILL_ROUNDS_MAX {
+        members.round()?;
         if applied < members.applied() {
             return Ok(members.applied());
         }
@@ -99,7 +99,7 @@ const COMMAND_BYTES: usize = 48;
 
 /// Turns in which a healthy group applies a command: an append, the answer, and the news of the commit take a turn
 /// each.
-const STILL_TURNS_MAX: u32 = 16;
+const STILL_ROUNDS_MAX: u32 = 16;
 
 /// The number of entries after which the logs are compacted.
 const COMPACTED_ENTRIES: u64 = 4_096;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, UnlistedMembers, OwnerUpdate, PutOutcome};
+use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, OwnerUpdate, PutOutcome, UnlistedMembers};
 use blockraft_types::NodeId;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -34,13 +34,13 @@ impl Cluster {
         let archive = unpacked("868a06d");
         let cluster = Self { archive, name, test, running: Vec::new(), runtime: Runtime::new().unwrap() };
         let mut moved = BTreeMap::new();
-        for folder in cluster.data_dirs() {
-            readdress(&folder.join("node.toml"), &mut moved);
+        for dir in cluster.data_dirs() {
+            readdress(&dir.join("node.toml"), &mut moved);
             // Election timeouts for a busy machine, and no reserve, for a small file system.
             let settings = "election_min_ms = 600\nelection_max_ms = 1200\ndisk_reserve_bytes = 0\n";
-            fs::write(folder.join("blockraft.toml"), settings).unwrap();
+            fs::write(dir.join("blockraft.toml"), settings).unwrap();
         }
-        readdress(&cluster.folder().join("client/client.toml"), &mut moved);
+        readdress(&cluster.dir().join("client/client.toml"), &mut moved);
         cluster
     }
 
@@ -120,7 +120,7 @@ impl Cluster {
     }
 
     /// Expects equal digests and right counts at all nodes, as `blockraft scrub --holds` does.
-    pub(crate) fn expect_sound_catalogs(&self) {
+    pub(crate) fn expect_intact_catalogs(&self) {
         let (client, node) = (self.clients().remove(0), NodeId(1));
         let compared = async {
             let mut looks = interval(Duration::from_millis(50));
@@ -147,8 +147,8 @@ impl Cluster {
     /// Overwrites the bytes of a block in all segments of all nodes.
     pub(crate) fn erase(&self, block: &Block) {
         let mut erased = 0;
-        for folder in self.data_dirs() {
-            let files = fs::read_dir(folder.join("blocks")).unwrap().map(|entry| entry.unwrap().path());
+        for dir in self.data_dirs() {
+            let files = fs::read_dir(dir.join("blocks")).unwrap().map(|entry| entry.unwrap().path());
             for path in files.filter(|path| path.extension().is_some_and(|extension| extension == "segment")) {
                 let mut segment = fs::read(&path).unwrap();
                 let length = block.bytes().len();
@@ -162,12 +162,12 @@ impl Cluster {
         assert_eq!(erased, self.data_dirs().len());
     }
 
-    fn folder(&self) -> PathBuf {
+    fn dir(&self) -> PathBuf {
         self.archive.path().join(self.name)
     }
 
     fn data_dirs(&self) -> Vec<PathBuf> {
-        (1..).map(|node| self.folder().join(format!("node-{node}"))).take_while(|folder| folder.is_dir()).collect()
+        (1..).map(|node| self.dir().join(format!("node-{node}"))).take_while(|dir| dir.is_dir()).collect()
     }
 
     fn cids(&self, list: &str) -> Vec<Cid> {
@@ -177,17 +177,17 @@ impl Cluster {
 
     /// For each running node, a client that asks no other node. On return the cluster answers.
     fn clients(&self) -> Vec<Client> {
-        let config = ClientConfig::load(&self.folder().join("client")).unwrap();
+        let config = ClientConfig::load(&self.dir().join("client")).unwrap();
         let known = self.cids("cids.txt").remove(0);
         let connect = |member| async {
             let mut config = config.clone();
             config.members = vec![member];
             config.options.others = UnlistedMembers::Never;
             config.options.request_time_max = ELECTION_TIME_MAX;
-            let patient = Client::connect(config.clone()).await.unwrap();
-            patient.has(&known, Consistency::Linearizable).await.unwrap();
-            patient.close().await;
-            config.options.request_time_max = ANSWER_TIME_MAX;
+            let slow_client = Client::connect(config.clone()).await.unwrap();
+            slow_client.has(&known, Consistency::Linearizable).await.unwrap();
+            slow_client.close().await;
+            config.options.request_time_max = RESPONSE_TIME_MAX;
             Client::connect(config).await.unwrap()
         };
         let members = config.members.iter().take(self.running.len()).cloned();
@@ -221,4 +221,4 @@ fn readdress(file: &Path, moved: &mut BTreeMap<String, SocketAddr>) {
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// How long an answer may take from then on. An unreadable block is requested for so long.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(10);

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Label, Owner, PinId, PinPhase, BlockRecord, DagNodeId};
+use blockraft_catalog::{BlockRecord, DagNodeId, Label, Owner, PinId, PinPhase};
 use blockraft_types::LogIndex;
 
 use crate::pins::Pins;
@@ -50,7 +50,12 @@ impl Accounts {
     }
 
     /// `None` without a quota.
-    pub(crate) fn room(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, BlockRecord>) -> Option<u64> {
+    pub(crate) fn quota_left(
+        &self,
+        owner: &Owner,
+        pins: &Pins,
+        rows: &BTreeMap<Multihash, BlockRecord>,
+    ) -> Option<u64> {
         Some(self.quota(Some(owner))?.saturating_sub(self.usage(owner, pins, rows)))
     }
 }
@@ -59,12 +64,12 @@ impl Accounts {
 pub(crate) fn pinned(owner: &Owner, pins: &Pins, root: Option<DagNodeId>, size: impl Fn(PinId) -> u64) -> u64 {
     let mut sizes = BTreeMap::<DagNodeId, u64>::new();
     for (id, pin) in pins.visible_to(Some(owner)) {
-        let bytes = sizes.entry(pin.request.root.vertex()).or_default();
+        let bytes = sizes.entry(pin.request.root.dag_node()).or_default();
         if !pins.knows_hosting {
             *bytes += size(id);
         } else if pin.phase == PinPhase::Complete || !pin.terms.waits || pin.is_shared {
             *bytes = size(id).max(*bytes);
         }
     }
-    sizes.into_iter().filter(|(vertex, _)| root.is_none_or(|root| root == *vertex)).map(|(_, bytes)| bytes).sum()
+    sizes.into_iter().filter(|(dag_node, _)| root.is_none_or(|root| root == *dag_node)).map(|(_, bytes)| bytes).sum()
 }

@@ -4,8 +4,8 @@
 //! [`RunParameters`](crate::parameters::RunParameters) applies it on top of the other draws, so worlds without a leaning stay the
 //! same.
 
-use crate::rng::SeededRng;
 use crate::fault::{Fault, Faults};
+use crate::rng::SeededRng;
 
 /// A situation made likely in a world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +24,8 @@ pub(crate) enum ScenarioBias {
 }
 
 impl ScenarioBias {
-    pub(crate) fn draw(chance: &mut SeededRng) -> Self {
-        match chance.below(1_000) {
+    pub(crate) fn draw(rng: &mut SeededRng) -> Self {
+        match rng.below(1_000) {
             0..80 => Self::Leases,
             80..200 => Self::Elections,
             200..300 => Self::Members,

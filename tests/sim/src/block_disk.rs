@@ -72,11 +72,11 @@ impl BlockDisk {
             }
             return Ok(());
         }
-        let room = match space {
+        let capacity = match space {
             WriteSpace::Common => shelf.bytes_max,
             WriteSpace::Reserve => shelf.bytes_max.map(|bytes| bytes + RESERVE_BYTES),
         };
-        if room.is_some_and(|room| room < shelf.bytes + length) {
+        if capacity.is_some_and(|capacity| capacity < shelf.bytes + length) {
             return Err(NoSpace);
         }
         shelf.bytes += length;
@@ -138,7 +138,8 @@ impl BlockDisk {
     pub(crate) fn page(&self, after: Option<Multihash>, limit: usize) -> Page {
         let shelf = self.shelf.lock();
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let listed = |(name, copy): (&Multihash, &Copy)| ListedBlock { multihash: *name, length: copy.bytes.len() as u32 };
+        let listed =
+            |(name, copy): (&Multihash, &Copy)| ListedBlock { multihash: *name, length: copy.bytes.len() as u32 };
         Page::cut(shelf.copies.range((from, Bound::Unbounded)).map(listed), limit)
     }
 }

@@ -2,8 +2,8 @@
 
 pub(crate) mod audit;
 pub(crate) mod client;
-pub(crate) mod parameters;
-pub(crate) mod takeover;
+pub(crate) mod model;
 pub(crate) mod objects;
 pub(crate) mod operation;
-pub(crate) mod model;
+pub(crate) mod parameters;
+pub(crate) mod takeover;

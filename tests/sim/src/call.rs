@@ -31,7 +31,7 @@ pub(crate) struct Flight {
     pub(crate) request: ObjectRequest,
     pub(crate) author: Author,
     /// `None` if the caller was told of a failure already.
-    pub(crate) answer: Option<Sender<Reply>>,
+    pub(crate) response: Option<Sender<Reply>>,
 }
 
 /// The history that a request comes from.

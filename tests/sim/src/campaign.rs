@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use crate::active_mutation::ActiveMutation;
+use crate::coverage::{Coverage, CoveragePoint};
 use crate::fault::Fault;
 use crate::invariant::Violation;
 use crate::limits::Limits;
-use crate::coverage::{CoveragePoint, Coverage};
-use crate::active_mutation::ActiveMutation;
 use crate::run::{Report, run};
 use crate::trace::Lines;
 
@@ -28,7 +28,7 @@ pub struct Campaign {
     /// The limits of all seeds.
     pub limits: Limits,
     /// The mistake planted in all nodes.
-    pub planted: ActiveMutation,
+    pub mutation: ActiveMutation,
     /// Whether every seed runs twice, to compare the hashes.
     pub times: Times,
 }
@@ -54,11 +54,11 @@ pub struct Sum {
     /// How many entries were committed.
     pub committed: u64,
     /// How many requests were answered.
-    pub answered: u64,
+    pub responses: u64,
     /// How often each fault struck, in the order of [`Fault::ALL`].
     pub struck: Vec<u64>,
     /// The situations met.
-    pub marks: Coverage,
+    pub coverage: Coverage,
     /// The hashes of all seeds, folded regardless of order.
     pub hash: u64,
     /// The first failures, by seed.
@@ -114,14 +114,14 @@ impl Campaign {
     }
 
     fn seed(&self, seed: u64) -> (Report, Option<Failure>) {
-        let report = run(seed, &self.limits, self.planted, Lines::Dropped);
-        if let Some(breach) = report.breach.clone() {
-            return (report, Some(Failure::Broke(breach)));
+        let report = run(seed, &self.limits, self.mutation, Lines::Dropped);
+        if let Some(violation) = report.violation.clone() {
+            return (report, Some(Failure::Broke(violation)));
         }
         let differs = match self.times {
             Times::Once => None,
             Times::Twice => {
-                let again = run(seed, &self.limits, self.planted, Lines::Dropped).hash;
+                let again = run(seed, &self.limits, self.mutation, Lines::Dropped).hash;
                 (again != report.hash).then_some(Failure::Differs { hashes: (report.hash, again) })
             }
         };
@@ -136,9 +136,9 @@ impl Sum {
             events: 0,
             micros: 0,
             committed: 0,
-            answered: 0,
+            responses: 0,
             struck: vec![0; Fault::ALL.len()],
-            marks: Coverage::default(),
+            coverage: Coverage::default(),
             hash: 0,
             failures: Vec::new(),
             took: Duration::ZERO,
@@ -150,11 +150,11 @@ impl Sum {
         self.events += report.events;
         self.micros += report.micros;
         self.committed += report.committed;
-        self.answered += report.answered;
+        self.responses += report.responses;
         for (sum, struck) in self.struck.iter_mut().zip(&report.struck) {
             *sum += struck;
         }
-        self.marks.add(&report.marks);
+        self.coverage.add(&report.coverage);
         self.hash ^= report.hash.rotate_left((report.seed % 64) as u32);
         self.failures.extend(failure.map(|failure| (report.seed, failure)));
     }
@@ -162,20 +162,24 @@ impl Sum {
     /// Marks that weren't met.
     pub fn missing(&self) -> impl Iterator<Item = CoveragePoint> + '_ {
         // A store is seldom full for long enough in these worlds: `tests/setbacks.rs` demands that mark.
-        CoveragePoint::ALL.iter().copied().filter(|mark| *mark != CoveragePoint::Shed && self.marks.count(*mark) == 0)
+        CoveragePoint::ALL
+            .iter()
+            .copied()
+            .filter(|mark| *mark != CoveragePoint::Shed && self.coverage.count(*mark) == 0)
     }
 }
 
 /// Shrinks a failure: fewer kinds of faults, fewer nodes and clients, and a shorter run, as long as the same law
 /// breaks.
 #[must_use]
-pub fn shrink(seed: u64, limits: Limits, planted: ActiveMutation, breach: &Violation) -> (Limits, Violation) {
-    let still =
-        |limits: &Limits| run(seed, limits, planted, Lines::Dropped).breach.filter(|found| found.law == breach.law);
-    let mut best = (limits, breach.clone());
+pub fn shrink(seed: u64, limits: Limits, mutation: ActiveMutation, violation: &Violation) -> (Limits, Violation) {
+    let still = |limits: &Limits| {
+        run(seed, limits, mutation, Lines::Dropped).violation.filter(|found| found.invariant == violation.invariant)
+    };
+    let mut best = (limits, violation.clone());
     // The command that replays the run takes whole milliseconds.
-    let trouble = (breach.at.0 + 1).next_multiple_of(1_000);
-    let mut candidates = vec![Limits { trouble: Some(trouble), ..limits }];
+    let fault_duration = (violation.at.0 + 1).next_multiple_of(1_000);
+    let mut candidates = vec![Limits { fault_duration: Some(fault_duration), ..limits }];
     while let Some(candidate) = candidates.pop() {
         if let Some(found) = still(&candidate) {
             best = (candidate, found);

@@ -14,15 +14,15 @@ use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, MembershipChange, NodeId};
 use bytes::Bytes;
 
-use crate::rng::SeededRng;
-use crate::fault::Faults;
-use crate::invariant::{Violation, Invariant};
-use crate::coverage::CoveragePoint;
-use crate::node_index::incarnation;
-use crate::trace::Lines;
 use crate::client_operation::ClientOperation;
-use crate::parameters::{Mix, Span, RunParameters};
+use crate::coverage::CoveragePoint;
+use crate::fault::Faults;
+use crate::invariant::{Invariant, Violation};
+use crate::node_index::incarnation;
+use crate::parameters::{Mix, RunParameters, Span};
+use crate::rng::SeededRng;
 use crate::simulation::Simulation;
+use crate::trace::Lines;
 
 /// The size of the group's state, and the moment of the power cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,92 +59,97 @@ pub struct CaughtUp {
 /// The first breach of a law; [`Invariant::Progress`] if the catch-up takes more than ten times the time that its bandwidth
 /// needs.
 pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Violation> {
-    simulate(backlog, |world| world.members[NEW].blocks.bytes(), progress)
+    simulate(backlog, |simulation| simulation.members[NEW].blocks.bytes(), progress)
 }
 
 /// `bytes` gives the count that triggers the power cut.
 fn simulate(backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Violation> {
-    let mut weather = fair();
+    let mut parameters = fair();
     // Puts share entries, and the log has to outgrow its limit nevertheless.
-    (weather.replica.compaction.entries_max, weather.replica.compaction.entries_kept) = (20, 10);
-    Simulation::simulate(1, weather, Lines::Dropped, |world| measure(world, backlog, bytes, progress))
+    (parameters.replica.compaction.entries_max, parameters.replica.compaction.entries_kept) = (20, 10);
+    Simulation::simulate(1, parameters, Lines::Dropped, |simulation| measure(simulation, backlog, bytes, progress))
 }
 
 type ByteCount = fn(&Simulation) -> u64;
 
-fn measure(mut world: Simulation, backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Violation> {
-    world.stage.load_factor = 1;
-    let names = fill(&mut world, backlog, &progress)?;
+fn measure(
+    mut simulation: Simulation,
+    backlog: Backlog,
+    bytes: ByteCount,
+    progress: impl Fn(u64),
+) -> Result<CaughtUp, Violation> {
+    simulation.env.load_factor = 1;
+    let names = fill(&mut simulation, backlog, &progress)?;
     let state_bytes = backlog.blocks * u64::from(backlog.block_bytes);
-    let begun = world.stage.now;
-    join(&mut world)?;
+    let begun = simulation.env.now;
+    join(&mut simulation)?;
 
     let mut held_bytes_max = 0;
-    let mut watch = |world: &Simulation| {
-        if let Some((_, status)) = world.members[NEW].status() {
+    let mut watch = |simulation: &Simulation| {
+        if let Some((_, status)) = simulation.members[NEW].status() {
             let held = status.staged_bytes + status.gate_fetch_bytes + status.other_fetch_bytes;
             held_bytes_max = held.max(held_bytes_max);
         }
     };
     let limit = begun + 10 * (TIME_MICROS_MIN + state_bytes / BYTES_PER_MICRO);
     let until_cut = state_bytes * backlog.cut_permille / 1_000;
-    let is_cut = world.run(limit, |world| {
-        watch(world);
-        progress(backlog.blocks + world.stage.network.bulk_bytes(NEW) / u64::from(backlog.block_bytes));
-        until_cut <= bytes(world)
+    let is_cut = simulation.run(limit, |simulation| {
+        watch(simulation);
+        progress(backlog.blocks + simulation.env.network.bulk_bytes(NEW) / u64::from(backlog.block_bytes));
+        until_cut <= bytes(simulation)
     })?;
-    let sent_before_cut = world.stage.network.bulk_bytes(NEW);
+    let sent_before_cut = simulation.env.network.bulk_bytes(NEW);
     if !is_cut {
-        return Err(stuck(&world, "the new node gets nothing"));
+        return Err(stuck(&simulation, "the new node gets nothing"));
     }
-    let Simulation { stage, members, .. } = &mut world;
-    members[NEW].cut_power(stage);
+    let Simulation { env, members, .. } = &mut simulation;
+    members[NEW].cut_power(env);
 
-    let has_all = world.run(limit, |world| {
-        watch(world);
-        progress(backlog.blocks + world.stage.network.bulk_bytes(NEW) / u64::from(backlog.block_bytes));
-        let applied = world.members[NEW].applied();
-        applied.is_some_and(|applied| world.stage.oracle.len() as u64 <= applied.0)
+    let has_all = simulation.run(limit, |simulation| {
+        watch(simulation);
+        progress(backlog.blocks + simulation.env.network.bulk_bytes(NEW) / u64::from(backlog.block_bytes));
+        let applied = simulation.members[NEW].applied();
+        applied.is_some_and(|applied| simulation.env.oracle.len() as u64 <= applied.0)
     })?;
-    if !has_all || world.stage.marks.count(CoveragePoint::Installed) == 0 {
-        return Err(stuck(&world, "the new node didn't catch up by a snapshot"));
+    if !has_all || simulation.env.coverage.count(CoveragePoint::Installed) == 0 {
+        return Err(stuck(&simulation, "the new node didn't catch up by a snapshot"));
     }
-    let micros = world.stage.now.0 - begun.0;
-    count(&mut world)?;
-    serve(&mut world, &names)?;
+    let micros = simulation.env.now.0 - begun.0;
+    count(&mut simulation)?;
+    serve(&mut simulation, &names)?;
     Ok(CaughtUp {
         state_bytes,
-        sent_bytes: world.stage.network.bulk_bytes(NEW),
+        sent_bytes: simulation.env.network.bulk_bytes(NEW),
         sent_before_cut,
         micros,
         held_bytes_max,
-        events: world.stage.trace.events(),
+        events: simulation.env.trace.events(),
     })
 }
 
-fn stuck(world: &Simulation, what: &str) -> Violation {
-    Violation { law: Invariant::Progress, at: world.stage.now, what: what.to_owned() }
+fn stuck(simulation: &Simulation, what: &str) -> Violation {
+    Violation { invariant: Invariant::Progress, at: simulation.env.now, what: what.to_owned() }
 }
 
 /// Puts all blocks, a few at a time.
-fn fill(world: &mut Simulation, backlog: Backlog, progress: &impl Fn(u64)) -> Result<Vec<Multihash>, Violation> {
+fn fill(simulation: &mut Simulation, backlog: Backlog, progress: &impl Fn(u64)) -> Result<Vec<Multihash>, Violation> {
     let buffer = buffer(backlog);
     let mut names = Vec::new();
     while (names.len() as u64) < backlog.blocks {
-        let leader = leader(world)?;
+        let leader = leader(simulation)?;
         let count = PUTS_AT_ONCE.min(backlog.blocks - names.len() as u64);
         for _ in 0..count {
             let begin = names.len() * WINDOW_BYTES;
             let block = Block::hash(HashCode::Sha2_256, buffer.slice(begin..begin + backlog.block_bytes as usize));
             names.push(*block.multihash());
-            let (id, client) = world.clients.probe();
-            world.members[leader].ask(&mut world.stage, id, client, ClientOperation::Put(block, None));
+            let (id, client) = simulation.clients.probe();
+            simulation.members[leader].ask(&mut simulation.env, id, client, ClientOperation::Put(block, None));
         }
-        let limit = world.stage.now + PUT_MICROS_MAX;
-        if !world.run(limit, |world| {
-            names.len() as u64 <= world.stage.oracle.count(LogIndex(world.stage.oracle.len() as u64)).0
+        let limit = simulation.env.now + PUT_MICROS_MAX;
+        if !simulation.run(limit, |simulation| {
+            names.len() as u64 <= simulation.env.oracle.count(LogIndex(simulation.env.oracle.len() as u64)).0
         })? {
-            return Err(stuck(world, "blocks can't be put"));
+            return Err(stuck(simulation, "blocks can't be put"));
         }
         progress(names.len() as u64);
     }
@@ -153,54 +158,59 @@ fn fill(world: &mut Simulation, backlog: Backlog, progress: &impl Fn(u64)) -> Re
 
 /// A buffer with distinct windows.
 fn buffer(backlog: Backlog) -> Bytes {
-    let mut chance = SeededRng::new(1, 7);
+    let mut rng = SeededRng::new(1, 7);
     let length = backlog.blocks as usize * WINDOW_BYTES + backlog.block_bytes as usize;
-    let words = (0..length.div_ceil(8)).flat_map(|_| chance.draw().to_le_bytes());
+    let words = (0..length.div_ceil(8)).flat_map(|_| rng.draw().to_le_bytes());
     words.collect::<Vec<u8>>().into()
 }
 
-pub(crate) fn leader(world: &mut Simulation) -> Result<usize, Violation> {
-    let limit = world.stage.now + PUT_MICROS_MAX;
-    world.run(limit, |world| world.stage.leading.iter().any(Option::is_some))?;
-    world.stage.leading.iter().position(Option::is_some).ok_or_else(|| stuck(world, "nobody leads"))
+pub(crate) fn leader(simulation: &mut Simulation) -> Result<usize, Violation> {
+    let limit = simulation.env.now + PUT_MICROS_MAX;
+    simulation.run(limit, |simulation| simulation.env.leading.iter().any(Option::is_some))?;
+    simulation.env.leading.iter().position(Option::is_some).ok_or_else(|| stuck(simulation, "nobody leads"))
 }
 
 /// Starts the new node, and adds it as a learner.
-pub(crate) fn join(world: &mut Simulation) -> Result<(), Violation> {
-    let leader = leader(world)?;
-    let Simulation { stage, members, .. } = world;
+pub(crate) fn join(simulation: &mut Simulation) -> Result<(), Violation> {
+    let leader = leader(simulation)?;
+    let Simulation { env, members, .. } = simulation;
     members[NEW].format();
-    members[NEW].start_after(stage, 1_000);
+    members[NEW].start_after(env, 1_000);
     let change = MembershipChange::AddLearner { node: NODE, incarnation: incarnation(NEW), address: None };
-    members[leader].change(stage, change);
+    members[leader].change(env, change);
     Ok(())
 }
 
 /// Promotes the new node to a voter.
-fn count(world: &mut Simulation) -> Result<(), Violation> {
-    let limit = world.stage.now + PUT_MICROS_MAX;
-    while world.stage.now < limit {
-        let leader = leader(world)?;
+fn count(simulation: &mut Simulation) -> Result<(), Violation> {
+    let limit = simulation.env.now + PUT_MICROS_MAX;
+    while simulation.env.now < limit {
+        let leader = leader(simulation)?;
         let change = MembershipChange::Reconfigure { promote: [NODE].into(), remove: BTreeSet::new() };
-        let Simulation { stage, members, .. } = world;
-        members[leader].change(stage, change);
-        let soon = world.stage.now + RETRY_MICROS;
-        if world.run(soon, |world| world.stage.oracle.membership().voters.contains_key(&NODE))? {
+        let Simulation { env, members, .. } = simulation;
+        members[leader].change(env, change);
+        let soon = simulation.env.now + RETRY_MICROS;
+        if simulation.run(soon, |simulation| simulation.env.oracle.membership().voters.contains_key(&NODE))? {
             return Ok(());
         }
     }
-    Err(stuck(world, "the new node isn't promoted"))
+    Err(stuck(simulation, "the new node isn't promoted"))
 }
 
 /// Reads some of the blocks from the new node.
-fn serve(world: &mut Simulation, names: &[Multihash]) -> Result<(), Violation> {
+fn serve(simulation: &mut Simulation, names: &[Multihash]) -> Result<(), Violation> {
     let step = (names.len() / READS).max(1);
     for name in names.iter().step_by(step) {
-        let (id, client) = world.clients.probe();
-        world.members[NEW].ask(&mut world.stage, id, client, ClientOperation::Read(*name, Consistency::Linearizable));
-        let limit = world.stage.now + PUT_MICROS_MAX;
-        if world.run_until_heard(limit, client)?.is_none_or(|end| !end.is_answer()) {
-            return Err(stuck(world, "the new node doesn't serve"));
+        let (id, client) = simulation.clients.probe();
+        simulation.members[NEW].ask(
+            &mut simulation.env,
+            id,
+            client,
+            ClientOperation::Read(*name, Consistency::Linearizable),
+        );
+        let limit = simulation.env.now + PUT_MICROS_MAX;
+        if simulation.run_until_heard(limit, client)?.is_none_or(|end| !end.is_response()) {
+            return Err(stuck(simulation, "the new node doesn't serve"));
         }
     }
     Ok(())
@@ -213,7 +223,7 @@ pub(crate) fn fair() -> RunParameters {
         nodes: 3,
         spares: 1,
         faults: Faults::NONE,
-        trouble: 0,
+        fault_duration: 0,
         favourite: None,
         strokes: Span { min: u64::MAX / 4, max: u64::MAX / 4 },
         tick: TICK_MICROS,
@@ -241,7 +251,7 @@ pub(crate) fn fair() -> RunParameters {
         store_bytes: u64::MAX,
         clients: 0,
         think: Span { min: 1_000, max: 1_000 },
-        patience: PUT_MICROS_MAX,
+        timeout: PUT_MICROS_MAX,
         inline_bytes_max: 4_096,
         block_bytes_max: 2 << 20,
         keys: 1,
@@ -277,7 +287,7 @@ mod tests {
     #[test]
     fn a_power_cut_right_after_a_send_costs_one_window_of_fetches_and_the_rows() {
         let backlog = Backlog { blocks: 1_200, block_bytes: 16_384, cut_permille: 900 };
-        let caught = simulate(backlog, |world| world.stage.network.bulk_bytes(NEW), |_| {}).unwrap();
+        let caught = simulate(backlog, |simulation| simulation.env.network.bulk_bytes(NEW), |_| {}).unwrap();
         let (window, rows) = (32 * u64::from(backlog.block_bytes), 56 * backlog.blocks);
         assert!(caught.sent_bytes <= caught.state_bytes + window + 2 * rows, "{caught:?}");
     }

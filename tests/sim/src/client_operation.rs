@@ -15,7 +15,7 @@ pub(crate) enum ClientOperation {
     /// A command without session and payload.
     Command(Command),
     /// A command for gradual pins or references, without a session.
-    Graph(DagCommand),
+    Dag(DagCommand),
     /// A whole request, whose outcome a session records.
     Request(RequestCommand, Option<RequestId>),
     Read(Multihash, Consistency),
@@ -35,25 +35,27 @@ impl ClientOperation {
     /// Whether the operation must happen at most once although no session ensures it.
     pub(crate) const fn is_once(&self) -> bool {
         match self {
-            Self::Put(_, turn) | Self::Delete(_, turn) | Self::Request(_, turn) => turn.is_none(),
+            Self::Put(_, request_id) | Self::Delete(_, request_id) | Self::Request(_, request_id) => {
+                request_id.is_none()
+            }
             Self::Command(command) => matches!(
                 command,
                 Command::EndImport { .. } | Command::Pin { .. } | Command::Unpin { .. } | Command::Collect { .. }
             ),
-            Self::Graph(command) => !command.is_idempotent(),
+            Self::Dag(command) => !command.is_idempotent(),
             Self::OpenSession | Self::Read(..) | Self::Batch(..) | Self::List { .. } | Self::Count(_) => false,
         }
     }
 
     /// The same write with a turn of a session.
-    pub(crate) fn in_turn(self, turn: RequestId) -> Self {
+    pub(crate) fn with_request_id(self, request_id: RequestId) -> Self {
         match self {
-            Self::Put(block, _) => Self::Put(block, Some(turn)),
-            Self::Delete(name, _) => Self::Delete(name, Some(turn)),
-            Self::Request(command, _) => Self::Request(command, Some(turn)),
+            Self::Put(block, _) => Self::Put(block, Some(request_id)),
+            Self::Delete(name, _) => Self::Delete(name, Some(request_id)),
+            Self::Request(command, _) => Self::Request(command, Some(request_id)),
             Self::OpenSession
             | Self::Command(_)
-            | Self::Graph(_)
+            | Self::Dag(_)
             | Self::Read(..)
             | Self::Batch(..)
             | Self::List { .. }

@@ -3,7 +3,7 @@
 use blockraft_catalog::{DagCommand, DagOutcome, RequestCommand};
 
 /// Declares every mark with its name in reports.
-macro_rules! marks {
+macro_rules! coverage {
     ($($(#[$doc:meta])* $mark:ident = $name:literal,)+) => {
         /// A situation worth counting.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -26,7 +26,7 @@ macro_rules! marks {
     };
 }
 
-marks! {
+coverage! {
     /// Another leader was elected after the first.
     Reelected = "another leader was elected",
     /// A leader died with uncommitted entries.
@@ -120,7 +120,7 @@ marks! {
     /// A client doesn't know the outcome of a write.
     Unknown = "an outcome was unknown",
     /// A repeated command was answered from the session table.
-    AnsweredFromTable = "a retry was answered from the table of sessions",
+    RespondedFromTable = "a retry was answered from the table of sessions",
     /// A repeated command was answered with an outcome from a snapshot.
     SessionCarried = "a session went on behind a snapshot that carried it",
     /// A client was told that the session has expired.
@@ -228,7 +228,7 @@ marks! {
     /// Queued blocks got their places in a pack.
     Packed = "queued blocks got their places in a pack",
     /// Places in a sealed pack were refused.
-    PlacesRefused = "places in a sealed pack were refused",
+    NodeIndicesRefused = "places in a sealed pack were refused",
     /// A copy was evicted.
     Evicted = "a copy was evicted",
     /// A block was read from its pack.
@@ -294,17 +294,17 @@ marks! {
     /// A collection spared the blocks of an incomplete pin.
     SparedForPin = "a collection spared the blocks of an incomplete pin",
     /// A collection paused for a pin.
-    CollectionPaused = "a collection paused for a pin",
+    GcPaused = "a collection paused for a pin",
     /// The leader raised the catalog alarm.
     CatalogAlarm = "the leader raised the catalog alarm",
     /// One command moved the root of the folders.
-    FoldersCommitted = "one command moved the root of the folders",
+    MfsCommitted = "one command moved the root of the folders",
     /// The root of the folders moved after the steps of its pin.
-    FoldersPinnedFirst = "the root of the folders moved after the steps of its pin",
+    MfsPinnedFirst = "the root of the folders moved after the steps of its pin",
     /// A change of the folders lost a race.
-    FoldersRaced = "a change of the folders lost a race",
+    MfsRaced = "a change of the folders lost a race",
     /// One command could not pin the root of the folders.
-    FoldersUnpinned = "one command could not pin the root of the folders",
+    MfsUnpinned = "one command could not pin the root of the folders",
     /// A command exceeded the rights of its owner.
     OwnerRefused = "a command exceeded the rights of its owner",
     /// An upload exceeded a quota.
@@ -354,13 +354,13 @@ impl CoveragePoint {
             (DagCommand::AdvancePin { .. }, DagOutcome::OverQuota) => Self::PinOverQuota,
             (DagCommand::ReleasePin { .. }, DagOutcome::PinReleasing) if is_calm => Self::LeftoverDropped,
             (DagCommand::Request(request), _) => match (request, outcome) {
-                (RequestCommand::CommitFolders(_), DagOutcome::ReferenceDiffers) => Self::FoldersRaced,
-                (RequestCommand::CommitFolders(_), DagOutcome::PinIncomplete) => Self::FoldersUnpinned,
-                (RequestCommand::CommitFolders(_), DagOutcome::ReferenceMoved) => Self::FoldersCommitted,
+                (RequestCommand::CommitFolders(_), DagOutcome::ReferenceDiffers) => Self::MfsRaced,
+                (RequestCommand::CommitFolders(_), DagOutcome::PinIncomplete) => Self::MfsUnpinned,
+                (RequestCommand::CommitFolders(_), DagOutcome::ReferenceMoved) => Self::MfsCommitted,
                 (RequestCommand::ChangeReference(change), DagOutcome::ReferenceMoved)
-                    if change.name.as_str() == blockraft_catalog::FOLDERS_REFERENCE =>
+                    if change.name.as_str() == blockraft_catalog::MFS_REFERENCE =>
                 {
-                    Self::FoldersPinnedFirst
+                    Self::MfsPinnedFirst
                 }
                 (RequestCommand::ConvertPin(_), DagOutcome::PinComplete) => Self::KeeperConverted,
                 (RequestCommand::ReplacePin { .. }, DagOutcome::PinReleasing) => Self::KeeperReplacedEarly,

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::block_refs::CODECS_MAX;
 use blockraft_catalog::{
-    BlockRefs, SnapshotBlockRefs, DagOutcome, ImportLimits, DagLinks, Outcome, PinId, PinLimits, PinMode, PinPhase, BlockRecord,
-    StepLimits, DagNodeId,
+    BlockRecord, BlockRefs, DagLinks, DagNodeId, DagOutcome, ImportLimits, Outcome, PinId, PinLimits, PinMode,
+    PinPhase, SnapshotBlockRefs, StepLimits,
 };
 use blockraft_types::{ImportId, LogIndex};
 
@@ -76,7 +76,7 @@ impl Dag {
         if parent.is_raw() || self.links.contains_key(&parent) {
             return Outcome::AlreadyPresent;
         }
-        if !self.has_room_for(&parent) {
+        if !self.has_capacity_for(&parent) {
             return Outcome::TooManyCodecs;
         }
         self.links.insert(parent, links.clone());
@@ -87,18 +87,18 @@ impl Dag {
         if self.pins.contains(&(root, mode)) {
             return Outcome::AlreadyPinned;
         }
-        if !self.has_room_for(&root) {
+        if !self.has_capacity_for(&root) {
             return Outcome::TooManyCodecs;
         }
         let met = self.met(root, mode);
-        let is_known = |vertex: &DagNodeId| {
-            let is_read = vertex.is_raw() || mode == PinMode::Direct || self.links.contains_key(vertex);
-            is_read && rows.contains_key(&vertex.multihash)
+        let is_known = |dag_node: &DagNodeId| {
+            let is_read = dag_node.is_raw() || mode == PinMode::Direct || self.links.contains_key(dag_node);
+            is_read && rows.contains_key(&dag_node.multihash)
         };
         let links: usize =
-            met.iter().filter_map(|vertex| self.links.get(vertex)).map(|links| links.as_slice().len()).sum();
-        let PinLimits { vertices_max, links_max } = PinLimits::FORMAT;
-        if mode == PinMode::Recursive && (vertices_max < met.len() || links_max < links) {
+            met.iter().filter_map(|dag_node| self.links.get(dag_node)).map(|links| links.as_slice().len()).sum();
+        let PinLimits { dag_nodes_max, links_max } = PinLimits::FORMAT;
+        if mode == PinMode::Recursive && (dag_nodes_max < met.len() || links_max < links) {
             return Outcome::TooLarge;
         }
         if !met.iter().all(is_known) {
@@ -111,23 +111,23 @@ impl Dag {
     /// Does a step of a gradual pin.
     pub(crate) fn advance(&mut self, rows: &Rows, id: PinId) -> DagOutcome {
         let Self { gradual, links, accounts, .. } = self;
-        let mut payer = gradual.owner_of(id).and_then(|it| Some((it.clone(), accounts.room(it, gradual, rows)?)));
-        if let Some((owner, room)) = &mut payer
+        let mut payer = gradual.owner_of(id).and_then(|it| Some((it.clone(), accounts.quota_left(it, gradual, rows)?)));
+        if let Some((owner, capacity)) = &mut payer
             && let Some(pin) = gradual.all().get(&id).filter(|pin| pin.phase == PinPhase::Filling && !pin.is_shared)
             && gradual.knows_hosting
         {
-            let paid = pinned(owner, gradual, Some(pin.request.root.vertex()), |id| gradual.bytes(id, rows));
-            let Some(left) = (*room + paid).checked_sub(gradual.bytes(id, rows)) else {
+            let paid = pinned(owner, gradual, Some(pin.request.root.dag_node()), |id| gradual.bytes(id, rows));
+            let Some(left) = (*capacity + paid).checked_sub(gradual.bytes(id, rows)) else {
                 return DagOutcome::OverQuota;
             };
-            *room = left;
+            *capacity = left;
         }
         let pays = |DagNodeId { multihash, .. }| {
-            let Some((owner, room)) = &mut payer else { return true };
+            let Some((owner, capacity)) = &mut payer else { return true };
             let price = u64::from(rows[&multihash].length) - accounts.paid(owner, &multihash);
-            room.checked_sub(price).map(|left| *room = left).is_some()
+            capacity.checked_sub(price).map(|left| *capacity = left).is_some()
         };
-        let outcome = gradual.advance(id, |vertex, mode| below(rows, links, vertex, mode), pays);
+        let outcome = gradual.advance(id, |dag_node, mode| below(rows, links, dag_node, mode), pays);
         if !accounts.charges.is_empty() {
             gradual.held().for_each(|name| drop(accounts.charges.remove(&name)));
         }
@@ -137,18 +137,18 @@ impl Dag {
     /// Does a step of a pin's conversion to shared holds.
     pub(crate) fn convert(&mut self, rows: &Rows, id: PinId) -> DagOutcome {
         let Self { gradual, links, .. } = self;
-        gradual.convert(id, |vertex| below(rows, links, vertex, PinMode::Recursive))
+        gradual.convert(id, |dag_node| below(rows, links, dag_node, PinMode::Recursive))
     }
 
     /// Whether a pin would miss the block or the links of a vertex.
-    pub(crate) fn lacks(&self, rows: &Rows, vertex: DagNodeId, mode: PinMode) -> bool {
-        below(rows, &self.links, vertex, mode).is_none()
+    pub(crate) fn lacks(&self, rows: &Rows, dag_node: DagNodeId, mode: PinMode) -> bool {
+        below(rows, &self.links, dag_node, mode).is_none()
     }
 
     /// All blocks that a pin covers.
     pub(crate) fn held(&self) -> BTreeSet<Multihash> {
         let met = self.pins.iter().flat_map(|&(root, mode)| self.met(root, mode));
-        met.map(|vertex| vertex.multihash).chain(self.gradual.held()).collect()
+        met.map(|dag_node| dag_node.multihash).chain(self.gradual.held()).collect()
     }
 
     /// Whether an immediate pin exists.
@@ -168,49 +168,52 @@ impl Dag {
     /// Drops the links and charges of a deleted block.
     pub(crate) fn forget(&mut self, name: &Multihash) {
         self.accounts.charges.remove(name);
-        self.links.retain(|vertex, _| vertex.multihash != *name);
+        self.links.retain(|dag_node, _| dag_node.multihash != *name);
     }
 
     /// All facts about blocks besides their rows.
-    pub(crate) fn bonds(&self) -> BTreeMap<Multihash, SnapshotBlockRefs> {
-        let mut bonds: BTreeMap<Multihash, (BlockRefs, Vec<DagLinks>)> = BTreeMap::new();
-        for (vertex, known) in &self.links {
-            let (bond, links) = bonds.entry(vertex.multihash).or_default();
-            bond.linked.insert(vertex.codec);
+    pub(crate) fn block_refs(&self) -> BTreeMap<Multihash, SnapshotBlockRefs> {
+        let mut block_refs: BTreeMap<Multihash, (BlockRefs, Vec<DagLinks>)> = BTreeMap::new();
+        for (dag_node, known) in &self.links {
+            let (refs, links) = block_refs.entry(dag_node.multihash).or_default();
+            refs.linked.insert(dag_node.codec);
             links.push(known.clone());
         }
         for &(root, mode) in &self.pins {
-            bonds.entry(root.multihash).or_default().0.pins.insert((root.codec, mode));
-            let covered: BTreeSet<Multihash> = self.met(root, mode).iter().map(|vertex| vertex.multihash).collect();
-            covered.into_iter().for_each(|name| bonds.entry(name).or_default().0.holders += 1);
+            block_refs.entry(root.multihash).or_default().0.pins.insert((root.codec, mode));
+            let covered: BTreeSet<Multihash> = self.met(root, mode).iter().map(|dag_node| dag_node.multihash).collect();
+            covered.into_iter().for_each(|name| block_refs.entry(name).or_default().0.holders += 1);
         }
-        self.gradual.held().for_each(|name| bonds.entry(name).or_default().0.holders += 1);
-        bonds.into_iter().map(|(name, (bond, links))| (name, SnapshotBlockRefs { bond, links })).collect()
+        self.gradual.held().for_each(|name| block_refs.entry(name).or_default().0.holders += 1);
+        block_refs
+            .into_iter()
+            .map(|(name, (refs, links))| (name, SnapshotBlockRefs { block_refs: refs, links }))
+            .collect()
     }
 
     /// All vertices covered by a pin of `root`, along the known links.
     fn met(&self, root: DagNodeId, mode: PinMode) -> BTreeSet<DagNodeId> {
         let (mut met, mut ahead) = (BTreeSet::from([root]), vec![root]);
-        while let Some(vertex) = ahead.pop().filter(|_| mode == PinMode::Recursive) {
-            let links = self.links.get(&vertex).map(DagLinks::as_slice).unwrap_or_default();
+        while let Some(dag_node) = ahead.pop().filter(|_| mode == PinMode::Recursive) {
+            let links = self.links.get(&dag_node).map(DagLinks::as_slice).unwrap_or_default();
             ahead.extend(links.iter().filter(|link| met.insert(**link)));
         }
         met
     }
 
-    fn has_room_for(&self, vertex: &DagNodeId) -> bool {
-        let of_block = |known: &&DagNodeId| known.multihash == vertex.multihash;
+    fn has_capacity_for(&self, dag_node: &DagNodeId) -> bool {
+        let of_block = |known: &&DagNodeId| known.multihash == dag_node.multihash;
         let linked = self.links.keys().filter(of_block);
         let pinned = self.pins.iter().map(|(root, _)| root).filter(of_block);
-        let codecs: BTreeSet<Codec> = linked.chain(pinned).chain([vertex]).map(|vertex| vertex.codec).collect();
+        let codecs: BTreeSet<Codec> = linked.chain(pinned).chain([dag_node]).map(|dag_node| dag_node.codec).collect();
         codecs.len() <= CODECS_MAX
     }
 }
 
 /// The links that a pin follows from a vertex; `None` if the block or its links are missing.
-fn below(rows: &Rows, links: &BTreeMap<DagNodeId, DagLinks>, vertex: DagNodeId, mode: PinMode) -> Option<DagLinks> {
-    if !rows.contains_key(&vertex.multihash) {
+fn below(rows: &Rows, links: &BTreeMap<DagNodeId, DagLinks>, dag_node: DagNodeId, mode: PinMode) -> Option<DagLinks> {
+    if !rows.contains_key(&dag_node.multihash) {
         return None;
     }
-    if vertex.is_raw() || mode == PinMode::Direct { Some(DagLinks::default()) } else { links.get(&vertex).cloned() }
+    if dag_node.is_raw() || mode == PinMode::Direct { Some(DagLinks::default()) } else { links.get(&dag_node).cloned() }
 }

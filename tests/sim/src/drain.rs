@@ -1,62 +1,62 @@
 //! The end of a healed world with a bucket: the chores have to finish their work.
 
-use blockraft_catalog::tiering::{BackfillProgress, TierPhase, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BackfillProgress, BucketTier, CommandPosition, TierPhase};
 use blockraft_types::LogIndex;
 
-use crate::bucket::operation::Operation;
 use crate::bucket::model::records;
-use crate::invariant::{Violation, Invariant};
+use crate::bucket::operation::Operation;
+use crate::invariant::{Invariant, Violation};
+use crate::node_index::index_of;
 use crate::operator;
-use crate::node_index::place_of;
 use crate::simulation::Simulation;
 
 /// Demands that a detachment ends, or that the queue drains and a last purge ends.
-pub(crate) fn drain(world: &mut Simulation, patience: u64) -> Result<(), Violation> {
-    let begun = CommandPosition::end_of(LogIndex(world.stage.oracle.len() as u64));
-    let (deadline, mut asked_at) = (world.stage.now + patience, None);
-    while let Some(tier) = world.stage.bucket.as_ref().and_then(|bucket| bucket.truth.tier.clone()) {
-        let mut members = world.stage.oracle.membership().members();
+pub(crate) fn drain(simulation: &mut Simulation, timeout: u64) -> Result<(), Violation> {
+    let begun = CommandPosition::end_of(LogIndex(simulation.env.oracle.len() as u64));
+    let (deadline, mut asked_at) = (simulation.env.now + timeout, None);
+    while let Some(tier) = simulation.env.bucket.as_ref().and_then(|bucket| bucket.model.tier.clone()) {
+        let mut members = simulation.env.oracle.membership().members();
         let operation = match tier.phase {
             TierPhase::Probing | TierPhase::Detached => break,
             // A detachment waits for every member.
             TierPhase::Detaching => {
-                members.any(|(node, _)| !world.members[place_of(node)].is_living()).then_some(Operation::Attach)
+                members.any(|(node, _)| !simulation.members[index_of(node)].is_living()).then_some(Operation::Attach)
             }
             TierPhase::Attached if tier.purge_wanted < begun => Some(Operation::Purge),
             TierPhase::Attached if is_drained(&tier) => break,
             TierPhase::Attached => None,
         };
         drop(members);
-        operator::discard_recovery(&mut world.stage);
-        let now = world.stage.now;
+        operator::discard_recovery(&mut simulation.env);
+        let now = simulation.env.now;
         if deadline < now {
             return Err(Violation {
-                law: Invariant::Progress,
+                invariant: Invariant::Progress,
                 at: now,
                 what: format!("the work on the bucket stands at {tier:?}"),
             });
         }
         if let Some(operation) = operation.filter(|_| asked_at.is_none_or(|at| at + ASKING_MICROS < now)) {
             asked_at = Some(now);
-            operator::ask(&mut world.stage, &world.members, operation);
+            operator::ask(&mut simulation.env, &simulation.members, operation);
         }
-        world.run(now + LOOK_MICROS, |_| false)?;
+        simulation.run(now + LOOK_MICROS, |_| false)?;
     }
     Ok(())
 }
 
 /// Demands that a settled member has the committed records of the bucket.
-pub(crate) fn judge_records(world: &Simulation, place: usize) -> Result<(), Violation> {
-    let Some((bucket, rows)) = world.stage.bucket.as_ref().zip(world.members[place].rows()) else {
+pub(crate) fn check_records(simulation: &Simulation, node_index: usize) -> Result<(), Violation> {
+    let Some((bucket, rows)) = simulation.env.bucket.as_ref().zip(simulation.members[node_index].rows()) else {
         return Ok(());
     };
-    let names = world.stage.oracle.present();
-    let (found, expected) = (records(&rows, &names), records(&bucket.truth.rows, &names));
+    let names = simulation.env.oracle.present();
+    let (found, expected) = (records(&rows, &names), records(&bucket.model.rows, &names));
     if found == expected {
         return Ok(());
     }
-    let what = format!("node {} has {found:?}, and entries make {expected:?}", place + 1);
-    Err(Violation { law: Invariant::Convergence, at: world.stage.now, what })
+    let what = format!("node {} has {found:?}, and entries make {expected:?}", node_index + 1);
+    Err(Violation { invariant: Invariant::Convergence, at: simulation.env.now, what })
 }
 
 fn is_drained(tier: &BucketTier) -> bool {

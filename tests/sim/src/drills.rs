@@ -6,11 +6,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_catalog::tiering::{TierPhase, CommandPosition};
+use blockraft_catalog::tiering::{CommandPosition, TierPhase};
 use blockraft_node::internal::simulation::{self, SimulatedProcess};
-use blockraft_node::{
-    BucketOperation, ColdPolicy, GcMode, GcPolicy, NodeConfig, Parts, WriteError, start,
-};
+use blockraft_node::{BucketOperation, ColdPolicy, GcMode, GcPolicy, NodeConfig, Parts, WriteError, start};
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_transport::Network;
 use blockraft_types::LogIndex;
@@ -19,61 +17,61 @@ use tokio::time::sleep;
 
 use crate::bucket::client::Opener;
 use crate::bucket::objects::is_probe;
-use crate::rng::SeededRng;
-use crate::invariant::{Violation, Invariant, Verdict, demand};
 use crate::coverage::CoveragePoint;
-use crate::node_index::{node_at, place_of};
-use crate::real::host::Host;
 use crate::environment::Environment;
+use crate::invariant::{Invariant, Verdict, Violation, demand};
+use crate::node_index::{index_of, node_at};
 use crate::parameters::Span;
+use crate::real::host::Host;
+use crate::rng::SeededRng;
 use crate::simulation::Simulation;
 
 /// Draws a drill for a healed cluster whose members all run. Both drills rely on the node's fixed timeouts, so its clock
 /// must run at normal speed.
-pub(crate) fn run(world: &mut Simulation, timeout: u64) -> Result<(), Violation> {
-    let members = world.stage.oracle.membership().members();
-    let hosts: Option<Vec<Host>> = members.map(|(node, _)| world.members[place_of(node)].host()).collect();
-    let hosts = hosts.filter(|_| world.stage.speed() == 1);
-    let Some((hosts, bucket)) = hosts.zip(world.stage.bucket.as_mut()) else { return Ok(()) };
-    if !bucket.truth.tier.as_ref().is_some_and(|tier| tier.phase == TierPhase::Attached && tier.history.is_some()) {
+pub(crate) fn run(simulation: &mut Simulation, timeout: u64) -> Result<(), Violation> {
+    let members = simulation.env.oracle.membership().members();
+    let hosts: Option<Vec<Host>> = members.map(|(node, _)| simulation.members[index_of(node)].host()).collect();
+    let hosts = hosts.filter(|_| simulation.env.speed() == 1);
+    let Some((hosts, bucket)) = hosts.zip(simulation.env.bucket.as_mut()) else { return Ok(()) };
+    if !bucket.model.tier.as_ref().is_some_and(|tier| tier.phase == TierPhase::Attached && tier.history.is_some()) {
         return Ok(());
     }
-    let (mut chance, policy) = (SeededRng::new(bucket.chance.draw(), 0), bucket.climate.policy);
-    match chance.below(4) {
+    let (mut rng, policy) = (SeededRng::new(bucket.rng.draw(), 0), bucket.bucket_parameters.policy);
+    match rng.below(4) {
         0 => {
-            bucket.climate.latency = Span { min: 1_000, max: chance.between(10_000, 150_000) };
-            shut_down(world, &hosts, &mut chance)
+            bucket.bucket_parameters.latency = Span { min: 1_000, max: rng.between(10_000, 150_000) };
+            shut_down(simulation, &hosts, &mut rng)
         }
-        1 => start_from_old_disks(world, &hosts, policy, timeout),
+        1 => start_from_old_disks(simulation, &hosts, policy, timeout),
         _ => Ok(()),
     }
 }
 
 /// Stops all members at about the same time, amid puts and garbage collection. Each loses its power as soon as it has
 /// saved to the bucket, which must then have every acknowledged put.
-fn shut_down(world: &mut Simulation, hosts: &[Host], chance: &mut SeededRng) -> Result<(), Violation> {
+fn shut_down(simulation: &mut Simulation, hosts: &[Host], rng: &mut SeededRng) -> Result<(), Violation> {
     let (acknowledged, mut stopping) = (Rc::<Cell<LogIndex>>::default(), Vec::new());
     let policy = GcPolicy { mode: GcMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1 };
     for host in hosts {
-        let (node, delay) = (host.node.clone(), Duration::from_millis(chance.between(500, 3_000)));
-        node.set_collection_policy(policy);
+        let (node, delay) = (host.node.clone(), Duration::from_millis(rng.between(500, 3_000)));
+        node.set_gc_policy(policy);
         host.process.spawn(keep_putting(host.clone(), Rc::clone(&acknowledged)));
         let saving = host.process.spawn(async move {
             sleep(delay).await;
             node.save_to_bucket(SAVE_TIMEOUT).await
         });
-        stopping.push((host.boot.place, saving));
+        stopping.push((host.boot.node_index, saving));
     }
     let mut warnings = 0;
     while !stopping.is_empty() {
-        world.run(world.stage.now + POLL_MICROS, |_| false)?;
-        stopping.retain_mut(|(place, saving)| {
+        simulation.run(simulation.env.now + POLL_MICROS, |_| false)?;
+        stopping.retain_mut(|(node_index, saving)| {
             let Some(is_saved) = saving.now_or_never() else { return true };
             let has_quorum =
-                world.stage.oracle.membership().voters.keys().all(|it| !world.members[place_of(*it)].is_held);
+                simulation.env.oracle.membership().voters.keys().all(|it| !simulation.members[index_of(*it)].is_held);
             warnings += usize::from(has_quorum && matches!(is_saved, Ok(false)));
-            world.members[*place].is_held = true;
-            world.members[*place].cut_power(&mut world.stage);
+            simulation.members[*node_index].is_held = true;
+            simulation.members[*node_index].cut_power(&mut simulation.env);
             false
         });
     }
@@ -81,30 +79,36 @@ fn shut_down(world: &mut Simulation, hosts: &[Host], chance: &mut SeededRng) -> 
     if 0 < warnings {
         return Ok(());
     }
-    world.stage.meet(CoveragePoint::SavedAtShutdown);
-    let (saved, last) = (saved(&world.stage), acknowledged.get());
+    simulation.env.meet(CoveragePoint::SavedAtShutdown);
+    let (saved, last) = (saved(&simulation.env), acknowledged.get());
     let what = || format!("a put was acknowledged at {last}, and the last restore point is at {saved}");
-    conclude(world, demand(last <= saved, Invariant::ShutdownSavesWrites, what))
+    conclude(simulation, demand(last <= saved, Invariant::ShutdownSavesWrites, what))
 }
 
 /// Copies the disks of all members, and lets the cluster save a newer state. Then a second cluster starts from those
 /// disks, with a copy of the bucket. No peer can detect this rollback; only the bucket shows it.
-fn start_from_old_disks(world: &mut Simulation, hosts: &[Host], policy: ColdPolicy, timeout: u64) -> Result<(), Violation> {
+fn start_from_old_disks(
+    simulation: &mut Simulation,
+    hosts: &[Host],
+    policy: ColdPolicy,
+    timeout: u64,
+) -> Result<(), Violation> {
     let network = Network::new();
-    let disks: Vec<_> = hosts.iter().map(|host| world.members[host.boot.place].copy_disks(&network)).collect();
+    let disks: Vec<_> =
+        hosts.iter().map(|host| simulation.members[host.boot.node_index].copy_disks(&network)).collect();
     for (config, parts) in &disks {
-        let peers = hosts.iter().map(|host| node_at(host.boot.place)).filter(|peer| *peer != config.identity.node);
+        let peers = hosts.iter().map(|host| node_at(host.boot.node_index)).filter(|peer| *peer != config.identity.node);
         peers.for_each(|peer| parts.transport.set_peer(peer, Some(network.address())));
     }
-    let (acknowledged, deadline) = (Rc::<Cell<LogIndex>>::default(), world.stage.now + timeout);
+    let (acknowledged, deadline) = (Rc::<Cell<LogIndex>>::default(), simulation.env.now + timeout);
     let putting = hosts[0].process.spawn(keep_putting(hosts[0].clone(), Rc::clone(&acknowledged)));
-    let is_put = world.run(deadline, |_| LogIndex::ZERO < acknowledged.get())?;
+    let is_put = simulation.run(deadline, |_| LogIndex::ZERO < acknowledged.get())?;
     putting.abort();
-    let is_saved = is_put && world.run(deadline, |world| acknowledged.get() <= saved(&world.stage))?;
-    conclude(world, demand(is_saved, Invariant::Progress, || "no restore point follows a put".to_owned()))?;
+    let is_saved = is_put && simulation.run(deadline, |simulation| acknowledged.get() <= saved(&simulation.env))?;
+    conclude(simulation, demand(is_saved, Invariant::Progress, || "no restore point follows a put".to_owned()))?;
 
     let (store, mut keys) = (MemoryObjects::new(), Vec::new());
-    for (key, bytes) in world.stage.bucket.iter().flat_map(|bucket| bucket.objects.all()) {
+    for (key, bytes) in simulation.env.bucket.iter().flat_map(|bucket| bucket.objects.all()) {
         store.put(key, bytes.clone()).now_or_never();
         keys.push(key.clone());
     }
@@ -122,11 +126,11 @@ fn start_from_old_disks(world: &mut Simulation, hosts: &[Host], policy: ColdPoli
         }
         verdict
     });
-    world.stage.meet(CoveragePoint::StartedFromOldDisks);
+    simulation.env.meet(CoveragePoint::StartedFromOldDisks);
     loop {
-        world.run(world.stage.now + POLL_MICROS, |_| false)?;
+        simulation.run(simulation.env.now + POLL_MICROS, |_| false)?;
         if let Some(verdict) = (&mut verdict).now_or_never() {
-            return conclude(world, verdict.unwrap_or(Ok(())));
+            return conclude(simulation, verdict.unwrap_or(Ok(())));
         }
     }
 }
@@ -135,7 +139,8 @@ fn start_from_old_disks(world: &mut Simulation, hosts: &[Host], policy: ColdPoli
 async fn run_old_node((mut config, parts): (NodeConfig, Parts), policy: ColdPolicy, store: MemoryObjects) -> Verdict {
     config.driver.tick = Duration::from_millis(10);
     let id = config.identity.node;
-    let node = start(config, parts).await.map_err(|error| (Invariant::Starts, format!("old disks of {id}: {error}")))?;
+    let node =
+        start(config, parts).await.map_err(|error| (Invariant::Starts, format!("old disks of {id}: {error}")))?;
     node.set_cold_policy(policy);
     node.set_bucket_opener(Arc::new(Opener(Arc::new(store))));
     let mut is_refused = true;
@@ -151,7 +156,7 @@ async fn run_old_node((mut config, parts): (NodeConfig, Parts), policy: ColdPoli
 
 async fn keep_putting(host: Host, acknowledged: Rc<Cell<LogIndex>>) {
     for number in 0_u64.. {
-        match host.node.put(Block::hash(HashCode::Sha2_256, format!("{} {number}", host.boot.place))).await {
+        match host.node.put(Block::hash(HashCode::Sha2_256, format!("{} {number}", host.boot.node_index))).await {
             Ok(written) => acknowledged.set(acknowledged.get().max(written.position.index)),
             Err(WriteError::Stopping) => return,
             Err(_) => {}
@@ -161,12 +166,12 @@ async fn keep_putting(host: Host, acknowledged: Rc<Cell<LogIndex>>) {
 }
 
 /// The entry up to which the bucket has the state.
-fn saved(stage: &Environment) -> LogIndex {
-    stage.bucket.as_ref().and_then(|it| it.truth.tier.as_ref()).map_or(CommandPosition::ZERO, |tier| tier.saved()).index()
+fn saved(env: &Environment) -> LogIndex {
+    env.bucket.as_ref().and_then(|it| it.model.tier.as_ref()).map_or(CommandPosition::ZERO, |tier| tier.saved()).index()
 }
 
-fn conclude(world: &Simulation, verdict: Verdict) -> Result<(), Violation> {
-    verdict.map_err(|(law, what)| Violation { law, at: world.stage.now, what })
+fn conclude(simulation: &Simulation, verdict: Verdict) -> Result<(), Violation> {
+    verdict.map_err(|(invariant, what)| Violation { invariant, at: simulation.env.now, what })
 }
 
 /// As in the server.

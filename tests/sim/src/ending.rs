@@ -1,51 +1,54 @@
 //! The end of a healed world: the keeper has to finish its work, and the catalogs have to pass production's audit.
 
-use blockraft_catalog::{Command, GradualPin, DagCommand, OwnerChange, OwnerUpdate, PinId, PinPhase, RequestCommand};
+use blockraft_catalog::{Command, DagCommand, GradualPin, OwnerChange, OwnerUpdate, PinId, PinPhase, RequestCommand};
 use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_types::LogIndex;
 
-use crate::invariant::{Violation, Invariant, demand};
+use crate::client_operation::ClientOperation;
+use crate::invariant::{Invariant, Violation, demand};
+use crate::node_index::index_of;
 use crate::oracle::{Oracle, Presence};
-use crate::owner_audit::judge_owners;
+use crate::owner_audit::check_owners;
 use crate::pins::Pin;
-use crate::node_index::place_of;
+use crate::simulation::Simulation;
 use crate::upkeep::alarm::unresolved;
 use crate::upkeep::clocks::HORIZON;
 use crate::upkeep::library::WorkloadData;
-use crate::upkeep::setting_audit::judge_setting;
-use crate::client_operation::ClientOperation;
-use crate::simulation::Simulation;
+use crate::upkeep::setting_audit::check_setting;
 
 /// Demands that the keeper finishes all pins without a client's help, and that garbage is collected.
-pub(crate) fn finish_upkeep(world: &mut Simulation, patience: u64) -> Result<(), Violation> {
-    let Some(upkeep) = &world.stage.upkeep else { return Ok(()) };
+pub(crate) fn finish_upkeep(simulation: &mut Simulation, timeout: u64) -> Result<(), Violation> {
+    let Some(upkeep) = &simulation.env.upkeep else { return Ok(()) };
     let (library, second) = (upkeep.library.clone(), 1_000_000 / u64::from(upkeep.speed));
-    world.run(upkeep.users_end.max(world.stage.now), |_| false)?;
-    let deadline = world.stage.now + patience + WAITS_SECONDS * second;
+    simulation.run(upkeep.users_end.max(simulation.env.now), |_| false)?;
+    let deadline = simulation.env.now + timeout + WAITS_SECONDS * second;
     loop {
-        let (oracle, now) = (&world.stage.oracle, world.stage.now);
-        let places = Vec::from_iter(oracle.membership().members().map(|(node, _)| place_of(node)));
-        let place = places.iter().find(|place| world.members[**place].applied() == Some(LogIndex(oracle.len() as u64)));
-        let rows = place.and_then(|place| world.members[*place].rows());
+        let (oracle, now) = (&simulation.env.oracle, simulation.env.now);
+        let node_indices = Vec::from_iter(oracle.membership().members().map(|(node, _)| index_of(node)));
+        let node_index = node_indices
+            .iter()
+            .find(|node_index| simulation.members[**node_index].applied() == Some(LogIndex(oracle.len() as u64)));
+        let rows = node_index.and_then(|node_index| simulation.members[*node_index].rows());
         let work =
             rows.map_or_else(|| Some("no member is up to date".to_owned()), |rows| work(oracle, &rows, &library));
         let Some(what) = work else { return Ok(()) };
         if deadline < now {
-            return Err(Violation { law: Invariant::KeeperFinishes, at: now, what });
+            return Err(Violation { invariant: Invariant::KeeperFinishes, at: now, what });
         }
-        if let Some(&place) = place {
+        if let Some(&node_index) = node_index {
             // Saves the wait until the imports of absent clients expire.
             let imports = oracle.catalog().imports.into_keys().take(IMPORTS_AT_ONCE);
             let imports = imports.map(|import| ClientOperation::Command(Command::EndImport { import }));
             // No comparison ends an alarm while a member is lost.
-            let alarm = unresolved(oracle).filter(|_| places.iter().any(|place| !world.members[*place].is_living()));
-            let alarm = alarm.map(|change| ClientOperation::Graph(DagCommand::MoveReference(change)));
+            let alarm = unresolved(oracle)
+                .filter(|_| node_indices.iter().any(|node_index| !simulation.members[*node_index].is_living()));
+            let alarm = alarm.map(|change| ClientOperation::Dag(DagCommand::MoveReference(change)));
             for wanted in imports.chain(ample_quotas(oracle)).chain(alarm) {
-                let (id, client) = world.clients.probe();
-                world.members[place].ask(&mut world.stage, id, client, wanted);
+                let (id, client) = simulation.clients.probe();
+                simulation.members[node_index].ask(&mut simulation.env, id, client, wanted);
             }
         }
-        world.run(now + 3 * second, |_| false)?;
+        simulation.run(now + 3 * second, |_| false)?;
     }
 }
 
@@ -55,23 +58,29 @@ fn ample_quotas(oracle: &Oracle) -> Vec<ClientOperation> {
     update.quota = Some(Some(AMPLE_QUOTA));
     let tight = oracle.accounts().rights.iter().filter(|(_, it)| it.quota.is_some_and(|quota| quota < AMPLE_QUOTA));
     let commands = tight.map(|(owner, _)| RequestCommand::Owner(owner.clone(), OwnerChange::Set(update.clone())));
-    commands.map(|command| ClientOperation::Graph(DagCommand::Request(command))).collect()
+    commands.map(|command| ClientOperation::Dag(DagCommand::Request(command))).collect()
 }
 
 /// Demands that settled members have one digest, and the holds that their pins and links give.
-pub(crate) fn audit_catalogs(world: &Simulation, places: &[usize]) -> Result<(), Violation> {
+pub(crate) fn audit_catalogs(simulation: &Simulation, node_indices: &[usize]) -> Result<(), Violation> {
     let mut first = None;
-    for (place, rows) in places.iter().filter_map(|place| Some((*place, world.members[*place].rows()?))) {
+    for (node_index, rows) in
+        node_indices.iter().filter_map(|node_index| Some((*node_index, simulation.members[*node_index].rows()?)))
+    {
         let verdict = audit(&rows).map_err(|what| (Invariant::HoldsRecount, what)).and_then(|digest| {
-            if let Some(upkeep) = world.stage.upkeep.as_ref().filter(|upkeep| upkeep.clocks.is_some()) {
-                judge_owners(&world.stage.oracle, &rows)?;
-                judge_setting(&upkeep.library, &rows)?;
+            if let Some(upkeep) = simulation.env.upkeep.as_ref().filter(|upkeep| upkeep.clocks.is_some()) {
+                check_owners(&simulation.env.oracle, &rows)?;
+                check_setting(&upkeep.library, &rows)?;
             }
-            let (place, expected) = *first.get_or_insert((place, digest));
-            demand(digest == expected, Invariant::Convergence, || format!("node {} has another digest", place + 1))
+            let (node_index, expected) = *first.get_or_insert((node_index, digest));
+            demand(digest == expected, Invariant::Convergence, || format!("node {} has another digest", node_index + 1))
         });
-        let at = world.stage.now;
-        verdict.map_err(|(law, what)| Violation { law, at, what: format!("node {}: {what}", place + 1) })?;
+        let at = simulation.env.now;
+        verdict.map_err(|(invariant, what)| Violation {
+            invariant,
+            at,
+            what: format!("node {}: {what}", node_index + 1),
+        })?;
     }
     Ok(())
 }
@@ -107,17 +116,18 @@ fn work(oracle: &Oracle, rows: &KeeperCatalog, library: &WorkloadData) -> Option
         }
     }
     let mut names = picture.rows.iter().map(|(name, _)| name).filter(|name| library.has(name));
-    let garbage = names.find(|name| picture.bonds.get(name).is_none_or(|carried| !carried.bond.is_held()))?;
+    let garbage =
+        names.find(|name| picture.block_refs.get(name).is_none_or(|carried| !carried.block_refs.is_held()))?;
     Some(format!("{garbage} is garbage, and stays"))
 }
 
 pub(crate) fn is_finished(oracle: &Oracle, id: PinId, pin: &Pin, record: &GradualPin) -> bool {
     match pin.phase {
-        _ if record.is_of_folders() => oracle.pins().of_folders == Some(id),
+        _ if record.is_mfs_pin() => oracle.pins().of_mfs == Some(id),
         _ if pin.terms.expires.is_some_and(|expiry| expiry < HORIZON) => false,
         PinPhase::Releasing => false,
         PinPhase::Filling => {
-            let lacks_all = pin.wanted().all(|vertex| oracle.presence(&vertex.multihash) == Presence::Absent);
+            let lacks_all = pin.wanted().all(|dag_node| oracle.presence(&dag_node.multihash) == Presence::Absent);
             record.waits_for_blocks() && 0 < pin.wanted().count() && lacks_all
         }
         PinPhase::Complete => {

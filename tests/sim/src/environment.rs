@@ -12,30 +12,30 @@ use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_transport::Bulk;
 use blockraft_types::{EntryHead, LogIndex, Membership, Message, NodeId, Position, Term};
 
+use crate::bucket::model::BucketModel;
+use crate::bucket::objects::Objects;
 use crate::bucket::parameters::BucketParameters;
 use crate::bucket::takeover::TakeoverCluster;
-use crate::bucket::objects::Objects;
-use crate::bucket::model::BucketModel;
-use crate::rng::SeededRng;
+use crate::coverage::{Coverage, CoveragePoint};
+use crate::event_queue::{EventKind, Frame, Queue, ScheduledEvent};
 use crate::fault::Fault;
-use crate::event_queue::{Frame, ScheduledEvent, Queue, EventKind};
-use crate::invariant::{Violation, Invariant, Verdict};
-use crate::coverage::{CoveragePoint, Coverage};
-use crate::network::{Network, Way};
-use crate::oracle::Oracle;
-use crate::node_index::{genesis, node_at};
-use crate::shadow::Shadows;
 use crate::high_water_model::HighWaterModel;
+use crate::invariant::{Invariant, Verdict, Violation};
+use crate::network::{Network, Way};
+use crate::node_index::{genesis, node_at};
+use crate::oracle::Oracle;
+use crate::parameters::RunParameters;
+use crate::rng::SeededRng;
+use crate::shadow::Shadows;
 use crate::time::Time;
 use crate::trace::{Lines, Trace};
 use crate::upkeep::plan::Upkeep;
-use crate::parameters::RunParameters;
 
 /// A world without its nodes.
 #[derive(Debug)]
 pub(crate) struct Environment {
     pub(crate) now: Time,
-    pub(crate) weather: RunParameters,
+    pub(crate) parameters: RunParameters,
     /// The limits for a step of a gradual pin, on all nodes.
     pub(crate) steps: StepLimits,
     /// For pacing, a write counts as so many.
@@ -46,8 +46,8 @@ pub(crate) struct Environment {
     pub(crate) network: Network,
     pub(crate) shadows: Shadows,
     pub(crate) oracle: Oracle,
-    pub(crate) testimony: HighWaterModel,
-    pub(crate) marks: Coverage,
+    pub(crate) high_water_model: HighWaterModel,
+    pub(crate) coverage: Coverage,
     pub(crate) trace: Trace,
     struck: Vec<u64>,
     /// The term currently led by each node, if any.
@@ -56,7 +56,7 @@ pub(crate) struct Environment {
     pub(crate) heard: Vec<Heard>,
     /// The separate judges of a node after a forced recovery.
     fork: Option<Fork>,
-    breach: Option<Violation>,
+    violation: Option<Violation>,
     pub(crate) bucket: Option<Bucket>,
     pub(crate) upkeep: Option<Upkeep>,
 }
@@ -64,10 +64,10 @@ pub(crate) struct Environment {
 /// The bucket of a world, with its judge.
 #[derive(Debug)]
 pub(crate) struct Bucket {
-    pub(crate) climate: BucketParameters,
-    pub(crate) chance: SeededRng,
+    pub(crate) bucket_parameters: BucketParameters,
+    pub(crate) rng: SeededRng,
     pub(crate) objects: Objects,
-    pub(crate) truth: BucketModel,
+    pub(crate) model: BucketModel,
     /// The cluster that has taken over the folder.
     pub(crate) heir: Option<TakeoverCluster>,
     /// The end of the last outage.
@@ -77,7 +77,7 @@ pub(crate) struct Bucket {
 /// The separate judges of a node after a forced recovery.
 #[derive(Debug)]
 struct Fork {
-    place: usize,
+    node_index: usize,
     side: Side,
     /// The entry written by the forced recovery.
     entry: EntryHead,
@@ -113,7 +113,7 @@ pub(crate) struct Heard {
 pub(crate) enum End {
     /// A read was answered, or a put found its block present: as of the position, or `None` if later answers may be
     /// older.
-    Answered(Option<Position>),
+    Responded(Option<Position>),
     /// A command is committed, with its outcome.
     Written(CompletedWrite),
     NothingHappened,
@@ -126,20 +126,20 @@ impl End {
     /// The log position of the answer, if any.
     pub(crate) const fn position(self) -> Option<Position> {
         match self {
-            Self::Answered(position) => position,
+            Self::Responded(position) => position,
             Self::Written(CompletedWrite { settled, .. }) => Some(settled.position),
             Self::NothingHappened | Self::Unknown | Self::Expired => None,
         }
     }
 
-    pub(crate) const fn is_answer(self) -> bool {
-        matches!(self, Self::Answered(_) | Self::Written(_))
+    pub(crate) const fn is_response(self) -> bool {
+        matches!(self, Self::Responded(_) | Self::Written(_))
     }
 
     /// A number for the trace.
     pub(crate) const fn kind(self) -> u64 {
         match self {
-            Self::Answered(_) => 0,
+            Self::Responded(_) => 0,
             Self::NothingHappened => 1,
             Self::Unknown => 2,
             Self::Written(_) => 3,
@@ -149,31 +149,31 @@ impl End {
 }
 
 impl Environment {
-    pub(crate) fn new(seed: u64, weather: RunParameters, lines: Lines) -> Self {
-        let places = weather.places();
-        let mut chance = SeededRng::new(seed, 13);
-        let (vertices_max, links_max) = (chance.between(1, 3) as usize, chance.between(1, 4) as usize);
-        let steps = StepLimits { vertices_max, links_max };
+    pub(crate) fn new(seed: u64, parameters: RunParameters, lines: Lines) -> Self {
+        let node_indices = parameters.node_slots();
+        let mut rng = SeededRng::new(seed, 13);
+        let (dag_nodes_max, links_max) = (rng.between(1, 3) as usize, rng.between(1, 4) as usize);
+        let steps = StepLimits { dag_nodes_max, links_max };
         Self {
             now: Time::default(),
             steps,
-            load_factor: chance.pick(&[1, 1, 1, 1, 4, 48]).unwrap_or(1),
+            load_factor: rng.pick(&[1, 1, 1, 1, 4, 48]).unwrap_or(1),
             delays: SeededRng::new(seed, 29),
             queue: Queue::new(SeededRng::new(seed, 2)),
-            network: Network::new(places, SeededRng::new(seed, 3)),
-            shadows: Shadows::new(places, genesis(weather.nodes)),
-            oracle: Oracle::new(genesis(weather.nodes), weather.sessions, steps),
-            testimony: HighWaterModel::new(places),
-            marks: Coverage::default(),
+            network: Network::new(node_indices, SeededRng::new(seed, 3)),
+            shadows: Shadows::new(node_indices, genesis(parameters.nodes)),
+            oracle: Oracle::new(genesis(parameters.nodes), parameters.sessions, steps),
+            high_water_model: HighWaterModel::new(node_indices),
+            coverage: Coverage::default(),
             trace: Trace::new(lines),
             struck: vec![0; Fault::ALL.len()],
-            leading: vec![None; places],
+            leading: vec![None; node_indices],
             heard: Vec::new(),
             fork: None,
-            breach: None,
+            violation: None,
             bucket: None,
             upkeep: None,
-            weather,
+            parameters,
         }
     }
 
@@ -194,7 +194,7 @@ impl Environment {
     pub(crate) fn meet(&mut self, mark: CoveragePoint) {
         // Situations of a node after a forced recovery prove nothing about the other nodes.
         if !self.is_alone() {
-            self.marks.meet(mark);
+            self.coverage.meet(mark);
         }
     }
 
@@ -219,37 +219,37 @@ impl Environment {
     }
 
     /// Records the breach of a failed verdict, if it is the first.
-    pub(crate) fn judge(&mut self, verdict: Verdict) {
-        if let Err((law, what)) = verdict {
-            self.breach(law, what);
+    pub(crate) fn check(&mut self, verdict: Verdict) {
+        if let Err((invariant, what)) = verdict {
+            self.violation(invariant, what);
         }
     }
 
-    pub(crate) fn breach(&mut self, law: Invariant, what: String) {
+    pub(crate) fn violation(&mut self, invariant: Invariant, what: String) {
         let now = self.now;
-        self.trace.say(now, format_args!("BREACH of {law:?}: {what}"));
+        self.trace.say(now, format_args!("BREACH of {invariant:?}: {what}"));
         // After a forced recovery the node's own history is lost already, so its breaches don't count.
         if !self.is_alone() {
-            self.breach.get_or_insert(Violation { law, at: now, what });
+            self.violation.get_or_insert(Violation { invariant, at: now, what });
         }
     }
 
     pub(crate) const fn broken(&self) -> Option<&Violation> {
-        self.breach.as_ref()
+        self.violation.as_ref()
     }
 
     /// Sends over the control lane; returns `false` without a connection, as a transport would.
     pub(crate) fn send(&mut self, from: usize, to: NodeId, frame: Frame) -> bool {
-        let Some(to) = self.place(to).filter(|to| *to != from) else { return false };
+        let Some(to) = self.node_index(to).filter(|to| *to != from) else { return false };
         let Some(session) = self.network.session(from, to) else { return false };
         let messages = frame.raft_messages();
         for message in &messages {
-            if self.testimony.is_on_trial(from) {
+            if self.high_water_model.is_rolled_back(from) {
                 let what = format!("node {} says {message:?} to node {}", from + 1, to + 1);
-                self.breach(Invariant::BehindItsPastIsSilent, what);
+                self.violation(Invariant::BehindItsPastIsSilent, what);
             }
             let verdict = self.shadows.sent(from, NodeId(to as u64 + 1), message);
-            self.judge(verdict);
+            self.check(verdict);
             if matches!(message, Message::TimeoutNow(_)) {
                 self.meet(CoveragePoint::Transferred);
             }
@@ -259,13 +259,13 @@ impl Environment {
         }
         // Only consensus messages may be duplicated: all others have an ordered stream.
         let is_raft = !messages.is_empty();
-        match self.network.control(&self.weather, from, to) {
+        match self.network.control(&self.parameters, from, to) {
             Way::Through(mut micros) => {
                 // Reordering is a fault too: if every burst is shuffled, a distant follower never catches up.
-                if self.weather.trouble < self.now.0 {
+                if self.parameters.fault_duration < self.now.0 {
                     micros = self.network.in_order(self.now.0, from, to, micros);
                 }
-                if let Some(late) = self.network.repeats(&self.weather).filter(|_| is_raft) {
+                if let Some(late) = self.network.repeats(&self.parameters).filter(|_| is_raft) {
                     self.strike(Fault::Duplication);
                     self.after(late, to, None, EventKind::Deliver { from, session, frame: frame.clone() });
                 }
@@ -280,7 +280,7 @@ impl Environment {
     /// Sends over the bulk lane; returns the microseconds until the lane is done, or `None` if the transfer fails.
     pub(crate) fn bulk(&mut self, from: usize, to: usize, frame: Frame, bytes: u64) -> Option<u64> {
         let session = self.network.session(from, to)?;
-        match self.network.bulk(&self.weather, self.now.0, from, to, bytes) {
+        match self.network.bulk(&self.parameters, self.now.0, from, to, bytes) {
             Way::Through(micros) => {
                 let frame = self.garble(frame);
                 self.after(micros, to, None, EventKind::Deliver { from, session, frame });
@@ -296,8 +296,8 @@ impl Environment {
 
     /// Notes that a member's log is about to begin anew behind the state at `anchor`.
     pub(crate) fn reset(&mut self, node: usize, anchor: Anchor) {
-        let verdict = self.oracle.judge_installed(node, anchor.position, anchor.chain);
-        self.judge(verdict);
+        let verdict = self.oracle.check_installed(node, anchor.position, anchor.chain);
+        self.check(verdict);
         let links = self.oracle.links(anchor.position.index);
         self.shadows.reset(node, &links);
     }
@@ -312,7 +312,7 @@ impl Environment {
     fn garble(&mut self, mut frame: Frame) -> Frame {
         if let Frame::Transfer(Bulk { body, .. }) = &mut frame
             && !body.is_empty()
-            && self.network.garbles(&self.weather)
+            && self.network.garbles(&self.parameters)
         {
             self.strike(Fault::Garbling);
             let mut bytes = body.to_vec();
@@ -334,14 +334,15 @@ impl Environment {
     /// Makes room for the two sessions of each node, before the run begins. A node reopens an expired session at once,
     /// so with less room the nodes can evict each other's sessions for ever.
     pub(crate) fn allow_node_sessions(&mut self) {
-        self.weather.sessions.sessions_max = self.weather.sessions.sessions_max.max(2 * self.weather.places());
-        self.oracle = Oracle::new(genesis(self.weather.nodes), self.weather.sessions, self.steps);
+        self.parameters.sessions.sessions_max =
+            self.parameters.sessions.sessions_max.max(2 * self.parameters.node_slots());
+        self.oracle = Oracle::new(genesis(self.parameters.nodes), self.parameters.sessions, self.steps);
     }
 
     /// Schedules an update of every connection of a node.
-    pub(crate) fn review_sessions(&mut self, node: usize, chance: &mut SeededRng) {
-        for other in (0..self.weather.places()).filter(|other| *other != node) {
-            let delay = self.weather.session.draw(chance);
+    pub(crate) fn review_sessions(&mut self, node: usize, rng: &mut SeededRng) {
+        for other in (0..self.parameters.node_slots()).filter(|other| *other != node) {
+            let delay = self.parameters.session.draw(rng);
             self.after(delay, node, None, EventKind::Session { other });
         }
     }
@@ -353,18 +354,18 @@ impl Environment {
     pub(crate) fn may_meet(&self, a: usize, b: usize) -> bool {
         let meets = |observer: usize, other: usize| {
             !self.shadows.configuration(observer).is_removed(node_at(other))
-                && self.testimony.may_meet(self.now, observer, other)
+                && self.high_water_model.may_meet(self.now, observer, other)
         };
         !self.is_apart(a, b)
             && !self.is_apart(b, a)
-            && (!self.testimony.is_on_trial(a) || meets(b, a))
-            && (!self.testimony.is_on_trial(b) || meets(a, b))
+            && (!self.high_water_model.is_rolled_back(a) || meets(b, a))
+            && (!self.high_water_model.is_rolled_back(b) || meets(a, b))
     }
 
     /// The place of a node.
-    pub(crate) fn place(&self, node: NodeId) -> Option<usize> {
-        let place = usize::try_from(node.0).ok()?.checked_sub(1)?;
-        (place < self.weather.places()).then_some(place)
+    pub(crate) fn node_index(&self, node: NodeId) -> Option<usize> {
+        let node_index = usize::try_from(node.0).ok()?.checked_sub(1)?;
+        (node_index < self.parameters.node_slots()).then_some(node_index)
     }
 
     /// Judges the first application of an entry: a quorum must hold the entry, and so must every later leader.
@@ -378,7 +379,7 @@ impl Environment {
         if !self.shadows.is_on_quorum(node, position, chain) {
             let holders = self.shadows.holders(position, chain);
             let what = format!("node {} applies {position}, which only {holders:?} hold durably", node + 1);
-            self.breach(Invariant::CommitQuorum, what);
+            self.violation(Invariant::CommitQuorum, what);
         }
         for leader in 0..self.leading.len() {
             if self.leading[leader].is_some_and(|leading| term < leading)
@@ -386,7 +387,7 @@ impl Environment {
             {
                 let what =
                     format!("{position} is committed, and node {}, which leads a later term, lacks it", leader + 1);
-                self.breach(Invariant::LeaderCompleteness, what);
+                self.violation(Invariant::LeaderCompleteness, what);
             }
         }
     }
@@ -406,7 +407,7 @@ impl Environment {
         if before.is_joint() && before.outgoing == after.voters {
             self.meet(CoveragePoint::ChangeReverted);
         }
-        let mut leaders = (0..self.leading.len()).filter(|place| self.leading[*place].is_some()).map(node_at);
+        let mut leaders = (0..self.leading.len()).filter(|node_index| self.leading[*node_index].is_some()).map(node_at);
         if leaders.any(|leader| after.is_joint() && !after.voters.contains_key(&leader)) {
             self.meet(CoveragePoint::LeaderRemoved);
         }
@@ -423,24 +424,25 @@ impl Environment {
     }
 
     /// Checks what the newest committed entry does to MFS and to the blocks of incomplete pins.
-    pub(crate) fn judge_upkeep(&mut self) {
+    pub(crate) fn check_upkeep(&mut self) {
         let (now, is_calm) = (self.duration(self.now.0), !self.has_users());
         let (Some(Upkeep { library, checker, .. }), oracle) = (&mut self.upkeep, &mut self.oracle) else { return };
-        let marks = Vec::from_iter(oracle.last_commands().filter_map(|(it, done)| CoveragePoint::of_upkeep(it, done, is_calm)));
-        oracle.marks.extend(marks);
-        let verdict = checker.judge_roots(oracle).and_then(|()| checker.judge_gc(oracle, library, now));
-        self.judge(verdict);
+        let coverage =
+            Vec::from_iter(oracle.last_commands().filter_map(|(it, done)| CoveragePoint::of_upkeep(it, done, is_calm)));
+        oracle.coverage.extend(coverage);
+        let verdict = checker.check_roots(oracle).and_then(|()| checker.check_gc(oracle, library, now));
+        self.check(verdict);
     }
 
     /// Demands that a leader holds all committed entries of earlier terms.
-    pub(crate) fn judge_leader(&mut self, node: usize) {
+    pub(crate) fn check_leader(&mut self, node: usize) {
         let Some(term) = self.leading.get(node).copied().flatten() else { return };
         let Some((position, chain)) = self.oracle.last_before(term) else { return };
         if !self.shadows.holds(node, position, chain) {
             let index = LogIndex(self.shadows.handed_len(node) as u64);
             let what =
                 format!("node {} leads with a log up to {index}, and lacks {position}, which is committed", node + 1);
-            self.breach(Invariant::LeaderCompleteness, what);
+            self.violation(Invariant::LeaderCompleteness, what);
         }
     }
 }

@@ -61,7 +61,7 @@ pub(crate) enum Frame {
 #[derive(Debug)]
 pub(crate) struct Queue {
     heap: BinaryHeap<Due>,
-    chance: SeededRng,
+    rng: SeededRng,
     count: u64,
 }
 
@@ -70,18 +70,18 @@ struct Due {
     at: Time,
     draw: u64,
     count: u64,
-    happening: ScheduledEvent,
+    event: ScheduledEvent,
 }
 
 impl Queue {
-    pub(crate) const fn new(chance: SeededRng) -> Self {
-        Self { heap: BinaryHeap::new(), chance, count: 0 }
+    pub(crate) const fn new(rng: SeededRng) -> Self {
+        Self { heap: BinaryHeap::new(), rng, count: 0 }
     }
 
-    pub(crate) fn push(&mut self, at: Time, happening: ScheduledEvent) {
+    pub(crate) fn push(&mut self, at: Time, event: ScheduledEvent) {
         self.count += 1;
-        let (draw, count) = (self.chance.draw(), self.count);
-        self.heap.push(Due { at, draw, count, happening });
+        let (draw, count) = (self.rng.draw(), self.count);
+        self.heap.push(Due { at, draw, count, event });
     }
 
     /// The time of the next event.
@@ -90,7 +90,7 @@ impl Queue {
     }
 
     pub(crate) fn pop(&mut self) -> Option<(Time, ScheduledEvent)> {
-        self.heap.pop().map(|due| (due.at, due.happening))
+        self.heap.pop().map(|due| (due.at, due.event))
     }
 }
 

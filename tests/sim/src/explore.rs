@@ -9,9 +9,9 @@ mod image;
 mod invariant;
 mod member;
 mod space;
+mod state;
 mod voter_space;
 mod voters;
-mod state;
 
 use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -23,9 +23,9 @@ use thiserror::Error;
 pub use bounds::{Begin, Bounds, Change, Disk, Order};
 pub use invariant::Broken;
 pub use space::{STATES_MAX, Size, Space};
+use state::{Action, ExploredState, Setting};
 pub use voter_space::VoterSpace;
 pub use voters::VoterCoverage;
-use state::{Action, Setting, ExploredState};
 
 /// The result of an exploration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -109,15 +109,15 @@ fn search(
             continue;
         };
         census.steps += 1;
-        let stepped = catch_unwind(AssertUnwindSafe(|| frame.world.after(&action, setting)));
+        let stepped = catch_unwind(AssertUnwindSafe(|| frame.state.after(&action, setting)));
         let next = match stepped.unwrap_or_else(|panic| Err(Broken::new("the core never panics", words(&*panic)))) {
             Ok(next) => next,
             Err(broken) => {
-                let last = frame.world.tell(&action, setting);
+                let last = frame.state.tell(&action, setting);
                 return Err(counterexample(broken, &path, Some(last), census.states));
             }
         };
-        observe(&frame.world, &next);
+        observe(&frame.state, &next);
         if !seen.insert(next.fingerprint(order)) {
             continue;
         }
@@ -126,7 +126,7 @@ fn search(
             return Ok(census);
         }
         census.states += 1;
-        let by = frame.world.tell(&action, setting);
+        let by = frame.state.tell(&action, setting);
         path.push(Frame::of(next, by, setting));
         census.depth = census.depth.max(path.len() - 1);
     }
@@ -135,16 +135,16 @@ fn search(
 
 /// A state on the path from the beginning to the current state.
 struct Frame {
-    world: ExploredState,
+    state: ExploredState,
     /// The step that led to the state.
     by: String,
     untried: Vec<Action>,
 }
 
 impl Frame {
-    fn of(world: ExploredState, by: String, setting: &Setting) -> Self {
-        let untried = world.actions(setting);
-        Self { world, by, untried }
+    fn of(state: ExploredState, by: String, setting: &Setting) -> Self {
+        let untried = state.actions(setting);
+        Self { state, by, untried }
     }
 }
 

@@ -15,19 +15,19 @@ use crate::time::Time;
 pub(crate) struct HighWaterModel {
     /// The saved high-water marks, by observer and by remembered node.
     seen: Vec<Vec<HighWaterMark>>,
-    trial: Option<RolledBackNode>,
+    rolled_back: Option<RolledBackNode>,
 }
 
 /// A node with rolled-back or empty disks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RolledBackNode {
-    pub(crate) place: usize,
+    pub(crate) node_index: usize,
     /// The high-water mark of the node's present disks.
     pub(crate) own: HighWaterMark,
     pub(crate) disks: RollbackKind,
     /// The node has no connections until then.
     pub(crate) alone_until: Time,
-    pub(crate) course: RollbackDetection,
+    pub(crate) detection: RollbackDetection,
 }
 
 /// Whether the node on trial has detected the rollback.
@@ -45,8 +45,8 @@ pub(crate) enum RollbackKind {
 }
 
 impl HighWaterModel {
-    pub(crate) fn new(places: usize) -> Self {
-        Self { seen: vec![vec![HighWaterMark::default(); places]; places], trial: None }
+    pub(crate) fn new(node_indices: usize) -> Self {
+        Self { seen: vec![vec![HighWaterMark::default(); node_indices]; node_indices], rolled_back: None }
     }
 
     /// Notes that `observer` has saved the mark `past` of `other`.
@@ -66,33 +66,33 @@ impl HighWaterModel {
 
     /// Whether `observer` may meet the node on trial: it can prove the rollback, or the node has detected it already.
     pub(crate) fn may_meet(&self, now: Time, observer: usize, accused: usize) -> bool {
-        self.trial.is_some_and(|trial| {
-            let tells = trial.alone_until <= now && trial.own.lacks(self.seen[observer][accused]);
-            trial.place == accused && (tells || trial.course == RollbackDetection::FoundOut)
+        self.rolled_back.is_some_and(|rolled_back| {
+            let tells = rolled_back.alone_until <= now && rolled_back.own.lacks(self.seen[observer][accused]);
+            rolled_back.node_index == accused && (tells || rolled_back.detection == RollbackDetection::FoundOut)
         })
     }
 
-    pub(crate) const fn trial(&self) -> Option<RolledBackNode> {
-        self.trial
+    pub(crate) const fn rolled_back(&self) -> Option<RolledBackNode> {
+        self.rolled_back
     }
 
-    pub(crate) fn is_on_trial(&self, place: usize) -> bool {
-        self.trial.is_some_and(|trial| trial.place == place)
+    pub(crate) fn is_rolled_back(&self, node_index: usize) -> bool {
+        self.rolled_back.is_some_and(|rolled_back| rolled_back.node_index == node_index)
     }
 
-    pub(crate) const fn accuse(&mut self, trial: RolledBackNode) {
-        self.trial = Some(trial);
+    pub(crate) const fn accuse(&mut self, rolled_back: RolledBackNode) {
+        self.rolled_back = Some(rolled_back);
     }
 
     /// Notes that the node on trial has detected the rollback.
     pub(crate) const fn convict(&mut self) {
-        if let Some(trial) = &mut self.trial {
-            trial.course = RollbackDetection::FoundOut;
+        if let Some(rolled_back) = &mut self.rolled_back {
+            rolled_back.detection = RollbackDetection::FoundOut;
         }
     }
 
     /// Ends the trial.
     pub(crate) const fn close(&mut self) {
-        self.trial = None;
+        self.rolled_back = None;
     }
 }

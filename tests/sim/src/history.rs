@@ -17,14 +17,14 @@ pub(crate) struct ReadResponse {
     pub(crate) position: Position,
     pub(crate) presence: Presence,
     /// The highest index of any answer before the request.
-    pub(crate) floor: LogIndex,
+    pub(crate) min_index: LogIndex,
     /// All reads except `Local` must reflect deletes acknowledged before this moment.
     pub(crate) not_before: Time,
 }
 
 impl ReadResponse {
-    pub(crate) fn judge(&self, oracle: &Oracle) -> Verdict {
-        let Self { name, consistency, position, presence, floor, not_before } = *self;
+    pub(crate) fn check(&self, oracle: &Oracle) -> Verdict {
+        let Self { name, consistency, position, presence, min_index, not_before } = *self;
         let there = oracle.presence_at(&name, position.index);
         let said = |what: &str| {
             (
@@ -37,22 +37,26 @@ impl ReadResponse {
         }
         match (consistency, presence) {
             (Consistency::Local, _) => Ok(()),
-            (Consistency::Linearizable, _) => demand(floor <= position.index, Invariant::ReadsAreTrue, || {
-                said(&format!("{floor} was acknowledged before")).1
+            (Consistency::Linearizable, _) => demand(min_index <= position.index, Invariant::ReadsAreTrue, || {
+                said(&format!("{min_index} was acknowledged before")).1
             }),
             (Consistency::Confirmed { at_least }, Presence::Absent) => {
-                let floor = floor.max(at_least.index);
-                demand(floor <= position.index, Invariant::ReadsAreTrue, || {
-                    said(&format!("{floor} was acknowledged before")).1
+                let min_index = min_index.max(at_least.index);
+                demand(min_index <= position.index, Invariant::ReadsAreTrue, || {
+                    said(&format!("{min_index} was acknowledged before")).1
                 })
             }
             (Consistency::Confirmed { at_least }, Presence::Present) => {
-                demand(at_least.index <= position.index, Invariant::ReadsAreTrue, || said("the client had seen more").1)?;
+                demand(at_least.index <= position.index, Invariant::ReadsAreTrue, || {
+                    said("the client had seen more").1
+                })?;
                 // Any answer may miss writes acknowledged after the request.
-                let known = oracle.acknowledged_before(not_before).min(floor);
-                demand(position.index >= known || oracle.was_present_since(&name, known), Invariant::ReadsAreTrue, || {
-                    said(&format!("its delete was acknowledged by {known}, long before")).1
-                })
+                let known = oracle.acknowledged_before(not_before).min(min_index);
+                demand(
+                    position.index >= known || oracle.was_present_since(&name, known),
+                    Invariant::ReadsAreTrue,
+                    || said(&format!("its delete was acknowledged by {known}, long before")).1,
+                )
             }
         }
     }
@@ -64,7 +68,7 @@ pub(crate) struct SurveyResponse {
     pub(crate) consistency: Consistency,
     pub(crate) position: Position,
     /// The highest index of any answer before the request.
-    pub(crate) floor: LogIndex,
+    pub(crate) min_index: LogIndex,
     pub(crate) survey: Survey,
 }
 
@@ -76,15 +80,15 @@ pub(crate) enum Survey {
 }
 
 impl SurveyResponse {
-    pub(crate) fn judge(&self, oracle: &Oracle) -> Verdict {
-        let Self { consistency, position, floor, survey } = self;
-        let floor = match consistency {
+    pub(crate) fn check(&self, oracle: &Oracle) -> Verdict {
+        let Self { consistency, position, min_index, survey } = self;
+        let min_index = match consistency {
             Consistency::Local => LogIndex::ZERO,
-            Consistency::Confirmed { at_least } => at_least.index.max(*floor),
-            Consistency::Linearizable => *floor,
+            Consistency::Confirmed { at_least } => at_least.index.max(*min_index),
+            Consistency::Linearizable => *min_index,
         };
-        demand(floor <= position.index, Invariant::ReadsAreTrue, || {
-            format!("{survey:?} was said as of {position}, but {floor} was acknowledged before")
+        demand(min_index <= position.index, Invariant::ReadsAreTrue, || {
+            format!("{survey:?} was said as of {position}, but {min_index} was acknowledged before")
         })?;
         match survey {
             Survey::Page { after, page } => {

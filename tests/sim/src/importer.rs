@@ -1,14 +1,14 @@
 //! A client that imports and pins graphs of blocks, and collects unpinned blocks.
 
 use blockraft_blocks::{Block, Codec, Multihash};
-use blockraft_catalog::{Command, DagCommand, DagOutcome, DagLinks, Names, Outcome, PinMode, DagNodeId};
+use blockraft_catalog::{Command, DagCommand, DagLinks, DagNodeId, DagOutcome, Names, Outcome, PinMode};
 use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{ImportId, LogIndex};
 
-use crate::rng::SeededRng;
-use crate::oracle::Oracle;
-use crate::environment::End;
 use crate::client_operation::ClientOperation;
+use crate::environment::End;
+use crate::oracle::Oracle;
+use crate::rng::SeededRng;
 
 /// The state of an importing client, with a single open import at a time.
 #[derive(Clone, Debug, Default)]
@@ -47,15 +47,15 @@ impl Importer {
     }
 
     /// Sets the blocks of the next import; the root is new.
-    pub(crate) fn bring(&mut self, chance: &mut SeededRng, leaves: Vec<Block>, root: Block) {
+    pub(crate) fn bring(&mut self, rng: &mut SeededRng, leaves: Vec<Block>, root: Block) {
         let known = self.pinned.clone();
-        let vertex = |block: &Block| {
+        let dag_node = |block: &Block| {
             // A pinned root is linked as a root again, so that graphs get deeper.
             let as_root = known.iter().find(|root| root.multihash == *block.multihash());
             as_root.copied().unwrap_or(DagNodeId { multihash: *block.multihash(), codec: Codec::RAW })
         };
-        self.leaves = leaves.iter().map(vertex).collect();
-        if let Some(deeper) = chance.pick(&self.pinned).filter(|_| chance.permille(300)) {
+        self.leaves = leaves.iter().map(dag_node).collect();
+        if let Some(deeper) = rng.pick(&self.pinned).filter(|_| rng.permille(300)) {
             self.leaves.push(deeper);
         }
         self.blocks = leaves;
@@ -63,41 +63,42 @@ impl Importer {
     }
 
     /// The next request. `known` is the name of a block put by any client.
-    pub(crate) fn ask(&mut self, chance: &mut SeededRng, oracle: &Oracle, known: Option<Multihash>) -> ClientOperation {
+    pub(crate) fn ask(&mut self, rng: &mut SeededRng, oracle: &Oracle, known: Option<Multihash>) -> ClientOperation {
         self.is_asking = true;
-        if chance.permille(60) {
+        if rng.permille(60) {
             // The client goes away and leaves its import open.
             self.reset();
         }
-        if let Some(import) = self.import.filter(|_| chance.permille(100)) {
+        if let Some(import) = self.import.filter(|_| rng.permille(100)) {
             return ClientOperation::Command(Command::KeepImport { import });
         }
         match self.step {
-            Step::Begin | Step::Garden if self.blocks.is_empty() || chance.permille(500) => {
+            Step::Begin | Step::Garden if self.blocks.is_empty() || rng.permille(500) => {
                 self.step = Step::Garden;
-                self.garden(chance, oracle, known)
+                self.garden(rng, oracle, known)
             }
             Step::Begin | Step::Garden => {
                 self.step = Step::Begin;
                 ClientOperation::Command(Command::OpenImport)
             }
-            Step::Put(place) => match self.blocks.get(place) {
+            Step::Put(index) => match self.blocks.get(index) {
                 Some(block) => ClientOperation::Put(block.clone(), None),
                 None => ClientOperation::Command(Command::Noop),
             },
             Step::Link => {
                 let links = DagLinks::new(self.leaves.iter().copied()).unwrap_or_default();
-                self.root()
-                    .map_or(ClientOperation::Command(Command::Noop), |parent| ClientOperation::Command(Command::Link { parent, links }))
+                self.root().map_or(ClientOperation::Command(Command::Noop), |parent| {
+                    ClientOperation::Command(Command::Link { parent, links })
+                })
             }
             Step::Pin => self.root().map_or(ClientOperation::Command(Command::Noop), |root| {
                 ClientOperation::Command(Command::Pin { root, mode: PinMode::Recursive })
             }),
             Step::End => match (self.import, self.root()) {
                 (None, _) => ClientOperation::Command(Command::Noop),
-                (Some(import), Some(root)) if chance.permille(500) => {
-                    let reference = Some(oracle.references.draw(chance, root.multihash));
-                    ClientOperation::Graph(DagCommand::Publish { import: Some(import), pin: None, reference })
+                (Some(import), Some(root)) if rng.permille(500) => {
+                    let reference = Some(oracle.references.draw(rng, root.multihash));
+                    ClientOperation::Dag(DagCommand::Publish { import: Some(import), pin: None, reference })
                 }
                 (Some(import), _) => ClientOperation::Command(Command::EndImport { import }),
             },
@@ -106,29 +107,29 @@ impl Importer {
 
     /// Draws a cleanup: unpin a root, expire an abandoned import, move a reference, or collect a block that may be
     /// unpinned.
-    fn garden(&mut self, chance: &mut SeededRng, oracle: &Oracle, known: Option<Multihash>) -> ClientOperation {
-        if (PINS_MAX < self.pinned.len() || chance.permille(150))
-            && let Some(root) = chance.pick(&self.pinned)
+    fn garden(&mut self, rng: &mut SeededRng, oracle: &Oracle, known: Option<Multihash>) -> ClientOperation {
+        if (PINS_MAX < self.pinned.len() || rng.permille(150))
+            && let Some(root) = rng.pick(&self.pinned)
         {
             self.pinned.retain(|pinned| *pinned != root);
             return ClientOperation::Command(Command::Unpin { root, mode: PinMode::Recursive });
         }
-        if let Some((import, last_kept)) = oracle.oldest_import().filter(|_| chance.permille(350)) {
+        if let Some((import, last_kept)) = oracle.oldest_import().filter(|_| rng.permille(350)) {
             // Some clients saw the import before it was last kept.
-            let last_kept = if chance.permille(700) { last_kept } else { import.opened };
+            let last_kept = if rng.permille(700) { last_kept } else { import.opened };
             return ClientOperation::Command(Command::ExpireImport { import, last_kept });
         }
         let Some(multihash) = known else { return ClientOperation::Command(Command::Noop) };
-        if chance.permille(250) {
-            return ClientOperation::Graph(DagCommand::MoveReference(oracle.references.draw(chance, multihash)));
+        if rng.permille(250) {
+            return ClientOperation::Dag(DagCommand::MoveReference(oracle.references.draw(rng, multihash)));
         }
-        if chance.permille(200) {
+        if rng.permille(200) {
             return ClientOperation::Command(Command::Collect { multihash });
         }
         // Some blocks are too young.
-        let before = if chance.permille(700) { LogIndex(u64::MAX) } else { oracle.floor() };
+        let before = if rng.permille(700) { LogIndex(u64::MAX) } else { oracle.min_index() };
         let names = Names::new(vec![multihash]).unwrap_or_default();
-        ClientOperation::Graph(DagCommand::CollectOlder { names, before })
+        ClientOperation::Dag(DagCommand::CollectOlder { names, before })
     }
 
     fn root(&self) -> Option<DagNodeId> {
@@ -144,7 +145,7 @@ impl Importer {
     pub(crate) fn relies_on(&self) -> Option<(ImportId, &[Block])> {
         let put = match self.step {
             Step::Begin | Step::Garden => 0,
-            Step::Put(place) => place,
+            Step::Put(index) => index,
             Step::Link | Step::Pin | Step::End => self.blocks.len(),
         };
         Some((self.import?, self.blocks.get(..put)?))
@@ -177,8 +178,8 @@ impl Importer {
                 self.go_to(Step::Put(0));
             }
             (Step::Garden, _, _) => self.go_to(Step::Begin),
-            (Step::Put(place), _, End::Answered(_) | End::Written(_)) => {
-                let next = if place + 1 < self.blocks.len() { Step::Put(place + 1) } else { Step::Link };
+            (Step::Put(index), _, End::Responded(_) | End::Written(_)) => {
+                let next = if index + 1 < self.blocks.len() { Step::Put(index + 1) } else { Step::Link };
                 self.go_to(next);
             }
             (Step::Link, Some(_), _) => self.go_to(Step::Pin),
@@ -193,7 +194,7 @@ impl Importer {
                 self.failures = failures;
             }
             // The import is still open, and another change may succeed.
-            (Step::End, _, End::Written(CompletedWrite { graph: Some(DagOutcome::ReferenceDiffers), .. })) => {}
+            (Step::End, _, End::Written(CompletedWrite { dag: Some(DagOutcome::ReferenceDiffers), .. })) => {}
             (Step::End, Some(_), _) => self.reset(),
             _ => {
                 self.failures += 1;

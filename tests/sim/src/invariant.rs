@@ -73,15 +73,15 @@ pub enum Invariant {
     /// A purge leaves neither a deleted block nor an object without a record.
     PurgeErases,
     /// A cold read calls a pack damaged only if it is.
-    SoundPacksAreRead,
+    IntactPacksAreRead,
     /// After a graceful shutdown of all members, the bucket has every acknowledged write.
     ShutdownSavesWrites,
     /// The root of the mutable folders has a complete pin.
-    FoldersArePinned,
+    MfsIsPinned,
     /// The mutable folders have each acknowledged change once, and later requests see it.
-    FoldersKeepChanges,
+    MfsKeepsChanges,
     /// A collection takes no block of an incomplete pin that could go on.
-    CollectionSparesPins,
+    GcSparesPins,
     /// Without faults and clients, the keeper finishes all work on pins, and garbage goes.
     KeeperFinishes,
     /// A catalog's holds and totals follow from its pins, links and rows.
@@ -110,10 +110,10 @@ pub enum Invariant {
 
 /// A law was broken.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("{law:?} is broken at {at}: {what}")]
+#[error("{invariant:?} is broken at {at}: {what}")]
 pub struct Violation {
     /// The broken law.
-    pub law: Invariant,
+    pub invariant: Invariant,
     /// When.
     pub at: Time,
     /// How.
@@ -123,7 +123,7 @@ pub struct Violation {
 /// The result of a judge: `Ok`, or the broken law with a description.
 pub(crate) type Verdict = Result<(), (Invariant, String)>;
 
-/// Reports a breach of `law` unless `holds`.
-pub(crate) fn demand(holds: bool, law: Invariant, what: impl FnOnce() -> String) -> Verdict {
-    if holds { Ok(()) } else { Err((law, what())) }
+/// Reports a breach of `invariant` unless `holds`.
+pub(crate) fn demand(holds: bool, invariant: Invariant, what: impl FnOnce() -> String) -> Verdict {
+    if holds { Ok(()) } else { Err((invariant, what())) }
 }

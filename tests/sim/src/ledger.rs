@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Outcome, Session, SessionLimits, RecordedOutcome};
-use blockraft_types::session::UNANSWERED_MAX;
-use blockraft_types::{Position, Sequence, SessionId, RequestId};
+use blockraft_catalog::{Outcome, RecordedOutcome, Session, SessionLimits};
+use blockraft_types::session::PENDING_COMMANDS_MAX;
+use blockraft_types::{Position, RequestId, Sequence, SessionId};
 
 use crate::invariant::{Invariant, Verdict, demand};
 
@@ -28,38 +28,38 @@ impl Ledger {
     }
 
     /// The outcome of the turn's command, if it was ever carried out.
-    pub(crate) fn carried_out(&self, turn: &RequestId) -> Option<RecordedOutcome> {
-        self.carried_out.get(&(turn.session, turn.sequence)).copied()
+    pub(crate) fn carried_out(&self, request_id: &RequestId) -> Option<RecordedOutcome> {
+        self.carried_out.get(&(request_id.session, request_id.sequence)).copied()
     }
 
-    /// Judges the outcome `said` by a member for the command of `turn` at `position`.
+    /// Judges the outcome `said` by a member for the command of `request_id` at `position`.
     ///
     /// A command carried out for the first time has its own position; any other must repeat the first outcome.
-    pub(crate) fn judge_claim(&self, turn: &RequestId, position: Position, said: RecordedOutcome) -> Verdict {
+    pub(crate) fn check_claim(&self, request_id: &RequestId, position: Position, said: RecordedOutcome) -> Verdict {
         if is_refusal(said.outcome) {
             return Ok(());
         }
-        let first = self.carried_out(turn);
+        let first = self.carried_out(request_id);
         let holds = first.map_or(said.position == position, |first| first == said);
         demand(holds, Invariant::AtMostOnce, || {
-            format!("{turn:?} came to {said:?} in the entry at {position}, and to {first:?} before")
+            format!("{request_id:?} came to {said:?} in the entry at {position}, and to {first:?} before")
         })
     }
 
-    /// The outcome of a command that must not be carried out; `None` if the command of `turn` is due.
-    pub(crate) fn meet(&mut self, turn: &RequestId, position: Position) -> Option<RecordedOutcome> {
+    /// The outcome of a command that must not be carried out; `None` if the command of `request_id` is due.
+    pub(crate) fn meet(&mut self, request_id: &RequestId, position: Position) -> Option<RecordedOutcome> {
         let refused = |outcome| Some(RecordedOutcome { outcome, position });
-        let Some(session) = self.sessions.get_mut(&turn.session) else { return refused(Outcome::SessionExpired) };
+        let Some(session) = self.sessions.get_mut(&request_id.session) else { return refused(Outcome::SessionExpired) };
         session.last_used = position.index;
-        session.first_unanswered = session.first_unanswered.max(turn.first_unanswered.min(turn.sequence));
+        session.first_unanswered = session.first_unanswered.max(request_id.first_unanswered.min(request_id.sequence));
         session.settled.retain(|sequence, _| session.first_unanswered <= *sequence);
-        if turn.sequence < session.first_unanswered {
+        if request_id.sequence < session.first_unanswered {
             return refused(Outcome::Overtaken);
         }
-        if let Some(settled) = session.settled.get(&turn.sequence) {
+        if let Some(settled) = session.settled.get(&request_id.sequence) {
             return Some(*settled);
         }
-        if UNANSWERED_MAX <= session.settled.len() as u64 {
+        if PENDING_COMMANDS_MAX <= session.settled.len() as u64 {
             return refused(Outcome::SessionFull);
         }
         None
@@ -73,10 +73,10 @@ impl Ledger {
     }
 
     /// Records the outcome of the turn's command.
-    pub(crate) fn settle(&mut self, turn: &RequestId, settled: RecordedOutcome) {
-        self.carried_out.insert((turn.session, turn.sequence), settled);
-        if let Some(session) = self.sessions.get_mut(&turn.session) {
-            session.settled.insert(turn.sequence, settled);
+    pub(crate) fn settle(&mut self, request_id: &RequestId, settled: RecordedOutcome) {
+        self.carried_out.insert((request_id.session, request_id.sequence), settled);
+        if let Some(session) = self.sessions.get_mut(&request_id.session) {
+            session.settled.insert(request_id.sequence, settled);
         }
         self.expire();
     }

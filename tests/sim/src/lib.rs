@@ -76,7 +76,7 @@
 //! use blockraft_sim::trace::Lines;
 //!
 //! let report = run(1, &Limits::default(), ActiveMutation::default(), Lines::Dropped);
-//! assert_eq!(report.breach, None);
+//! assert_eq!(report.violation, None);
 //! println!("{} events in {} µs of virtual time", report.events, report.micros);
 //! ```
 //!
@@ -161,15 +161,15 @@ pub mod run;
 pub mod score;
 pub mod setbacks;
 
+pub mod active_mutation;
+pub mod coverage;
 pub mod fault;
-#[cfg(mutations)]
-pub mod mutation_list;
 pub mod invariant;
 pub mod limits;
-pub mod coverage;
-pub mod active_mutation;
-pub mod trace;
+#[cfg(mutations)]
+pub mod mutation_list;
 pub mod parameters;
+pub mod trace;
 
 pub mod rng;
 pub mod time;
@@ -178,23 +178,27 @@ pub mod explore;
 
 mod accounts;
 mod admin;
+mod bias;
 mod block_disk;
 mod bucket;
 mod call;
+mod client_operation;
 mod clients;
 mod dag;
 mod drain;
 mod drills;
 mod ending;
+mod environment;
 mod event_queue;
+mod high_water_model;
 mod history;
 mod importer;
-mod bias;
 mod ledger;
 mod listing;
 mod member;
 mod nemesis;
 mod network;
+mod node_index;
 mod operator;
 mod oracle;
 mod origins;
@@ -203,7 +207,6 @@ mod pin_audit;
 mod pin_rules;
 mod pinner;
 mod pins;
-mod node_index;
 mod promises;
 mod real;
 mod references;
@@ -213,12 +216,9 @@ mod scenario;
 mod session;
 mod shadow;
 mod shared_dag;
-mod environment;
-mod tenancy;
-mod high_water_model;
-mod upkeep;
-mod client_operation;
 mod simulation;
+mod tenancy;
+mod upkeep;
 
 #[cfg(test)]
 mod tests;

@@ -12,7 +12,7 @@ pub struct Limits {
     /// The most clients, besides the client of gradual pins.
     pub clients: Option<usize>,
     /// How long faults last, in microseconds.
-    pub trouble: Option<u64>,
+    pub fault_duration: Option<u64>,
     /// Excluded kinds of faults.
     pub without: Faults,
     /// Whether every run has a bucket, and not only about one in four.
@@ -29,15 +29,15 @@ pub struct Limits {
 impl fmt::Display for Limits {
     /// As command line arguments, with a space before every argument.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { nodes, clients, trouble, without, bucket, keeper, owners, plain } = self;
+        let Self { nodes, clients, fault_duration, without, bucket, keeper, owners, plain } = self;
         if let Some(nodes) = nodes {
             write!(f, " --nodes {nodes}")?;
         }
         if let Some(clients) = clients {
             write!(f, " --clients {clients}")?;
         }
-        if let Some(trouble) = trouble {
-            write!(f, " --trouble-ms {}", trouble / 1_000)?;
+        if let Some(fault_duration) = fault_duration {
+            write!(f, " --trouble-ms {}", fault_duration / 1_000)?;
         }
         if *bucket {
             write!(f, " --bucket")?;

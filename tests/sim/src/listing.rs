@@ -53,7 +53,7 @@ impl Listing {
     }
 
     /// Judges a finished listing.
-    pub(crate) fn judge(&self, oracle: &Oracle) -> Verdict {
+    pub(crate) fn check(&self, oracle: &Oracle) -> Verdict {
         let Some((first, last)) = self.span else { return Ok(()) };
         demand(self.names.is_sorted_by(|one, next| one < next), Invariant::ReadsAreTrue, || {
             "a listing names a block twice, or out of order".to_owned()

@@ -8,15 +8,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
+use blockraft_sim::active_mutation::ActiveMutation;
 use blockraft_sim::campaign::{Campaign, Failure, Sum, Times, shrink};
 use blockraft_sim::catch_up::{Backlog, CaughtUp, catch_up};
+use blockraft_sim::coverage::CoveragePoint;
 use blockraft_sim::explore::{Census, STATES_MAX, Space, VoterSpace, explore, explore_voters};
 use blockraft_sim::fault::{Fault, Faults};
-#[cfg(mutations)]
-use blockraft_sim::mutation_list::{DetectingTests, Mutation, known};
 use blockraft_sim::limits::Limits;
-use blockraft_sim::coverage::CoveragePoint;
-use blockraft_sim::active_mutation::ActiveMutation;
+#[cfg(mutations)]
+use blockraft_sim::mutation_list::{DetectingTests, Mutation, mutations};
 use blockraft_sim::run::run;
 #[cfg(mutations)]
 use blockraft_sim::score::{Score, Verdict};
@@ -143,7 +143,7 @@ impl Cli {
         let limits = self.limits()?;
         #[cfg(mutations)]
         if self.seeded_bugs {
-            self.planted()?;
+            self.mutation()?;
             return Ok(self.score(limits));
         }
         if let Some(blocks) = self.catch_up {
@@ -155,14 +155,14 @@ impl Cli {
         if let Some(seed) = self.seed {
             return self.tell(seed, &limits);
         }
-        let planted = self.planted()?;
+        let mutation = self.mutation()?;
         let campaign = Campaign {
             from: self.from,
             to: self.to.unwrap_or(self.from.saturating_add(self.seeds)),
             within: self.seconds.map(Duration::from_secs),
             threads: self.threads(),
             limits,
-            planted,
+            mutation,
             times: if self.twice { Times::Twice } else { Times::Once },
         };
         eprintln!("running: cargo xtask sim --from {} --to {}{limits}", campaign.from, campaign.to);
@@ -175,7 +175,7 @@ impl Cli {
             print!("{}", text(&sum));
         }
         if let Some((seed, failure)) = sum.failures.first() {
-            report(*seed, failure, limits, planted);
+            report(*seed, failure, limits, mutation);
             return Ok(ExitCode::FAILURE);
         }
         let missing: Vec<&str> = sum.missing().map(CoveragePoint::name).collect();
@@ -195,8 +195,8 @@ impl Cli {
         bar.finish_and_clear();
         let caught = match result {
             Ok(caught) => caught,
-            Err(breach) => {
-                println!("{breach}");
+            Err(violation) => {
+                println!("{violation}");
                 return Ok(ExitCode::FAILURE);
             }
         };
@@ -245,7 +245,7 @@ impl Cli {
         Ok(Limits {
             nodes: self.nodes,
             clients: self.clients,
-            trouble: self.trouble_ms.map(|milliseconds| milliseconds * 1_000),
+            fault_duration: self.trouble_ms.map(|milliseconds| milliseconds * 1_000),
             without,
             bucket: self.bucket,
             keeper: self.keeper,
@@ -303,17 +303,17 @@ impl Cli {
 
     #[cfg(not(mutations))]
     #[expect(clippy::unused_self, clippy::unnecessary_wraps, reason = "the same call as in a seeded build")]
-    fn planted(&self) -> Result<ActiveMutation> {
+    fn mutation(&self) -> Result<ActiveMutation> {
         Ok(ActiveMutation::default())
     }
 
     #[cfg(mutations)]
-    fn planted(&self) -> Result<ActiveMutation> {
+    fn mutation(&self) -> Result<ActiveMutation> {
         let Some(name) = &self.bug else { return Ok(ActiveMutation::default()) };
-        let known = known();
-        let mut bugs = known.iter().map(|known| known.bug);
+        let listed = mutations();
+        let mut bugs = listed.iter().map(|listed| listed.bug);
         bugs.find(|bug| *bug == name).map(ActiveMutation::bug).ok_or_else(|| {
-            let names: Vec<&str> = known.iter().map(|known| known.bug).collect();
+            let names: Vec<&str> = listed.iter().map(|listed| listed.bug).collect();
             anyhow::anyhow!("there is no bug `{name}`; there are {}", names.join(", "))
         })
     }
@@ -323,11 +323,11 @@ impl Cli {
     fn score(&self, limits: Limits) -> ExitCode {
         let within = Duration::from_secs(self.seconds.unwrap_or(60));
         let (mut took, mut missed, mut open) = (Vec::new(), Vec::new(), Vec::new());
-        let mut all = known();
-        all.retain(|known| self.bug.as_ref().is_none_or(|bug| bug == known.bug));
-        for known in &all {
-            let (source, name) = (known.source, known.bug);
-            if let DetectingTests::TestsOf(package) = known.judge {
+        let mut all = mutations();
+        all.retain(|listed| self.bug.as_ref().is_none_or(|bug| bug == listed.bug));
+        for listed in &all {
+            let (source, name) = (listed.source, listed.bug);
+            if let DetectingTests::TestsOf(package) = listed.detected_by {
                 println!("{source:<8} {name:<28} by the tests of {package}");
                 continue;
             }
@@ -336,16 +336,16 @@ impl Cli {
                 to: u64::MAX,
                 within: Some(within),
                 threads: self.threads(),
-                limits: runs_for(known, limits),
-                planted: ActiveMutation::default(),
+                limits: runs_for(listed, limits),
+                mutation: ActiveMutation::default(),
                 times: Times::Once,
             };
-            let score = Score::of(*known, campaign);
+            let score = Score::of(*listed, campaign);
             let seconds = score.took.as_secs_f64();
             let verdict = match &score.verdict {
-                Verdict::Caught { seed, law } => format!("{law:?} in seed {seed}"),
-                Verdict::FailsAnyway { seed, breach } => {
-                    format!("NOT CAUGHT: seed {seed} fails without it too, {breach}")
+                Verdict::Caught { seed, invariant } => format!("{invariant:?} in seed {seed}"),
+                Verdict::FailsAnyway { seed, violation } => {
+                    format!("NOT CAUGHT: seed {seed} fails without it too, {violation}")
                 }
                 Verdict::Missed if score.seeds < SEEDS_ENOUGH => "out of time".to_owned(),
                 Verdict::Missed => "NOT CAUGHT".to_owned(),
@@ -378,7 +378,7 @@ impl Cli {
 
     fn tell(&self, seed: u64, limits: &Limits) -> Result<ExitCode> {
         let lines = if self.trace { Lines::Kept } else { Lines::Dropped };
-        let report = run(seed, limits, self.planted()?, lines);
+        let report = run(seed, limits, self.mutation()?, lines);
         for line in &report.lines {
             println!("{line}");
         }
@@ -388,13 +388,13 @@ impl Cli {
             report.events,
             report.micros as f64 / 1e6,
             report.committed,
-            report.answered,
+            report.responses,
             report.hash
         );
-        Ok(match report.breach {
+        Ok(match report.violation {
             None => ExitCode::SUCCESS,
-            Some(breach) => {
-                println!("{breach}");
+            Some(violation) => {
+                println!("{violation}");
                 ExitCode::FAILURE
             }
         })
@@ -403,15 +403,15 @@ impl Cli {
 
 /// Narrows `limits` to the cheapest kind of run that can catch a bug.
 #[cfg(mutations)]
-fn runs_for(known: &Mutation, mut limits: Limits) -> Limits {
-    match known.source.split(' ').next() {
+fn runs_for(listed: &Mutation, mut limits: Limits) -> Limits {
+    match listed.source.split(' ').next() {
         Some("bucket" | "takeover" | "point") => limits.bucket = true,
         Some("keeper") => limits.keeper = true,
         Some("owner" | "setting") => limits.owners = true,
-        _ => limits.keeper |= known.bug == "LateReadSharesRound",
+        _ => limits.keeper |= listed.bug == "LateReadSharesRound",
     }
     // Other faults only make these rare bugs rarer.
-    let needed: &[Fault] = match known.bug {
+    let needed: &[Fault] = match listed.bug {
         "LostTailVotes" => {
             limits.clients = limits.clients.or(Some(2));
             &[Fault::LostTail, Fault::PowerCut, Fault::PowerCutAll, Fault::Hunt, Fault::Shutdown]
@@ -423,7 +423,7 @@ fn runs_for(known: &Mutation, mut limits: Limits) -> Limits {
         "CloneAdmitted" => &[Fault::Clone],
         "StartSkipsSearch" => &[Fault::LostBlocks],
         "StopIgnoresMissingCopies" | "StopIgnoresQuorum" => &[Fault::LostBlocks, Fault::PowerCut],
-        _ if known.source.starts_with("upload ") => &[Fault::InterruptedUploads],
+        _ if listed.source.starts_with("upload ") => &[Fault::InterruptedUploads],
         // No scenario catches the others, so it would only cost time.
         _ => {
             limits.without =
@@ -433,7 +433,7 @@ fn runs_for(known: &Mutation, mut limits: Limits) -> Limits {
     };
     let others = Fault::ALL.into_iter().filter(|fault| !needed.contains(fault) && !NETWORK_AND_TIMING.contains(fault));
     limits.without = others.fold(limits.without, Faults::with);
-    let nodes = match known.bug {
+    let nodes = match listed.bug {
         "StuckPinForgotten" | "LongReleaseIsRace" | "FirstCheckTrustsOldCatalog" => Some(1),
         _ => (limits.bucket || limits.keeper || limits.owners || needed != Fault::ALL).then_some(3),
     };
@@ -469,18 +469,18 @@ const NETWORK_AND_TIMING: [Fault; 10] = [
 /// With fewer blocks, a new node would catch up from the log instead of a snapshot.
 const CATCH_UP_BLOCKS_MIN: u64 = 1_000;
 
-fn report(seed: u64, failure: &Failure, limits: Limits, planted: ActiveMutation) {
+fn report(seed: u64, failure: &Failure, limits: Limits, mutation: ActiveMutation) {
     println!("\nseed {seed} fails");
     match failure {
         Failure::Differs { hashes } => {
             println!("two runs of it differ: {:016x} and {:016x}", hashes.0, hashes.1);
             println!("replay with: cargo xtask sim --from {seed} --seeds 1 --twice{limits}");
         }
-        Failure::Broke(breach) => {
-            println!("{breach}");
+        Failure::Broke(violation) => {
+            println!("{violation}");
             println!("replay with: cargo xtask sim --seed {seed} --trace{limits}");
-            let (smaller, breach) = shrink(seed, limits, planted, breach);
-            println!("made smaller: {breach}");
+            let (smaller, violation) = shrink(seed, limits, mutation, violation);
+            println!("made smaller: {violation}");
             println!("replay the smaller run with: cargo xtask sim --seed {seed} --trace{smaller}");
         }
     }
@@ -496,7 +496,7 @@ fn text(sum: &Sum) -> String {
         sum.events,
         sum.events as f64 / seconds,
         sum.committed,
-        sum.answered,
+        sum.responses,
         sum.hash,
     );
     for (fault, count) in Fault::ALL.into_iter().zip(&sum.struck) {
@@ -504,7 +504,7 @@ fn text(sum: &Sum) -> String {
     }
     text.push_str("\nmarks\n");
     for mark in CoveragePoint::ALL {
-        text.push_str(&format!("{:>12}  {}\n", sum.marks.count(*mark), mark.name()));
+        text.push_str(&format!("{:>12}  {}\n", sum.coverage.count(*mark), mark.name()));
     }
     text
 }
@@ -515,9 +515,9 @@ fn json(sum: &Sum) -> serde_json::Value {
         .zip(&sum.struck)
         .map(|(fault, count)| (fault.name().to_owned(), serde_json::Value::from(*count)))
         .collect();
-    let marks: serde_json::Map<_, _> = CoveragePoint::ALL
+    let coverage: serde_json::Map<_, _> = CoveragePoint::ALL
         .iter()
-        .map(|mark| (mark.name().to_owned(), serde_json::Value::from(sum.marks.count(*mark))))
+        .map(|mark| (mark.name().to_owned(), serde_json::Value::from(sum.coverage.count(*mark))))
         .collect();
     serde_json::json!({
         "seeds": sum.seeds,
@@ -525,10 +525,10 @@ fn json(sum: &Sum) -> serde_json::Value {
         "simulated_hours": sum.micros as f64 / 3.6e9,
         "events": sum.events,
         "committed": sum.committed,
-        "answered": sum.answered,
+        "answered": sum.responses,
         "hash": format!("{:016x}", sum.hash),
         "failures": sum.failures.iter().map(|(seed, _)| *seed).collect::<Vec<_>>(),
         "faults": faults,
-        "marks": marks,
+        "marks": coverage,
     })
 }

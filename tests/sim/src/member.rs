@@ -19,20 +19,20 @@ use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::{BootNonce, Membership, NodeId};
 
 use crate::block_disk::BlockDisk;
-use crate::rng::SeededRng;
-use crate::event_queue::{ScheduledEvent, EventKind};
-use crate::invariant::Invariant;
-use crate::coverage::CoveragePoint;
-use crate::node_index::{CLUSTER, incarnation, node_at, peer, place_of};
-use crate::real::running::{FailingDisk, Running};
-use crate::environment::Environment;
-use crate::time::Time;
 use crate::client_operation::ClientOperation;
+use crate::coverage::CoveragePoint;
+use crate::environment::Environment;
+use crate::event_queue::{EventKind, ScheduledEvent};
+use crate::invariant::Invariant;
+use crate::node_index::{CLUSTER, incarnation, index_of, node_at, peer};
+use crate::real::running::{FailingDisk, Running};
+use crate::rng::SeededRng;
+use crate::time::Time;
 
 /// A node.
 #[derive(Debug)]
 pub(crate) struct Member {
-    place: usize,
+    node_index: usize,
     genesis: Membership,
     pub(crate) disks: Disks,
     pub(crate) blocks: BlockDisk,
@@ -45,7 +45,7 @@ pub(crate) struct Member {
     /// The record on the disks after an earlier life detected their rollback.
     verdict: Option<Verdict>,
     boots: u64,
-    chance: SeededRng,
+    rng: SeededRng,
     /// The node's process, while it runs.
     pub(crate) running: Option<Running>,
     /// The end of the current pause.
@@ -96,9 +96,9 @@ impl Disks {
 }
 
 impl Member {
-    pub(crate) fn new(place: usize, seed: u64, genesis: Membership) -> Self {
+    pub(crate) fn new(node_index: usize, seed: u64, genesis: Membership) -> Self {
         Self {
-            place,
+            node_index,
             genesis,
             disks: Disks::Unformatted,
             blocks: BlockDisk::default(),
@@ -108,7 +108,7 @@ impl Member {
             back_up: None,
             verdict: None,
             boots: 0,
-            chance: SeededRng::new(seed, 100 + place as u64),
+            rng: SeededRng::new(seed, 100 + node_index as u64),
             running: None,
             paused_until: Time::default(),
             is_starting: false,
@@ -138,36 +138,35 @@ impl Member {
     }
 
     /// Schedules a start, unless the node runs, is about to start, is held down, or can't start.
-    pub(crate) fn start_after(&mut self, stage: &mut Environment, micros: u64) {
+    pub(crate) fn start_after(&mut self, env: &mut Environment, micros: u64) {
         if !self.is_up() && !self.is_starting && !self.is_held && (self.is_living() || self.disks == Disks::Alone) {
             self.is_starting = true;
-            stage.after(micros, self.place, None, EventKind::Start);
+            env.after(micros, self.node_index, None, EventKind::Start);
         }
     }
 
     /// Handles an event of the node's current life.
-    pub(crate) fn happen(&mut self, stage: &mut Environment, happening: ScheduledEvent) {
-        let ScheduledEvent { boot, what, .. } = happening;
+    pub(crate) fn happen(&mut self, env: &mut Environment, event: ScheduledEvent) {
+        let ScheduledEvent { boot, what, .. } = event;
         if boot.is_some() && boot != self.boot() {
             return;
         }
         if let EventKind::Start = what {
             self.is_starting = false;
-            return self.start(stage);
+            return self.start(env);
         }
-        self.handle(stage, what);
+        self.handle(env, what);
     }
 
     /// Begins a client's request; `false` if the node serves no clients. A node that went on alone has another history.
-    pub(crate) fn ask(&self, stage: &mut Environment, id: u64, client: usize, wanted: ClientOperation) -> bool {
-        self.disks != Disks::Alone
-            && self.running.as_ref().is_some_and(|running| running.ask(stage, id, client, wanted))
+    pub(crate) fn ask(&self, env: &mut Environment, id: u64, client: usize, wanted: ClientOperation) -> bool {
+        self.disks != Disks::Alone && self.running.as_ref().is_some_and(|running| running.ask(env, id, client, wanted))
     }
 
     /// Tells the node of a new or lost connection.
     pub(crate) fn connection(&self, other: NodeId, connection: Connection) {
         match (&self.running, connection) {
-            (Some(running), Connection::Gained { boot }) => running.endpoint.connect(peer(place_of(other), boot)),
+            (Some(running), Connection::Gained { boot }) => running.endpoint.connect(peer(index_of(other), boot)),
             (Some(running), Connection::Lost) => running.endpoint.disconnect(other),
             (None, _) => {}
         }
@@ -181,83 +180,84 @@ impl Member {
     }
 
     /// Pauses the node until `until`, or ends its pause then.
-    pub(crate) fn pause(&mut self, stage: &mut Environment, until: Time) {
+    pub(crate) fn pause(&mut self, env: &mut Environment, until: Time) {
         self.paused_until = until;
         if let Some(running) = &self.running {
             running.process.pause();
-            stage.after(until.micros_since(stage.now), self.place, self.boot(), EventKind::Resume);
+            env.after(until.micros_since(env.now), self.node_index, self.boot(), EventKind::Resume);
         }
     }
 
-    fn tick_micros(&self, stage: &Environment) -> u64 {
-        stage.weather.tick * 1_000 / stage.weather.clock_permille.get(self.place).copied().unwrap_or(1_000)
+    fn tick_micros(&self, env: &Environment) -> u64 {
+        env.parameters.tick * 1_000 / env.parameters.clock_permille.get(self.node_index).copied().unwrap_or(1_000)
     }
 
     /// Cuts the node's power: state that isn't durable is lost, or kept in part.
-    pub(crate) fn cut_power(&mut self, stage: &mut Environment) {
-        stage.before_judges_of(self.place, |stage| self.lose_power(stage));
+    pub(crate) fn cut_power(&mut self, env: &mut Environment) {
+        env.before_checkers_of(self.node_index, |env| self.lose_power(env));
     }
 
-    fn lose_power(&mut self, stage: &mut Environment) {
+    fn lose_power(&mut self, env: &mut Environment) {
         let Some(running) = self.running.take() else { return };
-        let now = stage.now;
-        stage.trace.say(now, format_args!("node {} loses its power", self.place + 1));
-        if stage.shadows.is_recovering(self.place) {
-            stage.meet(CoveragePoint::CutAmidRecovery);
+        let now = env.now;
+        env.trace.say(now, format_args!("node {} loses its power", self.node_index + 1));
+        if env.shadows.is_recovering(self.node_index) {
+            env.meet(CoveragePoint::CutAmidRecovery);
         }
-        running.crash(stage);
+        running.crash(env);
         let unflushed = self.table.unflushed() as u64;
-        self.table.cut_power(self.chance.below(unflushed + 1) as usize);
-        stage.shadows.cut(self.place);
-        if let Some(leading) = stage.leading.get_mut(self.place) {
+        self.table.cut_power(self.rng.below(unflushed + 1) as usize);
+        env.shadows.cut(self.node_index);
+        if let Some(leading) = env.leading.get_mut(self.node_index) {
             *leading = None;
         }
-        stage.network.forget(self.place);
-        stage.review_sessions(self.place, &mut self.chance);
-        let downtime = stage.weather.downtime.draw(&mut self.chance);
-        self.start_after(stage, downtime);
+        env.network.forget(self.node_index);
+        env.review_sessions(self.node_index, &mut self.rng);
+        let downtime = env.parameters.downtime.draw(&mut self.rng);
+        self.start_after(env, downtime);
     }
 
-    fn start(&mut self, stage: &mut Environment) {
+    fn start(&mut self, env: &mut Environment) {
         if self.is_up() || self.is_held || !matches!(self.disks, Disks::Formatted | Disks::Alone) {
             return;
         }
         if self.verdict.is_some() {
-            stage.meet(CoveragePoint::RefusedAgain);
-            return self.supervise(stage);
+            env.meet(CoveragePoint::RefusedAgain);
+            return self.supervise(env);
         }
         self.boots += 1;
-        self.paused_until = stage.now;
+        self.paused_until = env.now;
         self.failing = None;
-        match self.start_process(stage) {
+        match self.start_process(env) {
             Ok(()) => {
-                let now = stage.now;
-                stage.trace.say(now, format_args!("node {} starts for the {}. time", self.place + 1, self.boots));
-                stage.after(self.tick_micros(stage), self.place, self.boot(), EventKind::Tick);
-                stage.review_sessions(self.place, &mut self.chance);
+                let now = env.now;
+                env.trace.say(now, format_args!("node {} starts for the {}. time", self.node_index + 1, self.boots));
+                env.after(self.tick_micros(env), self.node_index, self.boot(), EventKind::Tick);
+                env.review_sessions(self.node_index, &mut self.rng);
             }
-            Err(sleep) => self.stay_down(stage, sleep),
+            Err(sleep) => self.stay_down(env, sleep),
         }
     }
 
-    fn stay_down(&mut self, stage: &mut Environment, sleep: Sleep) {
+    fn stay_down(&mut self, env: &mut Environment, sleep: Sleep) {
         match sleep {
             Sleep::Removed => {
-                stage.meet(CoveragePoint::Retired);
+                env.meet(CoveragePoint::Retired);
                 self.disks = Disks::Retired;
-                if stage.testimony.is_on_trial(self.place) {
-                    stage.testimony.close();
+                if env.high_water_model.is_rolled_back(self.node_index) {
+                    env.high_water_model.close();
                 }
             }
             Sleep::Irrecoverable => {
-                if stage.shadows.others_always_elect(self.place) {
-                    let what = format!("node {} doesn't start, and the others could lead without it", self.place + 1);
-                    stage.breach(Invariant::Starts, what);
+                if env.shadows.others_always_elect(self.node_index) {
+                    let what =
+                        format!("node {} doesn't start, and the others could lead without it", self.node_index + 1);
+                    env.violation(Invariant::Starts, what);
                 }
-                self.wipe(stage);
+                self.wipe(env);
             }
             Sleep::Broken(why) => {
-                stage.breach(Invariant::Starts, format!("node {} doesn't start: {why}", self.place + 1));
+                env.violation(Invariant::Starts, format!("node {} doesn't start: {why}", self.node_index + 1));
             }
         }
     }
@@ -293,8 +293,13 @@ pub(crate) enum Connection {
     Lost,
 }
 
-fn identity(place: usize, boot: u64) -> Identity {
-    Identity { cluster: CLUSTER, node: node_at(place), incarnation: incarnation(place), boot: BootNonce(boot) }
+fn identity(node_index: usize, boot: u64) -> Identity {
+    Identity {
+        cluster: CLUSTER,
+        node: node_at(node_index),
+        incarnation: incarnation(node_index),
+        boot: BootNonce(boot),
+    }
 }
 
 /// Ticks between two writes of the high-water marks.

@@ -12,24 +12,25 @@ pub struct Mutation {
     /// The mistake's name.
     pub bug: &'static str,
     /// The tests that must notice the mistake.
-    pub judge: DetectingTests,
+    pub detected_by: DetectingTests,
 }
 
 /// The tests that must notice a mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DetectingTests {
     /// The laws of worlds.
-    Worlds,
+    Simulation,
     /// The tests of the named crate, for mistakes that worlds don't reach, or reach too rarely.
     TestsOf(&'static str),
 }
 
 /// All known mistakes.
 #[must_use]
-pub fn known() -> Vec<Mutation> {
+pub fn mutations() -> Vec<Mutation> {
     let known = LISTED.iter().map(|&(bug, source, noticed_by)| {
-        let judge = if noticed_by == "simulator" { DetectingTests::Worlds } else { DetectingTests::TestsOf(noticed_by) };
-        Mutation { source, bug, judge }
+        let detected_by =
+            if noticed_by == "simulator" { DetectingTests::Simulation } else { DetectingTests::TestsOf(noticed_by) };
+        Mutation { source, bug, detected_by }
     });
     known.collect()
 }

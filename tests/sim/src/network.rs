@@ -1,7 +1,7 @@
 //! The simulated network: links, connections and delays.
 
-use crate::rng::SeededRng;
 use crate::parameters::RunParameters;
+use crate::rng::SeededRng;
 
 /// The links between all nodes, by place.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(crate) struct Network {
     last_arrival: Vec<u64>,
     /// Bytes sent to each node over the bulk lane.
     bulk_bytes: Vec<u64>,
-    chance: SeededRng,
+    rng: SeededRng,
     newest: u64,
     /// How many messages were late.
     stragglers: u64,
@@ -37,7 +37,7 @@ pub(crate) enum Way {
 }
 
 impl Network {
-    pub(crate) fn new(nodes: usize, chance: SeededRng) -> Self {
+    pub(crate) fn new(nodes: usize, rng: SeededRng) -> Self {
         Self {
             nodes,
             cut: vec![false; nodes * nodes],
@@ -46,7 +46,7 @@ impl Network {
             bulk_busy_until: vec![0; nodes * nodes],
             last_arrival: vec![0; nodes * nodes],
             bulk_bytes: vec![0; nodes],
-            chance,
+            rng,
             newest: 0,
             stragglers: 0,
         }
@@ -104,14 +104,14 @@ impl Network {
     }
 
     /// Draws the fate of a message on the control lane.
-    pub(crate) fn control(&mut self, weather: &RunParameters, from: usize, to: usize) -> Way {
+    pub(crate) fn control(&mut self, parameters: &RunParameters, from: usize, to: usize) -> Way {
         if self.is_cut(from, to) {
             return Way::Cut;
         }
-        if self.chance.permille(weather.loss_permille) {
+        if self.rng.permille(parameters.loss_permille) {
             return Way::Lost;
         }
-        Way::Through(self.delay(weather))
+        Way::Through(self.delay(parameters))
     }
 
     /// Extends the delay of a message so that it overtakes no other.
@@ -122,8 +122,8 @@ impl Network {
     }
 
     /// Draws the delay of a second copy of a consensus message, if any.
-    pub(crate) fn repeats(&mut self, weather: &RunParameters) -> Option<u64> {
-        self.chance.permille(weather.duplication_permille).then(|| self.delay(weather))
+    pub(crate) fn repeats(&mut self, parameters: &RunParameters) -> Option<u64> {
+        self.rng.permille(parameters.duplication_permille).then(|| self.delay(parameters))
     }
 
     /// How many messages were late.
@@ -132,18 +132,18 @@ impl Network {
     }
 
     /// Draws the fate of `bytes` on the bulk lane; `now` is in microseconds.
-    pub(crate) fn bulk(&mut self, weather: &RunParameters, now: u64, from: usize, to: usize, bytes: u64) -> Way {
+    pub(crate) fn bulk(&mut self, parameters: &RunParameters, now: u64, from: usize, to: usize, bytes: u64) -> Way {
         if self.is_cut(from, to) {
             return Way::Cut;
         }
-        if self.chance.permille(weather.bulk_loss_permille) {
+        if self.rng.permille(parameters.bulk_loss_permille) {
             return Way::Lost;
         }
         let way = self.way(from, to);
-        let free = self.bulk_busy_until[way].max(now) + bytes * weather.bulk_byte;
+        let free = self.bulk_busy_until[way].max(now) + bytes * parameters.bulk_byte;
         self.bulk_busy_until[way] = free;
         self.bulk_bytes[to] += bytes;
-        Way::Through(free - now + self.delay(weather))
+        Way::Through(free - now + self.delay(parameters))
     }
 
     /// Bytes sent to a node over the bulk lane.
@@ -152,15 +152,15 @@ impl Network {
     }
 
     /// Draws whether a bit of a payload flips on the way.
-    pub(crate) fn garbles(&mut self, weather: &RunParameters) -> bool {
-        self.chance.permille(weather.garbling_permille)
+    pub(crate) fn garbles(&mut self, parameters: &RunParameters) -> bool {
+        self.rng.permille(parameters.garbling_permille)
     }
 
-    fn delay(&mut self, weather: &RunParameters) -> u64 {
-        let mut micros = weather.latency.draw(&mut self.chance);
-        if self.chance.permille(weather.straggling_permille) {
+    fn delay(&mut self, parameters: &RunParameters) -> u64 {
+        let mut micros = parameters.latency.draw(&mut self.rng);
+        if self.rng.permille(parameters.straggling_permille) {
             self.stragglers += 1;
-            micros += weather.straggling.draw(&mut self.chance);
+            micros += parameters.straggling.draw(&mut self.rng);
         }
         micros
     }

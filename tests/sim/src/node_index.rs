@@ -4,28 +4,28 @@ use blockraft_transport::Peer;
 use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId};
 
 /// The id of the node at a place.
-pub(crate) const fn node_at(place: usize) -> NodeId {
-    NodeId(place as u64 + 1)
+pub(crate) const fn node_at(node_index: usize) -> NodeId {
+    NodeId(node_index as u64 + 1)
 }
 
 /// The place of a node.
-pub(crate) const fn place_of(node: NodeId) -> usize {
+pub(crate) const fn index_of(node: NodeId) -> usize {
     (node.0 as usize).saturating_sub(1)
 }
 
 /// The data directory of the node at a place.
-pub(crate) fn incarnation(place: usize) -> Incarnation {
-    Incarnation::from_bytes([place as u8 + 1; 16])
+pub(crate) fn incarnation(node_index: usize) -> Incarnation {
+    Incarnation::from_bytes([node_index as u8 + 1; 16])
 }
 
 /// A start of the node at a place, as a transport names it.
-pub(crate) fn peer(place: usize, boot: u64) -> Peer {
-    Peer { node: node_at(place), incarnation: incarnation(place), boot: BootNonce(boot) }
+pub(crate) fn peer(node_index: usize, boot: u64) -> Peer {
+    Peer { node: node_at(node_index), incarnation: incarnation(node_index), boot: BootNonce(boot) }
 }
 
 /// The members that a group of `nodes` is born with.
 pub(crate) fn genesis(nodes: usize) -> Membership {
-    Membership::of_voters((0..nodes).map(|place| (node_at(place), incarnation(place))))
+    Membership::of_voters((0..nodes).map(|node_index| (node_at(node_index), incarnation(node_index))))
 }
 
 /// The cluster of every simulated node.

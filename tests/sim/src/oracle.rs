@@ -1,7 +1,7 @@
 //! The committed history that every replica must agree with, and the catalog derived from it.
 
-mod mfs;
 mod lifetimes;
+mod mfs;
 mod owners;
 mod requests;
 mod responses;
@@ -11,16 +11,18 @@ use std::ops::Bound;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, SnapshotBlockRefs, CatalogState, Command, DagCommand, DagOutcome, Label, Names, Outcome,
-    PinId, PinMode, PinPhase, PinRoot, ReferenceChange, Request, BlockRecord, Session, SessionLimits, RecordedOutcome, StepLimits,
-    DagNodeId, batch,
+    AnyCommand, AnyOutcome, BlockRecord, CatalogState, Command, DagCommand, DagNodeId, DagOutcome, Label, Names,
+    Outcome, PinId, PinMode, PinPhase, PinRoot, RecordedOutcome, ReferenceChange, Request, Session, SessionLimits,
+    SnapshotBlockRefs, StepLimits, batch,
 };
-use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, SessionId, Term, RequestId};
+use blockraft_types::{
+    ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, RequestId, SessionId, Term,
+};
 
+use crate::coverage::CoveragePoint;
 use crate::dag::Dag;
 use crate::invariant::{Invariant, Verdict, demand};
 use crate::ledger::{Ledger, is_refusal};
-use crate::coverage::CoveragePoint;
 use crate::origins::Origins;
 use crate::pins::{Pin, PinPicture, PinRequest, Pins};
 use crate::promises::AcknowledgedPins;
@@ -44,11 +46,11 @@ pub(crate) struct Oracle {
     pub(crate) tenancy: Tenancy,
     pub(crate) references: References,
     /// The outcomes of graph commands, by the entry and the number in the entry.
-    graph_outcomes: BTreeMap<(LogIndex, u32), DagOutcome>,
+    dag_outcomes: BTreeMap<(LogIndex, u32), DagOutcome>,
     /// The situations of gradual pins that are not counted yet.
-    pub(crate) marks: Vec<CoveragePoint>,
+    pub(crate) coverage: Vec<CoveragePoint>,
     /// The entries of each MFS root that is not checked yet.
-    pub(crate) folders_entries: Vec<Vec<DagNodeId>>,
+    pub(crate) mfs_entries: Vec<Vec<DagNodeId>>,
     /// The first collection by age: from then on, rows are renewed for imports.
     collects_since: Option<LogIndex>,
     /// The blocks that were put by the client of an import.
@@ -85,7 +87,7 @@ struct Unmatched {
 pub(crate) struct CatalogContents {
     pub(crate) state: Option<CatalogState>,
     pub(crate) rows: Vec<(Multihash, BlockRecord)>,
-    pub(crate) bonds: BTreeMap<Multihash, SnapshotBlockRefs>,
+    pub(crate) block_refs: BTreeMap<Multihash, SnapshotBlockRefs>,
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) imports: BTreeMap<ImportId, LogIndex>,
     pub(crate) references: BTreeMap<Label, Named>,
@@ -127,9 +129,9 @@ impl Oracle {
             promises: AcknowledgedPins::new(),
             tenancy: Tenancy::new(),
             references: References::new(),
-            graph_outcomes: BTreeMap::new(),
-            marks: Vec::new(),
-            folders_entries: Vec::new(),
+            dag_outcomes: BTreeMap::new(),
+            coverage: Vec::new(),
+            mfs_entries: Vec::new(),
             collects_since: None,
             relied_on: BTreeSet::new(),
             unmatched: HashMap::new(),
@@ -153,16 +155,19 @@ impl Oracle {
         outcomes: &[RecordedOutcome],
     ) -> Result<News, (Invariant, String)> {
         let position = entry.head.position;
-        let place = position.index.0 as usize;
-        let news = if place == self.committed.len() + 1 {
+        let offset = position.index.0 as usize;
+        let news = if offset == self.committed.len() + 1 {
             self.extend(node, entry, outcomes)?;
             self.by_term.insert(term, (position, entry.head.chain));
             News::First
         } else {
             News::Known
         };
-        let Some(known) = place.checked_sub(1).and_then(|place| self.committed.get(place)) else {
-            return Err((Invariant::StateMachineSafety, format!("node {} applies {position} ahead of everybody", node + 1)));
+        let Some(known) = offset.checked_sub(1).and_then(|offset| self.committed.get(offset)) else {
+            return Err((
+                Invariant::StateMachineSafety,
+                format!("node {} applies {position} ahead of everybody", node + 1),
+            ));
         };
         demand(known.position == position && known.chain == entry.head.chain, Invariant::StateMachineSafety, || {
             format!("node {} applies {position} where {} was applied", node + 1, known.position)
@@ -190,8 +195,9 @@ impl Oracle {
         let mut outcomes = Vec::with_capacity(requests.len());
         for (number, request) in (0..).zip(&requests) {
             let said = said.get(number as usize);
-            if let (Some(turn), AnyCommand::Basic(_), Some(said)) = (&request.turn, &request.command, said) {
-                self.ledger.judge_claim(turn, position, *said)?;
+            if let (Some(request_id), AnyCommand::Basic(_), Some(said)) = (&request.request_id, &request.command, said)
+            {
+                self.ledger.check_claim(request_id, position, *said)?;
             }
             let settled = self.settle(position, number, request)?;
             self.end_command(PinId { opened: position.index, number })?;
@@ -204,35 +210,40 @@ impl Oracle {
         let bytes = self.catalog.values().map(|row| u64::from(row.length)).sum();
         let count = (self.catalog.len() as u64, bytes);
         self.committed.push(Committed { position, chain: entry.head.chain, outcomes, requests, count });
-        self.promises.judge(self.pins())
+        self.promises.check(self.pins())
     }
 
-    fn settle(&mut self, position: Position, number: u32, request: &Request) -> Result<RecordedOutcome, (Invariant, String)> {
-        let Request { turn, command } = request;
+    fn settle(
+        &mut self,
+        position: Position,
+        number: u32,
+        request: &Request,
+    ) -> Result<RecordedOutcome, (Invariant, String)> {
+        let Request { request_id, command } = request;
         self.count_write(request, position.index)?;
-        if let AnyCommand::Graph(DagCommand::Request(command)) = command {
-            self.settle_request(position, number, turn.as_ref(), command)?;
+        if let AnyCommand::Dag(DagCommand::Request(command)) = command {
+            self.settle_request(position, number, request_id.as_ref(), command)?;
             return Ok(RecordedOutcome { outcome: Outcome::Nothing, position });
         }
-        if let Some(settled) = turn.as_ref().and_then(|turn| self.ledger.meet(turn, position)) {
+        if let Some(settled) = request_id.as_ref().and_then(|request_id| self.ledger.meet(request_id, position)) {
             return Ok(settled);
         }
         let outcome = match command {
             AnyCommand::Basic(command) => self.obey(position, number, command),
-            AnyCommand::Graph(command) => {
-                self.obey_graph(position, number, command)?;
+            AnyCommand::Dag(command) => {
+                self.obey_dag(position, number, command)?;
                 Outcome::Nothing
             }
             _ => return Err((Invariant::StateMachineSafety, format!("{position} has a command of no known kind"))),
         };
         let settled = RecordedOutcome { outcome, position };
-        if let Some(turn) = turn {
-            self.ledger.settle(turn, settled);
+        if let Some(request_id) = request_id {
+            self.ledger.settle(request_id, settled);
         }
         Ok(settled)
     }
 
-    fn obey_graph(&mut self, position: Position, number: u32, command: &DagCommand) -> Verdict {
+    fn obey_dag(&mut self, position: Position, number: u32, command: &DagCommand) -> Verdict {
         let outcome = match command {
             DagCommand::OpenPin { root, mode, name, notes } => {
                 let (root, name, notes) = (PinRoot::any(*root), name.clone(), notes.clone());
@@ -248,14 +259,12 @@ impl Oracle {
             DagCommand::ReleasePin { pin } => {
                 if self.pins().all().get(pin).is_some_and(|pin| pin.phase == PinPhase::Filling && !pin.held.is_empty())
                 {
-                    self.marks.push(CoveragePoint::PinAbandoned);
+                    self.coverage.push(CoveragePoint::PinAbandoned);
                 }
                 self.dag.gradual.release(*pin)
             }
             DagCommand::MoveReference(change) => self.references.change(position, change),
-            DagCommand::Publish { import, pin, reference } => {
-                self.publish(position, *import, *pin, reference.as_ref())
-            }
+            DagCommand::Publish { import, pin, reference } => self.publish(position, *import, *pin, reference.as_ref()),
             DagCommand::Renew { names } => {
                 names.as_slice().iter().for_each(|name| self.renew(name, position));
                 DagOutcome::Renewed
@@ -265,13 +274,18 @@ impl Oracle {
             DagCommand::Cold(_) => return Ok(()),
             _ => return Err((Invariant::StateMachineSafety, format!("{position} has a command that no client sent"))),
         };
-        self.marks.extend(CoveragePoint::of_pin(command, outcome));
-        self.graph_outcomes.insert((position.index, number), outcome);
+        self.coverage.extend(CoveragePoint::of_pin(command, outcome));
+        self.dag_outcomes.insert((position.index, number), outcome);
         Ok(())
     }
 
     /// Removes those of the blocks that are old and that nothing holds.
-    fn collect(&mut self, position: Position, names: &Names, before: LogIndex) -> Result<DagOutcome, (Invariant, String)> {
+    fn collect(
+        &mut self,
+        position: Position,
+        names: &Names,
+        before: LogIndex,
+    ) -> Result<DagOutcome, (Invariant, String)> {
         let since = *self.collects_since.get_or_insert(position.index);
         let oldest = self.oldest_import().map_or(position.index, |(import, _)| import.opened);
         if oldest < since || self.has_alarm() {
@@ -291,7 +305,7 @@ impl Oracle {
                     format!("{name}, which {import:?} put, is collected at {position}")
                 })?;
             } else if self.pins().all().values().any(keeps) {
-                self.marks.push(CoveragePoint::HeldByHalfDonePin);
+                self.coverage.push(CoveragePoint::HeldByHalfDonePin);
             }
         }
         Ok(DagOutcome::Collected { blocks, bytes })
@@ -359,7 +373,7 @@ impl Oracle {
                 Outcome::SessionOpened
             }
             Command::Put { multihash, .. } if self.presence(multihash) == Presence::Present => {
-                self.marks.extend(self.collects_since.and(self.oldest_import()).map(|_| CoveragePoint::Renewed));
+                self.coverage.extend(self.collects_since.and(self.oldest_import()).map(|_| CoveragePoint::Renewed));
                 self.renew(multihash, position);
                 Outcome::AlreadyPresent
             }
@@ -400,28 +414,28 @@ impl Oracle {
     }
 
     /// Whether a pin would miss the block or the links of a vertex.
-    pub(crate) fn lacks(&self, vertex: DagNodeId, mode: PinMode) -> bool {
-        self.dag.lacks(&self.catalog, vertex, mode)
+    pub(crate) fn lacks(&self, dag_node: DagNodeId, mode: PinMode) -> bool {
+        self.dag.lacks(&self.catalog, dag_node, mode)
     }
 
     /// The situations of gradual pins since the last call.
-    pub(crate) fn take_marks(&mut self) -> Vec<CoveragePoint> {
-        core::mem::take(&mut self.marks)
+    pub(crate) fn take_coverage(&mut self) -> Vec<CoveragePoint> {
+        core::mem::take(&mut self.coverage)
     }
 
     /// Judges the answer about the graph command `number` of the entry at `position`.
-    pub(crate) fn judge_graph_answer(&self, position: Position, number: u32, said: DagOutcome) -> Verdict {
-        let Some(known) = self.graph_outcomes.get(&(position.index, number)) else { return Ok(()) };
+    pub(crate) fn check_dag_response(&self, position: Position, number: u32, said: DagOutcome) -> Verdict {
+        let Some(known) = self.dag_outcomes.get(&(position.index, number)) else { return Ok(()) };
         demand(*known == said, Invariant::WritesAreTrue, || {
             format!("command {number} at {position} came to {said:?}, not {known:?}")
         })
     }
 
     /// Judges a member's outcomes of the graph commands in an applied entry.
-    pub(crate) fn judge_graph_outcomes(&self, node: usize, position: Position, outcomes: &[AnyOutcome]) -> Verdict {
+    pub(crate) fn check_dag_outcomes(&self, node: usize, position: Position, outcomes: &[AnyOutcome]) -> Verdict {
         for (number, outcome) in (0..).zip(outcomes) {
-            if let AnyOutcome::Graph(said) = outcome {
-                self.judge_graph_answer(position, number, *said)
+            if let AnyOutcome::Dag(said) = outcome {
+                self.check_dag_response(position, number, *said)
                     .map_err(|(_, what)| (Invariant::StateMachineSafety, format!("node {}: {what}", node + 1)))?;
             }
         }
@@ -453,7 +467,7 @@ impl Oracle {
 
     /// The number of blocks after `index` was applied, and their bytes.
     pub(crate) fn count(&self, index: LogIndex) -> (u64, u64) {
-        let known = (index.0 as usize).checked_sub(1).and_then(|place| self.committed.get(place));
+        let known = (index.0 as usize).checked_sub(1).and_then(|offset| self.committed.get(offset));
         known.map_or((0, 0), |known| known.count)
     }
 
@@ -487,8 +501,8 @@ impl Oracle {
     }
 
     /// The outcome of a command in a session, if it was ever carried out.
-    pub(crate) fn carried_out(&self, turn: &RequestId) -> Option<RecordedOutcome> {
-        self.ledger.carried_out(turn)
+    pub(crate) fn carried_out(&self, request_id: &RequestId) -> Option<RecordedOutcome> {
+        self.ledger.carried_out(request_id)
     }
 
     /// The content that a catalog must have after the last entry.
@@ -497,10 +511,10 @@ impl Oracle {
         let (blocks, bytes) = (rows.len() as u64, rows.iter().map(|(_, row)| u64::from(row.length)).sum());
         let last = self.committed.last();
         let state = last.map(|last| CatalogState { position: last.position, chain: last.chain, blocks, bytes });
-        let (bonds, imports) = (self.dag.bonds(), self.dag.imports().clone());
+        let (block_refs, imports) = (self.dag.block_refs(), self.dag.imports().clone());
         let references = self.references.named().clone();
         let pins = self.pins().pictures(&self.catalog);
-        CatalogContents { state, rows, bonds, sessions: self.ledger.sessions().clone(), imports, references, pins }
+        CatalogContents { state, rows, block_refs, sessions: self.ledger.sessions().clone(), imports, references, pins }
     }
 
     /// The last entry certainly committed before `term`.
@@ -515,9 +529,9 @@ impl Oracle {
     }
 
     /// Judges a snapshot installed by a member: its position must be in the committed history.
-    pub(crate) fn judge_installed(&self, node: usize, position: Position, chain: ChainDigest) -> Verdict {
-        let place = (position.index.0 as usize).checked_sub(1);
-        let known = place.and_then(|place| self.committed.get(place)).map(|known| (known.position, known.chain));
+    pub(crate) fn check_installed(&self, node: usize, position: Position, chain: ChainDigest) -> Verdict {
+        let offset = (position.index.0 as usize).checked_sub(1);
+        let known = offset.and_then(|offset| self.committed.get(offset)).map(|known| (known.position, known.chain));
         demand(known == Some((position, chain)), Invariant::StateMachineSafety, || {
             format!("node {} installs a snapshot at {position}, where {known:?} was applied", node + 1)
         })
@@ -542,7 +556,7 @@ impl Oracle {
     }
 
     /// The highest index of any answer so far.
-    pub(crate) fn floor(&self) -> LogIndex {
+    pub(crate) fn min_index(&self) -> LogIndex {
         self.acknowledged.last().map_or(LogIndex::ZERO, |(_, index)| *index)
     }
 }

@@ -76,28 +76,34 @@ impl Origins {
     /// Demands that a newly committed entry has no request that was committed or refused before.
     pub(crate) fn committed(&mut self, position: Position) -> Verdict {
         for Origin { task, .. } in self.entries.get(&position).into_iter().flat_map(|batch| batch.iter()) {
-            let Some(fate) = self.requests.get_mut(task) else { continue };
-            let law = if *fate == OriginOutcome::Refused { Invariant::NotProposedNeverHappens } else { Invariant::AtMostOnce };
-            demand(*fate == OriginOutcome::Open, law, || format!("{position} has the write of {task:?}, which is {fate:?}"))?;
-            *fate = OriginOutcome::Committed(position);
+            let Some(outcome) = self.requests.get_mut(task) else { continue };
+            let invariant = if *outcome == OriginOutcome::Refused {
+                Invariant::NotProposedNeverHappens
+            } else {
+                Invariant::AtMostOnce
+            };
+            demand(*outcome == OriginOutcome::Open, invariant, || {
+                format!("{position} has the write of {task:?}, which is {outcome:?}")
+            })?;
+            *outcome = OriginOutcome::Committed(position);
         }
         Ok(())
     }
 
     /// Demands that the entry in a response has this very request.
     pub(crate) fn acknowledged(&self, task: TaskId, position: Position) -> Verdict {
-        let Some(fate) = self.requests.get(&task) else { return Ok(()) };
-        demand(*fate == OriginOutcome::Committed(position), Invariant::WritesAreTrue, || {
-            format!("the write of {task:?} is acknowledged at {position}, but is {fate:?}")
+        let Some(outcome) = self.requests.get(&task) else { return Ok(()) };
+        demand(*outcome == OriginOutcome::Committed(position), Invariant::WritesAreTrue, || {
+            format!("the write of {task:?} is acknowledged at {position}, but is {outcome:?}")
         })
     }
 
     /// Demands that a refused request is not committed, now or later.
     pub(crate) fn refused(&mut self, task: TaskId) -> Verdict {
-        let Some(fate) = self.requests.get_mut(&task) else { return Ok(()) };
-        let fate = core::mem::replace(fate, OriginOutcome::Refused);
-        demand(fate == OriginOutcome::Open, Invariant::NotProposedNeverHappens, || {
-            format!("the write of {task:?} is refused, but is {fate:?}")
+        let Some(outcome) = self.requests.get_mut(&task) else { return Ok(()) };
+        let outcome = core::mem::replace(outcome, OriginOutcome::Refused);
+        demand(outcome == OriginOutcome::Open, Invariant::NotProposedNeverHappens, || {
+            format!("the write of {task:?} is refused, but is {outcome:?}")
         })
     }
 

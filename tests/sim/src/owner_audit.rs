@@ -11,7 +11,7 @@ use crate::oracle::Oracle;
 use crate::pin_audit::unreadable;
 
 /// Judges a catalog that has applied all entries.
-pub(crate) fn judge_owners(oracle: &Oracle, rows: &KeeperCatalog) -> Verdict {
+pub(crate) fn check_owners(oracle: &Oracle, rows: &KeeperCatalog) -> Verdict {
     for (id, pin) in oracle.pins().all() {
         let found = rows.gradual_pin(id).map_err(unreadable)?.value.map(|it| (it.owner, it.phase, it.expires));
         let expected = Some((pin.request.owner.clone(), pin.phase, pin.terms.expires));
@@ -24,13 +24,13 @@ pub(crate) fn judge_owners(oracle: &Oracle, rows: &KeeperCatalog) -> Verdict {
         })?;
     }
     for owner in oracle.accounts().rights.keys() {
-        judge_usage(oracle, rows, owner)?;
-        judge_lists(oracle, rows, Some(owner))?;
+        check_usage(oracle, rows, owner)?;
+        check_lists(oracle, rows, Some(owner))?;
     }
-    judge_lists(oracle, rows, None)
+    check_lists(oracle, rows, None)
 }
 
-fn judge_usage(oracle: &Oracle, rows: &KeeperCatalog, owner: &Owner) -> Verdict {
+fn check_usage(oracle: &Oracle, rows: &KeeperCatalog, owner: &Owner) -> Verdict {
     let mut sizes = BTreeMap::new();
     for (id, _) in oracle.pins().visible_to(Some(owner)) {
         sizes.insert(id, rows.gradual_pin(&id).map_err(unreadable)?.value.map_or(0, |pin| pin.bytes));
@@ -39,16 +39,18 @@ fn judge_usage(oracle: &Oracle, rows: &KeeperCatalog, owner: &Owner) -> Verdict 
     // Without a quota, sizes are exact only after their measurement, which the end of a world demands.
     let expected = Some((sizes.len() as u64, oracle.tenancy.usage.get(owner).copied().unwrap_or(recorded)));
     let found = rows.owner(owner).map_err(unreadable)?.value.map(|it| (it.usage.pins, it.usage.bytes()));
-    demand(found == expected, Invariant::UsageIsTrue, || format!("{owner} has {found:?} pins and bytes, not {expected:?}"))
+    demand(found == expected, Invariant::UsageIsTrue, || {
+        format!("{owner} has {found:?} pins and bytes, not {expected:?}")
+    })
 }
 
 /// The kinds of query take turns.
-fn judge_lists(oracle: &Oracle, rows: &KeeperCatalog, owner: Option<&Owner>) -> Verdict {
+fn check_lists(oracle: &Oracle, rows: &KeeperCatalog, owner: Option<&Owner>) -> Verdict {
     let mut query = PinQuery::default();
     query.is_complete = [None, Some(false), Some(true)][oracle.len() % 3];
     query.name = oracle.len().is_multiple_of(4).then(|| "order".to_owned());
     let scan = oracle.pins().visible_to(owner).filter(|(_, pin)| {
-        pin.request.name != Label::folders_pin()
+        pin.request.name != Label::mfs_pin()
             && query.is_complete != Some(pin.phase != PinPhase::Complete)
             && query.name.as_ref().is_none_or(|name| name == pin.request.name.as_str())
     });

@@ -8,10 +8,10 @@ use blockraft_core::{Config, Options};
 use blockraft_driver::ReplicaOptions;
 use blockraft_driver::config::CompactionPolicy;
 
-use crate::rng::SeededRng;
-use crate::fault::{Fault, Faults};
 use crate::bias::ScenarioBias;
+use crate::fault::{Fault, Faults};
 use crate::limits::Limits;
+use crate::rng::SeededRng;
 
 /// A span of microseconds to draw from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +24,8 @@ pub struct Span {
 
 impl Span {
     /// Draws a value from the span.
-    pub fn draw(self, chance: &mut SeededRng) -> u64 {
-        chance.between(self.min, self.max)
+    pub fn draw(self, rng: &mut SeededRng) -> u64 {
+        rng.between(self.min, self.max)
     }
 }
 
@@ -39,7 +39,7 @@ pub struct RunParameters {
     /// The kinds of faults.
     pub faults: Faults,
     /// How long the faults last, in microseconds.
-    pub trouble: u64,
+    pub fault_duration: u64,
     /// The fault that strikes as often as all others together, if any.
     pub favourite: Option<Fault>,
     /// Microseconds between two strokes of the nemesis.
@@ -95,7 +95,7 @@ pub struct RunParameters {
     /// How long a client waits between two requests.
     pub think: Span,
     /// How long a client waits for an answer.
-    pub patience: u64,
+    pub timeout: u64,
     /// The longest block that may ride in the log.
     pub inline_bytes_max: u32,
     /// The longest block that clients put.
@@ -127,11 +127,11 @@ impl RunParameters {
     /// Draws the weather of `seed`, as far as `limits` allow.
     #[must_use]
     pub fn draw(seed: u64, limits: &Limits) -> Self {
-        let chance = &mut SeededRng::new(seed, 1);
-        let nodes = [1, 3, 3, 3, 3, 3, 5, 5, 4, 2, 6, 7][chance.below(12) as usize];
+        let rng = &mut SeededRng::new(seed, 1);
+        let nodes = [1, 3, 3, 3, 3, 3, 5, 5, 4, 2, 6, 7][rng.below(12) as usize];
         let nodes = limits.nodes.map_or(nodes, |most| nodes.min(most.max(1)));
         // Most runs have few kinds of faults, some have many.
-        let density = chance.pick(&[80, 200, 400, 650]).unwrap_or(200);
+        let density = rng.pick(&[80, 200, 400, 650]).unwrap_or(200);
         let mut faults = Faults::NONE;
         // Operators' mistakes come from a sequence of their own, so that other draws don't shift.
         let operators = &mut SeededRng::new(seed, 12);
@@ -140,103 +140,102 @@ impl RunParameters {
                 && !Fault::OF_SCENARIOS.contains(fault)
         };
         for fault in Fault::ALL.into_iter().filter(is_drawn_here) {
-            let drawn =
-                if matches!(fault, Fault::Copy | Fault::ForcedRecovery) { &mut *operators } else { &mut *chance };
+            let drawn = if matches!(fault, Fault::Copy | Fault::ForcedRecovery) { &mut *operators } else { &mut *rng };
             if drawn.permille(density) {
                 faults = faults.with(fault);
             }
         }
-        let leaning_chance = &mut SeededRng::new(seed, 8);
-        let leaning = ScenarioBias::draw(leaning_chance);
-        let faults = leaning.faults(faults).minus(limits.without);
-        let strength = |chance: &mut SeededRng, fault: Fault, most: u64| {
-            let drawn = chance.between(1, most);
+        let bias_rng = &mut SeededRng::new(seed, 8);
+        let bias = ScenarioBias::draw(bias_rng);
+        let faults = bias.faults(faults).minus(limits.without);
+        let strength = |rng: &mut SeededRng, fault: Fault, most: u64| {
+            let drawn = rng.between(1, most);
             if faults.has(fault) { drawn } else { 0 }
         };
-        let spares = strength(chance, Fault::Members, 3) as usize;
-        let tick = chance.pick(&[10_000, 15_000, 20_000]).unwrap_or(10_000);
+        let spares = strength(rng, Fault::Members, 3) as usize;
+        let tick = rng.pick(&[10_000, 15_000, 20_000]).unwrap_or(10_000);
         // The same number of values is drawn with and without a fault, so a run without the fault is otherwise the
         // same.
-        let drift = |chance: &mut SeededRng| {
-            let drawn = chance.between(900, 1_100);
+        let drift = |rng: &mut SeededRng| {
+            let drawn = rng.between(900, 1_100);
             if faults.has(Fault::Drift) { drawn } else { 1_000 }
         };
-        let slow = |chance: &mut SeededRng, (slow_min, slow_max), usual: u64| {
-            let drawn = chance.between(slow_min, slow_max);
+        let slow = |rng: &mut SeededRng, (slow_min, slow_max), usual: u64| {
+            let drawn = rng.between(slow_min, slow_max);
             if faults.has(Fault::SlowApply) { drawn } else { usual }
         };
-        let (core, unknown_after_ticks) = options(chance);
-        let straggling_max = chance.between(20_000, 1_500_000);
-        let sync_max = chance.between(300, 12_000);
-        let write_max = chance.between(300, 12_000);
-        let apply_max = slow(chance, (20_000, 400_000), 2_000);
+        let (core, unknown_after_ticks) = options(rng);
+        let straggling_max = rng.between(20_000, 1_500_000);
+        let sync_max = rng.between(300, 12_000);
+        let write_max = rng.between(300, 12_000);
+        let apply_max = slow(rng, (20_000, 400_000), 2_000);
         let many = &mut SeededRng::new(seed, 10);
         let surveys = many.between(0, 150);
         let batch_read_max = many.pick(&[1_000, 50_000, 400_000]).unwrap_or(1_000);
         // In some worlds strokes come so fast that leaders fail before they commit.
-        let haste = chance.pick(&[120_000, 300_000, 900_000]).unwrap_or(900_000);
-        let mut weather = Self {
+        let haste = rng.pick(&[120_000, 300_000, 900_000]).unwrap_or(900_000);
+        let mut parameters = Self {
             nodes,
             spares,
             faults,
-            favourite: leaning.favourite().filter(|fault| faults.has(*fault)),
-            trouble: limits.trouble.unwrap_or_else(|| chance.between(3_000_000, 8_000_000)),
-            strokes: Span { min: 5_000, max: chance.between(50_000, haste) },
+            favourite: bias.favourite().filter(|fault| faults.has(*fault)),
+            fault_duration: limits.fault_duration.unwrap_or_else(|| rng.between(3_000_000, 8_000_000)),
+            strokes: Span { min: 5_000, max: rng.between(50_000, haste) },
             tick,
-            clock_permille: (0..PLACES_MAX).map(|_| drift(chance)).collect(),
+            clock_permille: (0..NODE_SLOTS_MAX).map(|_| drift(rng)).collect(),
             replica: ReplicaOptions {
                 core: Config::new(core).unwrap_or_default(),
-                compaction: compaction(chance),
-                recent_bytes_max: chance.between(200, 8_000),
-                recent_entries_max: chance.between(2, 60) as usize,
-                held_bytes_max: chance.between(400, 4_000),
-                apply_bytes_max: chance.between(400, 4_000),
+                compaction: compaction(rng),
+                recent_bytes_max: rng.between(200, 8_000),
+                recent_entries_max: rng.between(2, 60) as usize,
+                held_bytes_max: rng.between(400, 4_000),
+                apply_bytes_max: rng.between(400, 4_000),
             },
             unknown_after_ticks,
-            exchange: bounds(chance),
-            latency: Span { min: 100, max: chance.between(500, 15_000) },
-            loss_permille: strength(chance, Fault::Loss, 120),
-            duplication_permille: strength(chance, Fault::Duplication, 100),
-            straggling_permille: strength(chance, Fault::Straggling, 150),
+            exchange: bounds(rng),
+            latency: Span { min: 100, max: rng.between(500, 15_000) },
+            loss_permille: strength(rng, Fault::Loss, 120),
+            duplication_permille: strength(rng, Fault::Duplication, 100),
+            straggling_permille: strength(rng, Fault::Straggling, 150),
             straggling: Span { min: 5_000, max: straggling_max },
-            bulk_loss_permille: strength(chance, Fault::BulkLoss, 300),
-            garbling_permille: strength(chance, Fault::Garbling, 150),
-            bulk_byte: chance.between(0, 20),
+            bulk_loss_permille: strength(rng, Fault::BulkLoss, 300),
+            garbling_permille: strength(rng, Fault::Garbling, 150),
+            bulk_byte: rng.between(0, 20),
             log_sync: Span { min: 100, max: sync_max },
             slow_log: None,
             store_write: Span { min: 100, max: write_max },
             store_read: Span { min: 50, max: 1_000 },
             batch_read: Span { min: 50, max: batch_read_max },
-            blocking: Span { min: 0, max: chance.between(0, 1_500) },
+            blocking: Span { min: 0, max: rng.between(0, 1_500) },
             apply: Span { min: 0, max: apply_max },
-            session: Span { min: 500, max: chance.between(2_000, 400_000) },
-            downtime: Span { min: 5_000, max: chance.between(50_000, 1_500_000) },
-            store_bytes: chance.between(400, 3_000),
-            clients: limits.clients.unwrap_or(usize::MAX).min(chance.between(1, 5) as usize),
-            think: Span { min: 0, max: chance.between(10_000, 200_000) },
-            patience: chance.between(800_000, 3_000_000),
+            session: Span { min: 500, max: rng.between(2_000, 400_000) },
+            downtime: Span { min: 5_000, max: rng.between(50_000, 1_500_000) },
+            store_bytes: rng.between(400, 3_000),
+            clients: limits.clients.unwrap_or(usize::MAX).min(rng.between(1, 5) as usize),
+            think: Span { min: 0, max: rng.between(10_000, 200_000) },
+            timeout: rng.between(800_000, 3_000_000),
             inline_bytes_max: 24,
             block_bytes_max: 160,
-            keys: chance.between(2, 12),
+            keys: rng.between(2, 12),
             mix: Mix {
-                fresh_puts: chance.between(50, 400),
-                puts: chance.between(50, 250),
-                deletes: chance.between(20, 250),
-                inline: chance.between(0, 1_000),
+                fresh_puts: rng.between(50, 400),
+                puts: rng.between(50, 250),
+                deletes: rng.between(20, 250),
+                inline: rng.between(0, 1_000),
                 surveys,
             },
-            sessions: session_limits(chance),
+            sessions: session_limits(rng),
         };
-        weather.lean(leaning, limits, leaning_chance);
-        weather.settle(&mut SeededRng::new(seed, 11));
-        weather
+        parameters.lean(bias, limits, bias_rng);
+        parameters.settle(&mut SeededRng::new(seed, 11));
+        parameters
     }
 
     /// Puts members far apart or slows their disks in some worlds, for the whole run: [`calm`](Self::calm) keeps the
     /// minima.
-    fn settle(&mut self, chance: &mut SeededRng) {
-        let (distance, sync) = (chance.between(5_000, FAR_MICROS), chance.between(5_000, SLOW_SYNC_MICROS));
-        let (is_far, is_slow) = (chance.permille(150), chance.permille(150));
+    fn settle(&mut self, rng: &mut SeededRng) {
+        let (distance, sync) = (rng.between(5_000, FAR_MICROS), rng.between(5_000, SLOW_SYNC_MICROS));
+        let (is_far, is_slow) = (rng.permille(150), rng.permille(150));
         if is_far {
             // On a long link, messages hardly ever overtake others.
             self.latency = Span { min: distance - distance / 20, max: distance };
@@ -247,8 +246,8 @@ impl RunParameters {
         if !is_far && !is_slow {
             return;
         }
-        let answer = 2 * self.latency.max + self.log_sync.max;
-        let ticks = answer.div_ceil(self.tick);
+        let response_time = 2 * self.latency.max + self.log_sync.max;
+        let ticks = response_time.div_ceil(self.tick);
         // Production waits seconds for payloads and sends a thousand rows at a time, so the drawn bounds would be too
         // tight.
         let exchange = &mut self.exchange;
@@ -269,8 +268,8 @@ impl RunParameters {
         exchange.snapshot_tick_bytes_max *= LONG_LINE as u64;
         exchange.pinned_entries_max *= LONG_LINE as u64;
         exchange.pinned_payload_bytes_max *= LONG_LINE as u64;
-        self.patience = self.patience.max(12 * answer);
-        self.think = Span { min: self.think.min, max: self.think.max + answer };
+        self.timeout = self.timeout.max(12 * response_time);
+        self.think = Span { min: self.think.min, max: self.think.max + response_time };
         // Election timeouts adapt to answers several times as long, but not to any delay.
         let least = u32::try_from(ticks / 3).unwrap_or(u32::MAX);
         self.set_options(|options| {
@@ -298,29 +297,29 @@ impl RunParameters {
         self.latency.max = self.latency.max.min(CALM_LATENCY_MICROS).max(self.latency.min);
     }
 
-    /// Makes the situations of `leaning` likely.
-    fn lean(&mut self, leaning: ScenarioBias, limits: &Limits, chance: &mut SeededRng) {
-        match leaning {
+    /// Makes the situations of `bias` likely.
+    fn lean(&mut self, bias: ScenarioBias, limits: &Limits, rng: &mut SeededRng) {
+        match bias {
             ScenarioBias::Nowhere => {}
             ScenarioBias::Leases => {
                 let exchange = &mut self.exchange;
-                exchange.put_ticks_max = chance.between(6, 12);
-                exchange.push_ticks_max = chance.between(2, 4);
+                exchange.put_ticks_max = rng.between(6, 12);
+                exchange.push_ticks_max = rng.between(2, 4);
                 exchange.grace_ticks = exchange.put_ticks_max + exchange.push_ticks_max + 1;
                 let grace = exchange.grace_ticks * self.tick;
-                let place = chance.below(self.nodes as u64) as usize;
-                self.slow_log = Some((place, Span { min: grace / 4, max: 3 * grace }));
+                let node_index = rng.below(self.nodes as u64) as usize;
+                self.slow_log = Some((node_index, Span { min: grace / 4, max: 3 * grace }));
                 // Admitted entries wait for the previous sync, with their payloads beside the log.
                 self.set_options(|options| options.persists_inflight_max = 1);
                 self.mix.inline /= 4;
             }
             ScenarioBias::Elections => {
                 if self.faults.has(Fault::Duplication) {
-                    self.duplication_permille = chance.between(200, 600);
+                    self.duplication_permille = rng.between(200, 600);
                 }
                 self.set_options(|options| options.election_ticks_max = options.election_ticks_min + 2);
             }
-            ScenarioBias::Members => self.strokes.max = chance.between(30_000, 120_000),
+            ScenarioBias::Members => self.strokes.max = rng.between(30_000, 120_000),
             ScenarioBias::Reads => {
                 (self.keys, self.clients, self.think.max) = (2, limits.clients.unwrap_or(5).min(5), 40_000);
                 self.mix = Mix { fresh_puts: 100, puts: 150, deletes: 200, surveys: 100, ..self.mix };
@@ -331,7 +330,7 @@ impl RunParameters {
             ScenarioBias::Inlines => {
                 self.mix.inline = 1_000;
                 self.exchange.inline_bytes_max = 400;
-                self.store_write.max = chance.between(100_000, 400_000);
+                self.store_write.max = rng.between(100_000, 400_000);
                 self.strokes = Span { min: 300_000, max: 900_000 };
                 let compaction = &mut self.replica.compaction;
                 (compaction.entries_max, compaction.entries_kept, compaction.bytes_kept) = (2, 0, 0);
@@ -345,15 +344,15 @@ impl RunParameters {
         self.replica.core = Config::new(options).unwrap_or_default();
     }
 
-    /// How long a sync of the log takes on the node at `place`.
+    /// How long a sync of the log takes on the node at `node_index`.
     #[must_use]
-    pub fn log_sync_at(&self, place: usize) -> Span {
-        self.slow_log.filter(|(slow, _)| *slow == place).map_or(self.log_sync, |(_, span)| span)
+    pub fn log_sync_at(&self, node_index: usize) -> Span {
+        self.slow_log.filter(|(slow, _)| *slow == node_index).map_or(self.log_sync, |(_, span)| span)
     }
 
     /// The number of places, spares included.
     #[must_use]
-    pub const fn places(&self) -> usize {
+    pub const fn node_slots(&self) -> usize {
         self.nodes + self.spares
     }
 
@@ -371,7 +370,7 @@ impl RunParameters {
 }
 
 /// The highest number of nodes in any world.
-const PLACES_MAX: usize = 10;
+const NODE_SLOTS_MAX: usize = 10;
 
 /// The longest latency between two members of any world, in a single direction.
 const FAR_MICROS: u64 = 150_000;
@@ -394,94 +393,93 @@ const CALM_SESSION_MICROS: u64 = 20_000;
 /// The longest latency of a message without faults.
 const CALM_LATENCY_MICROS: u64 = 3_000;
 
-fn options(chance: &mut SeededRng) -> (Options, u64) {
-    let heartbeat_ticks = chance.between(1, 3) as u32;
-    let election_ticks_min = heartbeat_ticks * 2 + 1 + chance.below(8) as u32;
-    let election_ticks_max = election_ticks_min + 2 + chance.below(14) as u32;
+fn options(rng: &mut SeededRng) -> (Options, u64) {
+    let heartbeat_ticks = rng.between(1, 3) as u32;
+    let election_ticks_min = heartbeat_ticks * 2 + 1 + rng.below(8) as u32;
+    let election_ticks_max = election_ticks_min + 2 + rng.below(14) as u32;
     let options = Options {
         heartbeat_ticks,
         election_ticks_min,
         election_ticks_max,
-        commit_stall_ticks: election_ticks_max * 2 + 1 + chance.below(40) as u32,
-        append_entries_max: chance.pick(&[1, 1, 3, 12]).unwrap_or(12),
-        append_bytes_max: chance.between(40, 1_500),
-        inflight_messages_max: chance.between(1, 8) as usize,
-        inflight_bytes_max: chance.between(80, 4_000),
-        uncommitted_bytes_max: chance.between(400, 6_000),
-        uncommitted_entries_max: chance.between(6, 80),
-        reads_pending_max: chance.between(2, 32) as usize,
-        persists_inflight_max: chance.between(1, 6) as usize,
+        commit_stall_ticks: election_ticks_max * 2 + 1 + rng.below(40) as u32,
+        append_entries_max: rng.pick(&[1, 1, 3, 12]).unwrap_or(12),
+        append_bytes_max: rng.between(40, 1_500),
+        inflight_messages_max: rng.between(1, 8) as usize,
+        inflight_bytes_max: rng.between(80, 4_000),
+        uncommitted_bytes_max: rng.between(400, 6_000),
+        uncommitted_entries_max: rng.between(6, 80),
+        reads_pending_max: rng.between(2, 32) as usize,
+        persists_inflight_max: rng.between(1, 6) as usize,
     };
-    (options, chance.between(5, 60))
+    (options, rng.between(5, 60))
 }
 
 /// Draws a policy with short logs, so that a node absent for a while needs a snapshot; some worlds keep entries for
 /// slow members.
-fn compaction(chance: &mut SeededRng) -> CompactionPolicy {
-    let (entries_max, bytes_max) = (chance.between(2, 60), chance.between(300, 9_000));
-    let waits = chance.permille(300);
-    let kept = |most: u64, chance: &mut SeededRng| if waits { most * 1_000 } else { chance.below(most) };
+fn compaction(rng: &mut SeededRng) -> CompactionPolicy {
+    let (entries_max, bytes_max) = (rng.between(2, 60), rng.between(300, 9_000));
+    let waits = rng.permille(300);
+    let kept = |most: u64, rng: &mut SeededRng| if waits { most * 1_000 } else { rng.below(most) };
     CompactionPolicy {
         entries_max,
         bytes_max,
-        entries_kept: kept(entries_max, chance),
-        bytes_kept: kept(bytes_max, chance),
-        ticks_max: chance.between(20, 2_000),
+        entries_kept: kept(entries_max, rng),
+        bytes_kept: kept(bytes_max, rng),
+        ticks_max: rng.between(20, 2_000),
     }
 }
 
 /// Draws session limits: in most worlds sessions expire, because of their number or their outcomes.
-fn session_limits(chance: &mut SeededRng) -> SessionLimits {
-    let drawn =
-        SessionLimits { sessions_max: chance.between(1, 6) as usize, outcomes_max: chance.between(1, 16) as usize };
-    if chance.permille(600) { drawn } else { SessionLimits::FORMAT }
+fn session_limits(rng: &mut SeededRng) -> SessionLimits {
+    let drawn = SessionLimits { sessions_max: rng.between(1, 6) as usize, outcomes_max: rng.between(1, 16) as usize };
+    if rng.permille(600) { drawn } else { SessionLimits::FORMAT }
 }
 
 /// Draws bounds so small that runs reach them.
-fn bounds(chance: &mut SeededRng) -> blockraft_node_core::payloads::ExchangeConfig {
-    let (put_ticks_max, push_ticks_max) = (chance.between(20, 80), chance.between(4, 20));
+fn bounds(rng: &mut SeededRng) -> blockraft_node_core::payloads::ExchangeConfig {
+    let (put_ticks_max, push_ticks_max) = (rng.between(20, 80), rng.between(4, 20));
     blockraft_node_core::payloads::ExchangeConfig {
-        lane_bytes_max: chance.between(100, 600),
-        puts_max: chance.between(3, 16) as usize,
-        put_bytes_max: chance.between(400, 2_000),
+        lane_bytes_max: rng.between(100, 600),
+        puts_max: rng.between(3, 16) as usize,
+        put_bytes_max: rng.between(400, 2_000),
         put_ticks_max,
         push_ticks_max,
-        retry_ticks: chance.between(1, 6),
-        announced_max: chance.between(1, 8) as usize,
-        arriving_bytes_max: chance.between(200, 1_200),
-        staged_bytes_max: chance.between(300, 1_500),
-        staged_blocks_max: chance.between(3, 12) as usize,
-        evict_ticks_min: chance.between(2, 12),
-        grace_ticks: put_ticks_max + push_ticks_max + chance.between(1, 40),
-        reclaims_max: chance.between(1, 6) as usize,
-        deleted_blocks_max: chance.between(1, 30) as usize,
-        full_ticks: chance.between(4, 20),
-        stall_ticks: chance.between(10, 100),
-        gate_fetches_max: chance.between(1, 4) as usize,
-        gate_fetch_bytes_max: chance.between(150, 600),
-        other_fetches_max: chance.between(1, 3) as usize,
-        other_fetch_bytes_max: chance.between(150, 400),
-        snapshot_fetches_max: chance.between(1, 3) as usize,
-        snapshot_fetch_bytes_max: chance.between(150, 400),
-        snapshot_tick_bytes_max: chance.between(40, 400),
-        snapshot_names_max: chance.between(1, 6) as usize,
-        chunk_rows_max: chance.between(1, 5) as usize,
-        chunk_payload_bytes_max: chance.between(100, 600),
-        exports_max: chance.between(1, 2) as usize,
-        export_ticks_max: chance.between(20, 100),
+        retry_ticks: rng.between(1, 6),
+        announced_max: rng.between(1, 8) as usize,
+        arriving_bytes_max: rng.between(200, 1_200),
+        staged_bytes_max: rng.between(300, 1_500),
+        staged_blocks_max: rng.between(3, 12) as usize,
+        evict_ticks_min: rng.between(2, 12),
+        grace_ticks: put_ticks_max + push_ticks_max + rng.between(1, 40),
+        reclaims_max: rng.between(1, 6) as usize,
+        deleted_blocks_max: rng.between(1, 30) as usize,
+        full_ticks: rng.between(4, 20),
+        stall_ticks: rng.between(10, 100),
+        gate_fetches_max: rng.between(1, 4) as usize,
+        gate_fetch_bytes_max: rng.between(150, 600),
+        other_fetches_max: rng.between(1, 3) as usize,
+        other_fetch_bytes_max: rng.between(150, 400),
+        snapshot_fetches_max: rng.between(1, 3) as usize,
+        snapshot_fetch_bytes_max: rng.between(150, 400),
+        snapshot_tick_bytes_max: rng.between(40, 400),
+        snapshot_names_max: rng.between(1, 6) as usize,
+        chunk_rows_max: rng.between(1, 5) as usize,
+        chunk_payload_bytes_max: rng.between(100, 600),
+        exports_max: rng.between(1, 2) as usize,
+        export_ticks_max: rng.between(20, 100),
         // Must cover the entries committed while all rows are read, or no member catches up under load.
-        pinned_entries_max: chance.between(30, 90),
-        pinned_payload_bytes_max: chance.between(500, 4_000),
-        fetch_ticks_max: chance.between(3, 12),
-        gate_names_max: chance.between(2, 12) as usize,
-        proposals_max: chance.between(2, 12) as usize,
-        proposal_ticks_max: chance.between(8, 40),
-        repairs_max: chance.between(1, 6) as usize,
-        repair_ticks_max: chance.between(10, 40),
-        serves_max: chance.between(1, 5) as usize,
+        pinned_entries_max: rng.between(30, 90),
+        pinned_payload_bytes_max: rng.between(500, 4_000),
+        fetch_ticks_max: rng.between(3, 12),
+        gate_names_max: rng.between(2, 12) as usize,
+        proposals_max: rng.between(2, 12) as usize,
+        proposal_ticks_max: rng.between(8, 40),
+        repairs_max: rng.between(1, 6) as usize,
+        repair_ticks_max: rng.between(10, 40),
+        serves_max: rng.between(1, 5) as usize,
         serve_bytes_max: 600,
-        inline_bytes_max: chance.between(30, 400),
-        sweep_page: chance.between(1, 6) as usize,
-        sweep_ticks: chance.between(1, 4),
+        inline_bytes_max: rng.between(30, 400),
+        sweep_page: rng.between(1, 6) as usize,
+        sweep_ticks: rng.between(1, 4),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{
-    CatalogReader, GradualPin, Label, ListedPin, PinId, PinMode, PinPhase, RowError, Table, DagNodeId,
+    CatalogReader, DagNodeId, GradualPin, Label, ListedPin, PinId, PinMode, PinPhase, RowError, Table,
 };
 
 use crate::invariant::{Invariant, Verdict, demand};
@@ -45,7 +45,7 @@ impl PinAudit {
     }
 
     /// Reads the pins of a catalog, and judges them.
-    pub(crate) fn judged<T: Table>(rows: &CatalogReader<T>) -> Result<Self, (Invariant, String)> {
+    pub(crate) fn checked<T: Table>(rows: &CatalogReader<T>) -> Result<Self, (Invariant, String)> {
         let audit = Self::of(rows).map_err(unreadable)?;
         for (id, held) in &audit.holds {
             demand(audit.pins.contains_key(id), Invariant::ReleasedPinHoldsNothing, || {
@@ -53,17 +53,17 @@ impl PinAudit {
             })?;
         }
         for (id, pin) in audit.pins.iter().filter(|(_, pin)| pin.phase == PinPhase::Complete) {
-            audit.judge_complete(rows, *id, pin)?;
+            audit.check_complete(rows, *id, pin)?;
         }
         Ok(audit)
     }
 
     /// Demands that the root of the folders has its complete pin.
-    pub(crate) fn judge_folders<T: Table>(rows: &CatalogReader<T>) -> Verdict {
-        let reference = rows.reference(&Label::folders_reference()).map_err(unreadable)?.value;
+    pub(crate) fn check_mfs<T: Table>(rows: &CatalogReader<T>) -> Verdict {
+        let reference = rows.reference(&Label::mfs_reference()).map_err(unreadable)?.value;
         let Some(root) = reference.and_then(|reference| DagNodeId::of(&reference.target.0)) else { return Ok(()) };
-        let pins = rows.find_pins(&root, PinMode::Recursive, &Label::folders_pin()).map_err(unreadable)?.value;
-        demand(pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete), Invariant::FoldersArePinned, || {
+        let pins = rows.find_pins(&root, PinMode::Recursive, &Label::mfs_pin()).map_err(unreadable)?.value;
+        demand(pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete), Invariant::MfsIsPinned, || {
             format!("the root of the folders is {root:?}, and has the pins {pins:?}")
         })
     }
@@ -84,7 +84,7 @@ impl PinAudit {
             },
             phase: pin.phase,
             held: self.holds.get(id).cloned().unwrap_or_default(),
-            counts: (pin.phase == PinPhase::Complete && !pin.is_of_folders()).then_some((
+            counts: (pin.phase == PinPhase::Complete && !pin.is_mfs_pin()).then_some((
                 pin.vertices,
                 pin.blocks,
                 pin.bytes,
@@ -95,17 +95,24 @@ impl PinAudit {
     }
 
     /// Walks the graph below a complete pin.
-    fn judge_complete<T: Table>(&self, rows: &CatalogReader<T>, id: PinId, pin: &GradualPin) -> Verdict {
+    fn check_complete<T: Table>(&self, rows: &CatalogReader<T>, id: PinId, pin: &GradualPin) -> Verdict {
         let (mut met, mut ahead) = (BTreeSet::from([pin.root]), vec![pin.root]);
-        while let Some(vertex) = ahead.pop() {
-            let is_held = self.holds.get(&id).is_some_and(|held| held.contains(&vertex));
-            let is_counted = rows.bond(&vertex.multihash).map_err(unreadable)?.value.is_some_and(|bond| bond.is_held());
+        while let Some(dag_node) = ahead.pop() {
+            let is_held = self.holds.get(&id).is_some_and(|held| held.contains(&dag_node));
+            let is_counted = rows
+                .block_refs(&dag_node.multihash)
+                .map_err(unreadable)?
+                .value
+                .is_some_and(|block_refs| block_refs.is_held());
             demand(is_held && is_counted, Invariant::CompletePinHoldsAll, || {
-                format!("{id:?} is complete, and {vertex:?} is absent or not held")
+                format!("{id:?} is complete, and {dag_node:?} is absent or not held")
             })?;
-            if pin.mode == PinMode::Recursive && !vertex.is_raw() {
-                let Some(links) = rows.links(&vertex).map_err(unreadable)?.value else {
-                    return Err((Invariant::CompletePinHoldsAll, format!("{id:?} is complete without links of {vertex:?}")));
+            if pin.mode == PinMode::Recursive && !dag_node.is_raw() {
+                let Some(links) = rows.links(&dag_node).map_err(unreadable)?.value else {
+                    return Err((
+                        Invariant::CompletePinHoldsAll,
+                        format!("{id:?} is complete without links of {dag_node:?}"),
+                    ));
                 };
                 ahead.extend(links.as_slice().iter().copied().filter(|link| met.insert(*link)));
             }

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    CommandAuthor, DagOutcome, Label, DagLinks, NewPin, Notes, Outcome, Owner, PinId, PinMode, PinModes, PinNames, PinPhase,
-    PinRoot, PinSelection, BlockRecord,
+    BlockRecord, CommandAuthor, DagLinks, DagOutcome, Label, NewPin, Notes, Outcome, Owner, PinId, PinMode, PinModes,
+    PinNames, PinPhase, PinRoot, PinSelection,
 };
 
-use crate::dag::Dag;
 use crate::coverage::CoveragePoint;
+use crate::dag::Dag;
 use crate::pins::{Pin, PinRequest};
 use crate::promises::AcknowledgedPins;
 
@@ -21,14 +21,14 @@ pub(crate) struct PinRules<'a> {
     pub(crate) dag: &'a mut Dag,
     pub(crate) rows: &'a BTreeMap<Multihash, BlockRecord>,
     pub(crate) promises: &'a mut AcknowledgedPins,
-    pub(crate) marks: &'a mut Vec<CoveragePoint>,
+    pub(crate) coverage: &'a mut Vec<CoveragePoint>,
     pub(crate) author: &'a CommandAuthor,
 }
 
 impl PinRules<'_> {
     pub(crate) fn add(&mut self, new_id: PinId, request: &NewPin) -> DagOutcome {
         let NewPin { root, mode, name, notes, is_exact, is_exclusive, waits, .. } = request.clone();
-        let scope = if is_exact { root } else { PinRoot::any(root.vertex()) };
+        let scope = if is_exact { root } else { PinRoot::any(root.dag_node()) };
         if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(scope) {
             return DagOutcome::PinnedRecursively;
         }
@@ -37,7 +37,7 @@ impl PinRules<'_> {
             return DagOutcome::OtherNotes;
         }
         let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
-            || (name == Label::default() && notes == Notes::default() && self.dag.has_pin(root.vertex(), mode));
+            || (name == Label::default() && notes == Notes::default() && self.dag.has_pin(root.dag_node(), mode));
         let (owner, expires) = (self.author.owner.clone(), self.author.expires);
         let (id, outcome) = match self.joined(request) {
             Some(pin) => (pin, DagOutcome::PinExists { pin }),
@@ -61,7 +61,7 @@ impl PinRules<'_> {
     }
 
     pub(crate) fn add_leaf(&mut self, new_id: PinId, request: &NewPin) -> DagOutcome {
-        let linked = self.dag.link(self.rows, request.root.vertex(), &DagLinks::default());
+        let linked = self.dag.link(self.rows, request.root.dag_node(), &DagLinks::default());
         if !matches!(linked, Outcome::Linked | Outcome::AlreadyPresent) {
             return DagOutcome::PinAbsent;
         }
@@ -82,7 +82,7 @@ impl PinRules<'_> {
     pub(crate) fn joined(&self, request: &NewPin) -> Option<PinId> {
         let alike = self.gradual(request.root, request.mode, &PinNames::Only(request.name.clone()));
         let spelled = |root| alike.iter().find(|(_, pin)| pin.request.root == root).map(|(id, _)| *id);
-        spelled(PinRoot::any(request.root.vertex())).filter(|_| request.waits).or_else(|| spelled(request.root))
+        spelled(PinRoot::any(request.root.dag_node())).filter(|_| request.waits).or_else(|| spelled(request.root))
     }
 
     pub(crate) fn advance(&mut self, id: PinId) -> DagOutcome {
@@ -99,7 +99,8 @@ impl PinRules<'_> {
         let Some(pin) = self.dag.gradual.all().get(&id) else { return DagOutcome::PinAbsent };
         match pin.phase {
             PinPhase::Complete => {
-                self.marks.extend(self.promises.is_acknowledged(id).then_some(CoveragePoint::FailedBesideAcknowledged));
+                self.coverage
+                    .extend(self.promises.is_acknowledged(id).then_some(CoveragePoint::FailedBesideAcknowledged));
                 DagOutcome::PinComplete
             }
             PinPhase::Filling if pin.terms.waits || pin.request.notes != *notes => {
@@ -109,7 +110,7 @@ impl PinRules<'_> {
                 DagOutcome::PinIncomplete
             }
             PinPhase::Filling => {
-                self.marks.push(CoveragePoint::FailedRequestReleased);
+                self.coverage.push(CoveragePoint::FailedRequestReleased);
                 self.dag.gradual.release(id)
             }
             PinPhase::Releasing => DagOutcome::PinReleasing,
@@ -148,17 +149,17 @@ impl PinRules<'_> {
     }
 
     /// The command of earlier releases. Like a request, it cancels the replacements of a pin that exists.
-    pub(crate) fn open(&mut self, place: PinId, request: PinRequest) -> DagOutcome {
+    pub(crate) fn open(&mut self, command_id: PinId, request: PinRequest) -> DagOutcome {
         let replaced = request.notes.replaced_pin();
-        let outcome = self.dag.gradual.open(place, request);
+        let outcome = self.dag.gradual.open(command_id, request);
         if let DagOutcome::PinExists { pin } = outcome {
-            self.note_request(pin, place, replaced);
+            self.note_request(pin, command_id, replaced);
         }
         outcome
     }
 
-    /// Notes that the request at `place` has opened or joined the pin `id`.
-    fn note_request(&mut self, id: PinId, place: PinId, replaced: Option<PinId>) {
+    /// Notes that the request at `command_id` has opened or joined the pin `id`.
+    fn note_request(&mut self, id: PinId, command_id: PinId, replaced: Option<PinId>) {
         let pins = &mut self.dag.gradual;
         if let Some(terms) = replaced.and_then(|old| pins.terms(old)) {
             terms.is_given_up = true;
@@ -168,12 +169,12 @@ impl PinRules<'_> {
         }
         let is_replaceable = pins.all().get(&id).is_some_and(Pin::is_replaceable);
         if pins.knows_upkeep
-            && id != place
+            && id != command_id
             && is_replaceable
             && let Some(terms) = pins.terms(id)
         {
-            self.marks.extend(terms.is_given_up.then_some(CoveragePoint::ReplacementCancelled));
-            (terms.requested, terms.heir, terms.is_given_up) = (Some(place), None, false);
+            self.coverage.extend(terms.is_given_up.then_some(CoveragePoint::ReplacementCancelled));
+            (terms.requested, terms.heir, terms.is_given_up) = (Some(command_id), None, false);
         }
     }
 
@@ -204,8 +205,8 @@ impl PinRules<'_> {
         }
         for mode in &taken {
             self.remove_all(root, *mode, names, reach);
-            if !self.gradual(PinRoot::any(root.vertex()), *mode, names).is_empty() {
-                self.marks.push(CoveragePoint::OtherSpellingStayed);
+            if !self.gradual(PinRoot::any(root.dag_node()), *mode, names).is_empty() {
+                self.coverage.push(CoveragePoint::OtherSpellingStayed);
             }
         }
         DagOutcome::PinsRemoved { widest: taken.first().copied() }
@@ -215,7 +216,7 @@ impl PinRules<'_> {
         let pins = self.gradual(root, PinMode::Recursive, &PinNames::All);
         pins.iter()
             .any(|(_, pin)| pin.phase == PinPhase::Complete && end(self.author.expires) <= end(pin.terms.expires))
-            || self.dag.has_pin(root.vertex(), PinMode::Recursive)
+            || self.dag.has_pin(root.dag_node(), PinMode::Recursive)
     }
 
     /// Whether a complete recursive pin of `root` lies outside a selection.
@@ -223,8 +224,8 @@ impl PinRules<'_> {
         let stays = |pin: &Pin| !selection.may_take_recursive(pin.request.root, &pin.request.name);
         let pins = self.gradual(root, PinMode::Recursive, &PinNames::All);
         pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete && stays(pin))
-            || (self.dag.has_pin(root.vertex(), PinMode::Recursive)
-                && !selection.may_take_recursive(PinRoot::any(root.vertex()), &Label::default()))
+            || (self.dag.has_pin(root.dag_node(), PinMode::Recursive)
+                && !selection.may_take_recursive(PinRoot::any(root.dag_node()), &Label::default()))
     }
 
     fn remove_all(&mut self, root: PinRoot, mode: PinMode, names: &PinNames, reach: Reach) {
@@ -236,20 +237,20 @@ impl PinRules<'_> {
             }
         }
         if self.has_immediate(root, mode, names) {
-            self.dag.unpin(root.vertex(), mode);
+            self.dag.unpin(root.dag_node(), mode);
         }
     }
 
     pub(crate) fn remove_gradual(&mut self, id: PinId) -> DagOutcome {
         if self.dag.gradual.phase(id) == Some(PinPhase::Complete) {
-            self.marks.extend(self.promises.is_acknowledged(id).then_some(CoveragePoint::AcknowledgedPinRemoved));
+            self.coverage.extend(self.promises.is_acknowledged(id).then_some(CoveragePoint::AcknowledgedPinRemoved));
             self.promises.remove(id);
         }
         self.dag.gradual.release(id)
     }
 
     fn has_immediate(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> bool {
-        names.contains(&Label::default()) && self.dag.has_pin(root.vertex(), mode)
+        names.contains(&Label::default()) && self.dag.has_pin(root.dag_node(), mode)
     }
 
     /// The selected gradual pins, without those that are being released.

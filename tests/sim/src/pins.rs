@@ -8,7 +8,9 @@ mod sharing;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{DagOutcome, Label, DagLinks, Owner, PinId, PinMode, PinPhase, BlockRecord, StepLimits, DagNodeId};
+use blockraft_catalog::{
+    BlockRecord, DagLinks, DagNodeId, DagOutcome, Label, Owner, PinId, PinMode, PinPhase, StepLimits,
+};
 
 use crate::pins::pin::Round;
 pub(crate) use crate::pins::pin::{Pin, PinPicture, PinRequest, Terms};
@@ -23,7 +25,7 @@ pub(crate) struct Pins {
     /// The pin that ended last.
     released: Option<PinId>,
     /// The pin of the folders' root, which no command releases.
-    pub(crate) of_folders: Option<PinId>,
+    pub(crate) of_mfs: Option<PinId>,
     pub(crate) knows_upkeep: bool,
     pub(crate) knows_hosting: bool,
     /// For each kept reference, the number to keep and the versions, newest first. No command releases a version.
@@ -39,7 +41,7 @@ impl Pins {
             all: BTreeMap::new(),
             shares: Shares::default(),
             released: None,
-            of_folders: None,
+            of_mfs: None,
             knows_upkeep: false,
             knows_hosting: false,
             kept: BTreeMap::new(),
@@ -77,7 +79,7 @@ impl Pins {
 
     /// The size of a pin whose blocks have one codec each.
     pub(crate) fn bytes(&self, id: PinId, rows: &BTreeMap<Multihash, BlockRecord>) -> u64 {
-        self.all[&id].held.union(&self.shares.of(id)).map(|vertex| u64::from(rows[&vertex.multihash].length)).sum()
+        self.all[&id].held.union(&self.shares.of(id)).map(|dag_node| u64::from(rows[&dag_node.multihash].length)).sum()
     }
 
     pub(crate) fn phase(&self, id: PinId) -> Option<PinPhase> {
@@ -105,7 +107,7 @@ impl Pins {
 
     /// The held blocks: each block once for every pin with a private hold, and for every shared vertex.
     pub(crate) fn held(&self) -> impl Iterator<Item = Multihash> {
-        self.all.values().flat_map(Pin::blocks).chain(self.shares.held.keys().map(|vertex| vertex.multihash))
+        self.all.values().flat_map(Pin::blocks).chain(self.shares.held.keys().map(|dag_node| dag_node.multihash))
     }
 
     pub(crate) fn open(&mut self, id: PinId, request: PinRequest) -> DagOutcome {
@@ -117,7 +119,7 @@ impl Pins {
                 return DagOutcome::PinExists { pin: *known };
             }
         }
-        let ahead = Round { vertices: BTreeSet::from([request.root.vertex()]), last: None };
+        let ahead = Round { dag_nodes: BTreeSet::from([request.root.dag_node()]), last: None };
         let (held, terms, lacking) = (BTreeSet::new(), Terms::default(), Round::default());
         let (phase, is_shared, is_converting, visited) = (PinPhase::Filling, false, false, Round::default());
         self.all.insert(
@@ -131,7 +133,7 @@ impl Pins {
     pub(crate) fn share(&mut self, id: PinId) {
         if let Some(pin) = self.all.get_mut(&id).filter(|pin| pin.request.mode == PinMode::Recursive) {
             pin.is_shared = true;
-            self.shares.roots.insert(id, pin.request.root.vertex());
+            self.shares.roots.insert(id, pin.request.root.dag_node());
         }
     }
 
@@ -143,21 +145,21 @@ impl Pins {
         }
         if !pin.is_shared && 1 < pin.held.len() {
             (pin.is_shared, pin.is_converting) = (true, true);
-            pin.ahead.vertices.insert(pin.request.root.vertex());
-            self.shares.roots.insert(id, pin.request.root.vertex());
+            pin.ahead.dag_nodes.insert(pin.request.root.dag_node());
+            self.shares.roots.insert(id, pin.request.root.dag_node());
         }
         self.shares.step(id, pin, self.limits, &below);
         if pin.is_converting { DagOutcome::PinGoesOn { wanted: 0 } } else { DagOutcome::PinComplete }
     }
 
     pub(crate) fn release(&mut self, id: PinId) -> DagOutcome {
-        let stays = self.of_folders == Some(id) || self.is_version(id);
+        let stays = self.of_mfs == Some(id) || self.is_version(id);
         let Some(pin) = self.all.get_mut(&id).filter(|_| !stays) else {
             return DagOutcome::PinAbsent;
         };
         pin.phase = PinPhase::Releasing;
-        if pin.held.contains(&pin.request.root.vertex()) {
-            pin.ahead.vertices.insert(pin.request.root.vertex());
+        if pin.held.contains(&pin.request.root.dag_node()) {
+            pin.ahead.dag_nodes.insert(pin.request.root.dag_node());
         }
         DagOutcome::PinReleasing
     }
@@ -172,7 +174,9 @@ impl Pins {
         let Some(pin) = self.all.get_mut(&id) else { return DagOutcome::PinAbsent };
         match pin.phase {
             PinPhase::Complete => return DagOutcome::PinComplete,
-            _ if pin.is_shared => self.shares.step(id, pin, self.limits, &|vertex| below(vertex, PinMode::Recursive)),
+            _ if pin.is_shared => {
+                self.shares.step(id, pin, self.limits, &|dag_node| below(dag_node, PinMode::Recursive))
+            }
             _ => {
                 let has_stopped = pin.step(self.limits, below, pays);
                 if has_stopped {
@@ -192,7 +196,7 @@ impl Pins {
                 pin.phase = PinPhase::Complete;
                 DagOutcome::PinComplete
             }
-            (PinPhase::Filling, _) if pin.ahead.vertices.is_empty() && pin.has_missed_all() => {
+            (PinPhase::Filling, _) if pin.ahead.dag_nodes.is_empty() && pin.has_missed_all() => {
                 DagOutcome::PinStuck { lacking: wanted }
             }
             (PinPhase::Filling | PinPhase::Releasing, _) => DagOutcome::PinGoesOn { wanted },
@@ -208,7 +212,7 @@ impl Pins {
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{Codec, HashCode, Multihash};
-    use blockraft_catalog::{Label, Notes, PinId, PinMode, PinRoot, StepLimits, DagNodeId};
+    use blockraft_catalog::{DagNodeId, Label, Notes, PinId, PinMode, PinRoot, StepLimits};
     use blockraft_types::LogIndex;
 
     use super::{PinRequest, Pins};

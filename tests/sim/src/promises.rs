@@ -33,7 +33,7 @@ impl AcknowledgedPins {
         self.removed.insert(pin);
     }
 
-    pub(crate) fn judge(&self, pins: &Pins) -> Verdict {
+    pub(crate) fn check(&self, pins: &Pins) -> Verdict {
         self.acknowledged.difference(&self.removed).try_for_each(|id| {
             let phase = pins.phase(*id);
             demand(phase == Some(PinPhase::Complete), Invariant::AcknowledgedPinStays, || {

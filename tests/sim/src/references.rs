@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::reference::HISTORY_MAX;
-use blockraft_catalog::{CatalogReader, DagOutcome, Label, Reference, ReferenceChange, Table, ReferenceTarget};
+use blockraft_catalog::{CatalogReader, DagOutcome, Label, Reference, ReferenceChange, ReferenceTarget, Table};
 use blockraft_types::Position;
 
 use crate::rng::SeededRng;
@@ -35,11 +35,11 @@ impl References {
     }
 
     /// Draws a change. Most clients have read the reference shortly before, and some have read an earlier state.
-    pub(crate) fn draw(&self, chance: &mut SeededRng, known: Multihash) -> ReferenceChange {
-        let name = Label::new(format!("name-{}", chance.below(NAMES))).unwrap_or_default();
-        let age = if chance.permille(800) { 0 } else { 1 };
+    pub(crate) fn draw(&self, rng: &mut SeededRng, known: Multihash) -> ReferenceChange {
+        let name = Label::new(format!("name-{}", rng.below(NAMES))).unwrap_or_default();
+        let age = if rng.permille(800) { 0 } else { 1 };
         let expected = self.named.get(&name).and_then(|targets| targets.get(age)).map(|(target, _)| target.clone());
-        let target = chance.permille(850).then(|| ReferenceTarget(Cid::v1(Codec::RAW, known)));
+        let target = rng.permille(850).then(|| ReferenceTarget(Cid::v1(Codec::RAW, known)));
         ReferenceChange { name, expected, target }
     }
 

@@ -18,10 +18,10 @@ use blockraft_node::internal::simulation;
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 
-use crate::rng::SeededRng;
 use crate::fault::{Fault, Faults};
 use crate::limits::Limits;
 use crate::real::alarms::AlarmChecker;
+use crate::rng::SeededRng;
 use crate::scenario::cluster::Cluster;
 pub(crate) use crate::scenario::record::Record;
 use crate::time::Time;
@@ -29,10 +29,10 @@ use crate::trace::Lines;
 
 /// Runs the scenario of `seed`, if it has one, beginning at `now`. Returns its record and its end.
 pub(crate) fn run(seed: u64, limits: &Limits, lines: Lines, now: Time) -> Option<(Record, Time)> {
-    let mut chance = SeededRng::new(seed, 50);
-    let nodes = chance.pick(&[3, 3, 4, 5])?.min(limits.nodes.unwrap_or(usize::MAX));
-    let has_scenario = chance.permille(SCENARIO_PERMILLE);
-    let drawn = Fault::OF_SCENARIOS.into_iter().filter(|_| chance.permille(700)).fold(Faults::NONE, Faults::with);
+    let mut rng = SeededRng::new(seed, 50);
+    let nodes = rng.pick(&[3, 3, 4, 5])?.min(limits.nodes.unwrap_or(usize::MAX));
+    let has_scenario = rng.permille(SCENARIO_PERMILLE);
+    let drawn = Fault::OF_SCENARIOS.into_iter().filter(|_| rng.permille(700)).fold(Faults::NONE, Faults::with);
     let drawn = drawn.minus(limits.without);
     let has_faults = has_scenario && drawn != Faults::NONE;
     // Excluding the other scenarios selects this one.
@@ -48,7 +48,7 @@ pub(crate) fn run(seed: u64, limits: &Limits, lines: Lines, now: Time) -> Option
     // Without a subscriber on this thread, `tracing` may disable the events that another thread's run checks.
     let _subscriber = tracing::subscriber::set_default(AlarmChecker);
     let (record, end) = runtime.block_on(simulation::run(seed, async {
-        let record = Rc::new(RefCell::new(Record::new(chance, lines, now)));
+        let record = Rc::new(RefCell::new(Record::new(rng, lines, now)));
         record.borrow_mut().say(format_args!("a scenario begins, with a new cluster of {nodes} nodes"));
         let mut cluster = Cluster::new(nodes, &record);
         if has_uploads {

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::campaign::{Campaign, Failure};
-use crate::mutation_list::Mutation;
-use crate::invariant::{Violation, Invariant};
 use crate::active_mutation::ActiveMutation;
+use crate::campaign::{Campaign, Failure};
+use crate::invariant::{Invariant, Violation};
+use crate::mutation_list::Mutation;
 use crate::run::run;
 use crate::trace::Lines;
 
@@ -13,7 +13,7 @@ use crate::trace::Lines;
 #[derive(Clone, Debug)]
 pub struct Score {
     /// The mistake.
-    pub known: Mutation,
+    pub mutation: Mutation,
     /// How many worlds ran with the mistake.
     pub seeds: u64,
     /// The duration of the search.
@@ -30,14 +30,14 @@ pub enum Verdict {
         /// The seed.
         seed: u64,
         /// The law.
-        law: Invariant,
+        invariant: Invariant,
     },
     /// The seed breaks a law without the mistake too, so it proves nothing.
     FailsAnyway {
         /// The seed.
         seed: u64,
         /// The breach without the mistake.
-        breach: Violation,
+        violation: Violation,
     },
     /// All laws held.
     Missed,
@@ -46,19 +46,19 @@ pub enum Verdict {
 impl Score {
     /// Runs the worlds of `campaign` with the mistake until a law is broken.
     #[must_use]
-    pub fn of(known: Mutation, campaign: Campaign) -> Self {
+    pub fn of(mutation: Mutation, campaign: Campaign) -> Self {
         let limits = campaign.limits;
-        let sum = Campaign { planted: ActiveMutation::bug(known.bug), ..campaign }.run(|_| {});
+        let sum = Campaign { mutation: ActiveMutation::bug(mutation.bug), ..campaign }.run(|_| {});
         let broken = sum.failures.iter().find_map(|(seed, failure)| match failure {
-            Failure::Broke(breach) => Some((*seed, breach.law)),
+            Failure::Broke(violation) => Some((*seed, violation.invariant)),
             Failure::Differs { .. } => None,
         });
-        let verdict = broken.map_or(Verdict::Missed, |(seed, law)| {
-            match run(seed, &limits, ActiveMutation::default(), Lines::Dropped).breach {
-                None => Verdict::Caught { seed, law },
-                Some(breach) => Verdict::FailsAnyway { seed, breach },
+        let verdict = broken.map_or(Verdict::Missed, |(seed, invariant)| {
+            match run(seed, &limits, ActiveMutation::default(), Lines::Dropped).violation {
+                None => Verdict::Caught { seed, invariant },
+                Some(violation) => Verdict::FailsAnyway { seed, violation },
             }
         });
-        Self { known, seeds: sum.seeds, took: sum.took, verdict }
+        Self { mutation, seeds: sum.seeds, took: sum.took, verdict }
     }
 }

@@ -4,20 +4,20 @@ use std::collections::VecDeque;
 
 use blockraft_catalog::RecordedOutcome;
 use blockraft_node_core::member::write_machine::CompletedWrite;
-use blockraft_types::{LogIndex, Sequence, SessionId, RequestSequencer};
+use blockraft_types::{LogIndex, RequestSequencer, Sequence, SessionId};
 
-use crate::rng::SeededRng;
+use crate::client_operation::ClientOperation;
+use crate::environment::End;
 use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
-use crate::environment::End;
-use crate::client_operation::ClientOperation;
+use crate::rng::SeededRng;
 
 /// An open session of a client, with a single write under way at a time.
 ///
 /// Some answered writes are remembered, to be repeated.
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
-    turns: RequestSequencer,
+    sequencer: RequestSequencer,
     /// Oldest first. Only the newest write may lack an answer.
     writes: VecDeque<Write>,
     writes_max: usize,
@@ -32,8 +32,8 @@ struct Write {
     sequence: Sequence,
     wanted: ClientOperation,
     /// The highest index of any answer before the write's first request.
-    floor: LogIndex,
-    answer: Option<RecordedOutcome>,
+    min_index: LogIndex,
+    response: Option<RecordedOutcome>,
     /// Whether the write may have been carried out already.
     is_doubtful: bool,
 }
@@ -41,7 +41,13 @@ struct Write {
 impl Session {
     /// A new session whose client remembers at most `writes_max` writes.
     pub(crate) const fn new(id: SessionId, writes_max: usize) -> Self {
-        Self { turns: RequestSequencer::new(id), writes: VecDeque::new(), writes_max, asking: None, is_expired: false }
+        Self {
+            sequencer: RequestSequencer::new(id),
+            writes: VecDeque::new(),
+            writes_max,
+            asking: None,
+            is_expired: false,
+        }
     }
 
     pub(crate) const fn is_expired(&self) -> bool {
@@ -50,31 +56,31 @@ impl Session {
 
     /// Whether a write lacks an outcome that can still be learnt.
     pub(crate) fn is_open(&self) -> bool {
-        !self.is_expired && self.writes.back().is_some_and(|write| write.answer.is_none())
+        !self.is_expired && self.writes.back().is_some_and(|write| write.response.is_none())
     }
 
     /// Begins a write.
-    pub(crate) fn begin(&mut self, wanted: ClientOperation, floor: LogIndex) -> ClientOperation {
-        let sequence = self.turns.begin(1).expect("few are open at a time");
-        self.writes.push_back(Write { sequence, wanted, floor, answer: None, is_doubtful: false });
+    pub(crate) fn begin(&mut self, wanted: ClientOperation, min_index: LogIndex) -> ClientOperation {
+        let sequence = self.sequencer.begin(1).expect("few are open at a time");
+        self.writes.push_back(Write { sequence, wanted, min_index, response: None, is_doubtful: false });
         while self.writes_max < self.writes.len() {
-            self.writes.pop_front().into_iter().for_each(|oldest| self.turns.end(oldest.sequence));
+            self.writes.pop_front().into_iter().for_each(|oldest| self.sequencer.end(oldest.sequence));
         }
         self.ask(sequence)
     }
 
     /// Repeats the unanswered write, or else a drawn answered write.
-    pub(crate) fn again(&mut self, chance: &mut SeededRng) -> Option<ClientOperation> {
-        let open = self.writes.back().filter(|write| write.answer.is_none());
-        let place = chance.below(self.writes.len() as u64) as usize;
-        let sequence = open.or_else(|| self.writes.get(place))?.sequence;
+    pub(crate) fn again(&mut self, rng: &mut SeededRng) -> Option<ClientOperation> {
+        let open = self.writes.back().filter(|write| write.response.is_none());
+        let index = rng.below(self.writes.len() as u64) as usize;
+        let sequence = open.or_else(|| self.writes.get(index))?.sequence;
         Some(self.ask(sequence))
     }
 
     /// Gives up the unanswered write.
     pub(crate) fn give_up(&mut self) {
         if self.is_open() {
-            self.writes.pop_back().into_iter().for_each(|write| self.turns.end(write.sequence));
+            self.writes.pop_back().into_iter().for_each(|write| self.sequencer.end(write.sequence));
         }
     }
 
@@ -86,38 +92,38 @@ impl Session {
     fn ask(&mut self, sequence: Sequence) -> ClientOperation {
         self.asking = Some(sequence);
         let write = self.writes.iter().find(|write| write.sequence == sequence).expect("it is asked for still");
-        write.wanted.clone().in_turn(self.turns.turn(sequence))
+        write.wanted.clone().with_request_id(self.sequencer.request_id(sequence))
     }
 
     /// Judges the end of the current request: a write is carried out at most once, and later answers repeat the first.
     pub(crate) fn hear(&mut self, end: End, oracle: &Oracle) -> Verdict {
         let Some(asked) = self.asking.take() else { return Ok(()) };
-        let turn = self.turns.turn(asked);
+        let request_id = self.sequencer.request_id(asked);
         let Some(write) = self.writes.iter_mut().find(|write| write.sequence == asked) else { return Ok(()) };
-        let done = oracle.carried_out(&turn);
+        let done = oracle.carried_out(&request_id);
         match end {
             End::Written(CompletedWrite { settled, .. }) => {
                 demand(!self.is_expired, Invariant::AtMostOnce, || {
-                    format!("{turn:?} came to {settled:?} after its session was said to have expired")
+                    format!("{request_id:?} came to {settled:?} after its session was said to have expired")
                 })?;
-                let before = write.answer.or(done);
+                let before = write.response.or(done);
                 demand(before == Some(settled) && done == before, Invariant::AtMostOnce, || {
-                    format!("{turn:?} was answered with {settled:?}, and came to {before:?}")
+                    format!("{request_id:?} was answered with {settled:?}, and came to {before:?}")
                 })?;
-                demand(write.floor < settled.position.index, Invariant::WritesAreTrue, || {
-                    format!("{turn:?} came to {settled:?}, and {} was acknowledged before", write.floor)
+                demand(write.min_index < settled.position.index, Invariant::WritesAreTrue, || {
+                    format!("{request_id:?} came to {settled:?}, and {} was acknowledged before", write.min_index)
                 })?;
-                write.answer = Some(settled);
+                write.response = Some(settled);
             }
-            End::Answered(position) => {
-                let what = format!("{turn:?} was answered as of {position:?}, without a command in the log");
+            End::Responded(position) => {
+                let what = format!("{request_id:?} was answered as of {position:?}, without a command in the log");
                 return Err((Invariant::WritesAreTrue, what));
             }
-            End::Unknown => write.is_doubtful |= write.answer.is_none(),
+            End::Unknown => write.is_doubtful |= write.response.is_none(),
             End::NothingHappened | End::Expired => {
-                let may_be_done = write.is_doubtful || write.answer.is_some();
+                let may_be_done = write.is_doubtful || write.response.is_some();
                 demand(may_be_done || done.is_none(), Invariant::NotProposedNeverHappens, || {
-                    format!("{turn:?} ended {end:?}, and came to {done:?}")
+                    format!("{request_id:?} ended {end:?}, and came to {done:?}")
                 })?;
                 self.is_expired |= end == End::Expired;
             }

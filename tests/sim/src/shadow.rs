@@ -74,9 +74,9 @@ pub(crate) struct Change {
 }
 
 impl Shadows {
-    pub(crate) fn new(places: usize, genesis: Membership) -> Self {
+    pub(crate) fn new(node_slots: usize, genesis: Membership) -> Self {
         Self {
-            members: vec![Shadow::default(); places],
+            members: vec![Shadow::default(); node_slots],
             entries: BTreeMap::new(),
             genesis,
             announced: BTreeMap::new(),
@@ -94,7 +94,7 @@ impl Shadows {
     ) -> Result<(Change, Truncation), (Invariant, String)> {
         let mut links = Vec::with_capacity(batch.entries.len());
         for entry in &batch.entries {
-            self.judge(node, entry, &has)?;
+            self.check(node, entry, &has)?;
             links.push(Link { position: entry.head.position, chain: entry.head.chain });
         }
         let change = Change { hard_state: batch.hard_state, truncate_from: batch.truncate_from, links };
@@ -114,7 +114,7 @@ impl Shadows {
         Ok((change, truncation))
     }
 
-    fn judge(&mut self, node: usize, entry: &Entry, has: impl Fn(&Multihash) -> bool) -> Verdict {
+    fn check(&mut self, node: usize, entry: &Entry, has: impl Fn(&Multihash) -> bool) -> Verdict {
         let position = entry.head.position;
         let known = self.entries.entry((position.index, position.term)).or_insert_with(|| Known::of(entry));
         demand(known.chain == entry.head.chain, Invariant::LogMatching, || {
@@ -181,17 +181,17 @@ impl Shadows {
 
     /// The member with a remembered log, if any.
     pub(crate) fn remembered(&self) -> Option<usize> {
-        self.remembered.as_ref().map(|(place, _)| *place)
+        self.remembered.as_ref().map(|(node_index, _)| *node_index)
     }
 
     /// Drops the remembered log of a node.
     pub(crate) fn forget_remembered(&mut self, node: usize) {
-        self.remembered.take_if(|(place, _)| *place == node);
+        self.remembered.take_if(|(node_index, _)| *node_index == node);
     }
 
     /// Returns the disk to the remembered log, except for term and vote; returns whether entries were lost.
     pub(crate) fn lose_tail(&mut self, node: usize) -> bool {
-        let Some((_, older)) = self.remembered.take_if(|(place, _)| *place == node) else { return false };
+        let Some((_, older)) = self.remembered.take_if(|(node_index, _)| *node_index == node) else { return false };
         let member = &mut self.members[node];
         if older.durable.last() == member.durable.last() {
             return false;
@@ -275,11 +275,11 @@ impl Shadows {
     /// vote before.
     pub(crate) fn holders(&self, position: Position, chain: ChainDigest) -> Vec<NodeId> {
         let wanted = Some(Link { position, chain });
-        let holds = |place: &usize| {
-            let Shadow { durable, forgotten, .. } = &self.members[*place];
+        let holds = |node_index: &usize| {
+            let Shadow { durable, forgotten, .. } = &self.members[*node_index];
             at(durable, position.index) == wanted || at(forgotten, position.index) == wanted
         };
-        (0..self.members.len()).filter(holds).map(|place| NodeId(place as u64 + 1)).collect()
+        (0..self.members.len()).filter(holds).map(|node_index| NodeId(node_index as u64 + 1)).collect()
     }
 
     /// Whether a quorum holds the entry durably.
@@ -354,8 +354,8 @@ impl Shadows {
 
     /// The leader's durable entry at `index`, as long as the leader's durable term is `term`.
     fn of_leader(&self, term: Term, leader: NodeId, index: LogIndex) -> Option<Link> {
-        let place = self.leaders.get(&term).copied().filter(|place| *place as u64 + 1 == leader.0)?;
-        let member = self.members.get(place).filter(|member| member.hard_state.term == term)?;
+        let node_index = self.leaders.get(&term).copied().filter(|node_index| *node_index as u64 + 1 == leader.0)?;
+        let member = self.members.get(node_index).filter(|member| member.hard_state.term == term)?;
         at(&member.durable, index)
     }
 
@@ -371,7 +371,8 @@ impl Shadows {
             }
             _ => false,
         };
-        let broken = |what: &str| (Invariant::PromisesAreDurable, format!("node {me} sends {message:?} to {to}, but {what}"));
+        let broken =
+            |what: &str| (Invariant::PromisesAreDurable, format!("node {me} sends {message:?} to {to}, but {what}"));
         if !is_prevote && durable_term < message.term() {
             return Err(broken("its durable term is lower"));
         }
@@ -450,7 +451,7 @@ fn links(committed: &[(Position, ChainDigest)]) -> Vec<Link> {
 }
 
 fn at(log: &[Link], index: LogIndex) -> Option<Link> {
-    (index.0 as usize).checked_sub(1).and_then(|place| log.get(place)).copied()
+    (index.0 as usize).checked_sub(1).and_then(|node_index| log.get(node_index)).copied()
 }
 
 impl Known {

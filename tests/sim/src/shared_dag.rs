@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{
-    Command, DagCommand, Label, DagLinks, Names, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection,
-    DagNodeId,
+    Command, DagCommand, DagLinks, DagNodeId, Label, Names, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot,
+    PinSelection,
 };
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_types::LogIndex;
@@ -22,57 +22,56 @@ pub(crate) struct SharedDag {
 impl SharedDag {
     /// The graph in use after so many entries. Graphs change, so that blocks are missing again.
     pub(crate) fn after(entries: usize) -> Self {
-        let leaf = Block::hash(HashCode::Sha2_256, format!("leaf of graph {}", entries / ENTRIES_PER_GRAPH));
+        let leaf = Block::hash(HashCode::Sha2_256, format!("leaf of graph {}", entries / ENTRIES_PER_DAG));
         Self { root: file_above(&[DagNodeId { multihash: *leaf.multihash(), codec: Codec::RAW }]), leaf }
     }
 
-    pub(crate) fn vertex(&self) -> DagNodeId {
+    pub(crate) fn dag_node(&self) -> DagNodeId {
         DagNodeId { multihash: *self.root.multihash(), codec: Codec::DAG_PB }
     }
 
     pub(crate) fn link(&self) -> Command {
-        Command::Link { parent: self.vertex(), links: self.links() }
+        Command::Link { parent: self.dag_node(), links: self.links() }
     }
 
     fn links(&self) -> DagLinks {
         DagLinks::new([DagNodeId { multihash: *self.leaf.multihash(), codec: Codec::RAW }]).unwrap_or_default()
     }
 
-    pub(crate) fn collection(&self) -> DagCommand {
+    pub(crate) fn gc(&self) -> DagCommand {
         let names = Names::new(vec![*self.root.multihash(), *self.leaf.multihash()]).unwrap_or_default();
         DagCommand::CollectOlder { names, before: LogIndex(u64::MAX) }
     }
 
-    pub(crate) fn draw_pin(&self, chance: &mut SeededRng) -> NewPin {
-        let note = chance.permille(150).then(|| (draw_label(chance), draw_label(chance)));
+    pub(crate) fn draw_pin(&self, rng: &mut SeededRng) -> NewPin {
+        let note = rng.permille(150).then(|| (draw_label(rng), draw_label(rng)));
         let notes = Notes::new(note.into_iter().collect()).unwrap_or_default();
-        let mut pin = NewPin::new(self.draw_root(chance), draw_mode(chance), draw_label(chance), notes);
-        (pin.is_exact, pin.is_exclusive, pin.waits) =
-            (chance.permille(500), chance.permille(400), chance.permille(100));
+        let mut pin = NewPin::new(self.draw_root(rng), draw_mode(rng), draw_label(rng), notes);
+        (pin.is_exact, pin.is_exclusive, pin.waits) = (rng.permille(500), rng.permille(400), rng.permille(100));
         pin
     }
 
-    pub(crate) fn draw_removal(&self, chance: &mut SeededRng) -> PinSelection {
-        let modes = [PinModes::Only(draw_mode(chance)), PinModes::Widest, PinModes::DirectUnlessRecursive];
-        let modes = chance.pick(&modes).filter(|_| chance.permille(600)).unwrap_or(PinModes::Both);
-        let names = match chance.below(6) {
+    pub(crate) fn draw_removal(&self, rng: &mut SeededRng) -> PinSelection {
+        let modes = [PinModes::Only(draw_mode(rng)), PinModes::Widest, PinModes::DirectUnlessRecursive];
+        let modes = rng.pick(&modes).filter(|_| rng.permille(600)).unwrap_or(PinModes::Both);
+        let names = match rng.below(6) {
             0 => PinNames::Named,
-            1 | 2 => PinNames::Only(draw_label(chance)),
+            1 | 2 => PinNames::Only(draw_label(rng)),
             _ => PinNames::All,
         };
-        let mut selection = PinSelection::new(self.draw_root(chance), modes, names);
-        selection.successor = chance.permille(150).then(|| self.draw_root(chance));
+        let mut selection = PinSelection::new(self.draw_root(rng), modes, names);
+        selection.successor = rng.permille(150).then(|| self.draw_root(rng));
         selection
     }
 
-    fn draw_root(&self, chance: &mut SeededRng) -> PinRoot {
-        let vertex = self.vertex();
-        let cid = match chance.below(10) {
+    fn draw_root(&self, rng: &mut SeededRng) -> PinRoot {
+        let dag_node = self.dag_node();
+        let cid = match rng.below(10) {
             0 => None,
-            1 | 2 => Some(Cid::v1(vertex.codec, vertex.multihash)),
-            _ => Cid::v0(vertex.multihash).ok(),
+            1 | 2 => Some(Cid::v1(dag_node.codec, dag_node.multihash)),
+            _ => Cid::v0(dag_node.multihash).ok(),
         };
-        cid.as_ref().and_then(PinRoot::of).unwrap_or(PinRoot::any(vertex))
+        cid.as_ref().and_then(PinRoot::of).unwrap_or(PinRoot::any(dag_node))
     }
 }
 
@@ -83,12 +82,12 @@ pub(crate) fn file_above(parts: &[DagNodeId]) -> Block {
     Block::hash(HashCode::Sha2_256, PbNode { links, data: Some([kind, part_sizes].concat().into()) }.encode())
 }
 
-fn draw_mode(chance: &mut SeededRng) -> PinMode {
-    if chance.permille(150) { PinMode::Direct } else { PinMode::Recursive }
+fn draw_mode(rng: &mut SeededRng) -> PinMode {
+    if rng.permille(150) { PinMode::Direct } else { PinMode::Recursive }
 }
 
-fn draw_label(chance: &mut SeededRng) -> Label {
-    Label::new(if chance.permille(150) { "a" } else { "" }).unwrap_or_default()
+fn draw_label(rng: &mut SeededRng) -> Label {
+    Label::new(if rng.permille(150) { "a" } else { "" }).unwrap_or_default()
 }
 
-const ENTRIES_PER_GRAPH: usize = 50;
+const ENTRIES_PER_DAG: usize = 50;

@@ -9,12 +9,12 @@ mod compare;
 mod far_bucket;
 mod jobs;
 mod kind;
-mod slow_links;
 mod pairs;
 pub(crate) mod process_table;
 mod rafts;
 mod row;
 mod samples;
+mod slow_links;
 mod stage;
 pub(crate) mod subcommand;
 mod svg;
@@ -174,8 +174,8 @@ impl Bench {
     fn programs(&self, workspace: &Workspace) -> Result<Programs> {
         let needs_node = Part::value_variants().iter().any(|part| *part != Part::BlockStore && self.wants(*part));
         let programs = match &self.choice.programs {
-            Some(folder) if !needs_node => {
-                let load = folder.join("blockraft-load");
+            Some(directory) if !needs_node => {
+                let load = directory.join("blockraft-load");
                 let load = load.canonicalize().with_context(|| format!("can't find {}", load.display()))?;
                 Programs { blockraft: load.with_file_name("blockraft"), load }
             }

@@ -14,7 +14,6 @@
 pub(crate) mod kit;
 
 mod adoption;
-mod response;
 mod browser;
 mod cases;
 mod client;
@@ -22,17 +21,18 @@ mod compare;
 mod daemon;
 mod denylist_case;
 mod denylists;
-mod mfs;
 pub(crate) mod kubo;
 pub(crate) mod lineup;
 #[cfg(test)]
 mod manual;
+mod mfs;
 pub(crate) mod nginx;
 mod options;
 mod page;
 mod promtool;
 mod read_back;
 mod registry;
+mod response;
 mod row;
 pub(crate) mod rpc;
 mod runtimes;
@@ -55,7 +55,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{ArgGroup, Args};
-use xtask::live::members::{NodeRoles, Members};
+use xtask::live::members::{Members, NodeRoles};
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::workspace::Workspace;
@@ -65,10 +65,10 @@ use crate::clients::browser::Browser;
 use crate::clients::client::Task;
 use crate::clients::compare::Comparison;
 use crate::clients::denylists::Denylists;
-use crate::clients::mfs::MfsChecks;
 use crate::clients::kit::{Dependencies, Kit, WRONG_CID};
 use crate::clients::kubo::{Kubo, LACKING};
 use crate::clients::lineup::{CAR_READER, Installed, Lineup, or_skip};
+use crate::clients::mfs::MfsChecks;
 use crate::clients::page::Page;
 use crate::clients::row::{Row, table};
 use crate::clients::sample::Sample;
@@ -182,10 +182,10 @@ impl Clients {
         &self,
         workspace: &Workspace,
         programs: &Programs,
-        folder: &Path,
+        directory: &Path,
         rows: &mut Vec<Row>,
     ) -> Result<()> {
-        let kit = Kit::copy(workspace, "tests/clients/rpc", &folder.join("scripts"))?;
+        let kit = Kit::copy(workspace, "tests/clients/rpc", &directory.join("scripts"))?;
         if self.control.is_some() {
             kit.expect_a_wrong_cid()?;
         }
@@ -195,89 +195,101 @@ impl Clients {
                 kit.install_python(Dependencies::Included).map(drop)
             }),
             promtool: stage::timed("installing promtool", tools::promtool),
-            browser: Browser::install(workspace, &folder.join("browser")),
+            browser: Browser::install(workspace, &directory.join("browser")),
         })?;
         for line in &lineup.skipped {
             println!("{line}");
         }
         stage::timed("clients, promtool and browser", || {
-            with_cluster(programs, folder, |members| {
-                play(members, &kit, &lineup, folder, rows)?;
-                watch(programs, members, &lineup, &self.page, workspace, folder, rows)
+            with_cluster(programs, directory, |members| {
+                play(members, &kit, &lineup, directory, rows)?;
+                watch(programs, members, &lineup, &self.page, workspace, directory, rows)
             })
         })?;
         if let Some(browser) = &lineup.browser {
-            rows.extend(page::behind_nginx(workspace, programs, browser, &folder.join("https"))?);
+            rows.extend(page::behind_nginx(workspace, programs, browser, &directory.join("https"))?);
         }
         Ok(())
     }
 
-    fn run_page(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
-        let browser = Browser::install(workspace, &folder.join("browser"))?;
-        with_cluster(programs, folder, |members| {
-            use_page(programs, members, &browser, &self.page, folder).map(|row| rows.push(row))
+    fn run_page(
+        &self,
+        workspace: &Workspace,
+        programs: &Programs,
+        directory: &Path,
+        rows: &mut Vec<Row>,
+    ) -> Result<()> {
+        let browser = Browser::install(workspace, &directory.join("browser"))?;
+        with_cluster(programs, directory, |members| {
+            use_page(programs, members, &browser, &self.page, directory).map(|row| rows.push(row))
         })?;
-        rows.extend(page::behind_nginx(workspace, programs, &browser, &folder.join("https"))?);
+        rows.extend(page::behind_nginx(workspace, programs, &browser, &directory.join("https"))?);
         Ok(())
     }
 
-    fn run_kubo(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
-        let Some(kubo) = stage::timed("installing Kubo", || Kubo::prepare(&folder.join("kubo")))? else {
+    fn run_kubo(
+        &self,
+        workspace: &Workspace,
+        programs: &Programs,
+        directory: &Path,
+        rows: &mut Vec<Row>,
+    ) -> Result<()> {
+        let Some(kubo) = stage::timed("installing Kubo", || Kubo::prepare(&directory.join("kubo")))? else {
             ensure!(self.checks_all(), "{LACKING}");
             println!("skipped: {LACKING}");
             return Ok(());
         };
         if self.checks_all() || self.compare {
             let comparison = Comparison { only: self.only.as_deref(), control: self.control.is_some() };
-            let check = || comparison.check(workspace, programs, &kubo, &folder.join("comparison"));
+            let check = || comparison.check(workspace, programs, &kubo, &directory.join("comparison"));
             let ended = stage::timed("table of cases", || Ended::of(check));
-            rows.push(Row { scenario: "table of cases", client: "Kubo", place: 0, ended });
+            rows.push(Row { scenario: "table of cases", client: "Kubo", node_index: 0, ended });
         }
         if self.checks_all() || self.folders.alone {
-            let sequences = || self.folders.check_sequences(programs, folder, self.control.is_some());
+            let sequences = || self.folders.check_sequences(programs, directory, self.control.is_some());
             rows.push(stage::timed("MFS sequences", sequences));
         }
         if self.checks_all() || self.denylists.only_denylists {
-            let check = || self.denylists.check(programs, &folder.join("denylists"), self.control.is_some());
+            let check = || self.denylists.check(programs, &directory.join("denylists"), self.control.is_some());
             let ended = stage::timed("denylists", || Ended::of(check));
-            rows.push(Row { scenario: "generated denylists", client: "Kubo", place: 0, ended });
+            rows.push(Row { scenario: "generated denylists", client: "Kubo", node_index: 0, ended });
         }
         if self.checks_all() || self.swarm.swarm {
             let sizes = self.swarm.sizes(self.file_mib);
             let needs_clients = self.only.is_some() || self.control.is_some();
             let plan =
-                Plan { workspace, programs, folder: folder.join("swarm"), sizes, control: self.control, needs_clients };
+                Plan { workspace, programs, dir: directory.join("swarm"), sizes, control: self.control, needs_clients };
             stage::timed("swarm", || self.swarm.check(&plan, self.only.as_deref(), rows))?;
         }
         if self.compare || self.folders.alone || self.denylists.only_denylists || self.swarm.swarm {
             return Ok(());
         }
         if self.checks_all() {
-            let check = || self.adoption.check(workspace, &self.choice, &folder.join("adoption"));
+            let check = || self.adoption.check(workspace, &self.choice, &directory.join("adoption"));
             let ended = stage::timed("adoption", || Ended::of(check));
-            rows.push(Row { scenario: "adopting a blocks directory", client: "Kubo", place: 0, ended });
+            rows.push(Row { scenario: "adopting a blocks directory", client: "Kubo", node_index: 0, ended });
         }
         let ended = Ended::of(|| options::check(workspace, &kubo));
-        rows.push(Row { scenario: "table of options", client: "Kubo", place: 0, ended });
+        rows.push(Row { scenario: "table of options", client: "Kubo", node_index: 0, ended });
         let program = stage::timed("installing nginx", tools::nginx);
         if let Some(program) = if self.kubo { Some(program?) } else { or_skip(program, "the nginx test")? } {
-            let check = || nginx::check(workspace, programs, &kubo, &program, &folder.join("nginx"));
+            let check = || nginx::check(workspace, programs, &kubo, &program, &directory.join("nginx"));
             let ended = stage::timed("nginx", || Ended::of(check));
-            rows.push(Row { scenario: "behind nginx", client: "Kubo and curl", place: 0, ended });
+            rows.push(Row { scenario: "behind nginx", client: "Kubo and curl", node_index: 0, ended });
         }
-        stage::timed("uploads", || self.run_uploads(programs, &kubo, folder, rows))
+        stage::timed("uploads", || self.run_uploads(programs, &kubo, directory, rows))
     }
 
-    fn run_uploads(&self, programs: &Programs, kubo: &Kubo, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
-        let samples = self.samples(kubo, folder)?;
-        let cluster = folder.join("upload");
+    fn run_uploads(&self, programs: &Programs, kubo: &Kubo, directory: &Path, rows: &mut Vec<Row>) -> Result<()> {
+        let samples = self.samples(kubo, directory)?;
+        let cluster = directory.join("upload");
         for round in 1..=self.rounds.get() {
             for (scenario, sample) in &samples {
                 let mut members = Members::open(programs, &cluster, "")?;
                 let cast = members.cast()?;
                 let ended = Ended::of(|| upload::check(&mut members, cast, kubo, sample, round, &cluster.join("copy")));
                 println!("round {round}, {scenario}: {}", ended.failure.as_deref().unwrap_or("ok"));
-                rows.push(Row { scenario, client: "Kubo", place: cast.own, ended });
+                rows.push(Row { scenario, client: "Kubo", node_index: cast.own, ended });
                 drop(members);
                 fs::remove_dir_all(&cluster).with_context(|| format!("can't remove {}", cluster.display()))?;
             }
@@ -286,24 +298,24 @@ impl Clients {
     }
 
     /// The uploads of a round, by scenario.
-    fn samples(&self, kubo: &Kubo, folder: &Path) -> Result<[(&'static str, Sample); 2]> {
+    fn samples(&self, kubo: &Kubo, directory: &Path) -> Result<[(&'static str, Sample); 2]> {
         let mut tree = match &self.tree {
             Some(tree) => Sample::of(kubo, tree)?,
             None if self.kubo => Sample::crate_sources(kubo)?,
-            None => Sample::small_tree(kubo, &folder.join("tree"))?,
+            None => Sample::small_tree(kubo, &directory.join("tree"))?,
         };
         if self.control.is_some() {
             WRONG_CID.clone_into(&mut tree.cid);
         }
         let mib = if self.kubo { self.file_mib.get() } else { SMALL_FILE_MIB };
-        let file = Sample::random_file(kubo, &folder.join("file"), mib)?;
+        let file = Sample::random_file(kubo, &directory.join("file"), mib)?;
         Ok([("adding a tree, leader killed", tree), ("adding a file, leader killed", file)])
     }
 }
 
 /// Runs `scripts` against a new cluster, and fails if a node crashed meanwhile.
-fn with_cluster(programs: &Programs, folder: &Path, scripts: impl FnOnce(&mut Members) -> Result<()>) -> Result<()> {
-    let mut members = Members::open(programs, &folder.join("cluster"), "")?;
+fn with_cluster(programs: &Programs, directory: &Path, scripts: impl FnOnce(&mut Members) -> Result<()>) -> Result<()> {
+    let mut members = Members::open(programs, &directory.join("cluster"), "")?;
     let played = scripts(&mut members);
     let mut failures = members.fallen();
     failures.extend(played.err().map(|error| format!("{error:#}")));
@@ -312,34 +324,39 @@ fn with_cluster(programs: &Programs, folder: &Path, scripts: impl FnOnce(&mut Me
 }
 
 /// Runs all scripts one after another, since each removes all blocks without a pin.
-fn play(members: &mut Members, kit: &Kit, lineup: &Lineup, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
-    for (place, client) in lineup.clients.iter().enumerate() {
+fn play(members: &mut Members, kit: &Kit, lineup: &Lineup, directory: &Path, rows: &mut Vec<Row>) -> Result<()> {
+    for (index, client) in lineup.clients.iter().enumerate() {
         let mut command = client.command(kit, Task::UseAll);
-        command.arg(members.api(place)?);
+        command.arg(members.api(index)?);
         let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
-        rows.push(Row { scenario: "all calls", client: client.name(), place, ended });
+        rows.push(Row { scenario: "all calls", client: client.name(), node_index: index, ended });
     }
     for client in &lineup.clients {
         let cast = members.cast()?;
         let mut command = client.command(kit, Task::UseAll);
         command.arg(members.api(cast.own)?);
         let ended = run_and_kill(members, cast, command, 1, SCRIPT_TIME_MAX)?;
-        rows.push(Row { scenario: "all calls, leader killed", client: client.name(), place: cast.own, ended });
+        rows.push(Row { scenario: "all calls, leader killed", client: client.name(), node_index: cast.own, ended });
         members.recover()?;
 
         let cast = members.cast()?;
-        let list = folder.join(format!("{}.jsonl", client.name()));
+        let list = directory.join(format!("{}.jsonl", client.name()));
         let mut command = client.command(kit, Task::Store);
         command.arg(members.api(cast.own)?).arg(&list);
         let ended = run_and_kill(members, cast, command, ROUNDS_BEFORE, SCRIPT_TIME_MAX)?;
-        rows.push(Row { scenario: "storing, leader killed", client: client.name(), place: cast.own, ended });
+        rows.push(Row { scenario: "storing, leader killed", client: client.name(), node_index: cast.own, ended });
         let gateway = members.gateway_address(cast.other)?;
         let ended = Ended::of(|| read_back::check(gateway, &list));
-        rows.push(Row { scenario: "reading back all that was stored", client: "gateway", place: cast.other, ended });
+        rows.push(Row {
+            scenario: "reading back all that was stored",
+            client: "gateway",
+            node_index: cast.other,
+            ended,
+        });
         if lineup.has_car_reader {
             let command = client::read_cars(kit, &members.gateway(cast.other)?, &list);
             let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
-            rows.push(Row { scenario: "reading back as CAR files", client: CAR_READER, place: cast.other, ended });
+            rows.push(Row { scenario: "reading back as CAR files", client: CAR_READER, node_index: cast.other, ended });
         }
         members.recover()?;
     }
@@ -353,34 +370,46 @@ fn watch(
     lineup: &Lineup,
     page: &Page,
     workspace: &Workspace,
-    folder: &Path,
+    directory: &Path,
     rows: &mut Vec<Row>,
 ) -> Result<()> {
     let cast = members.cast()?;
     if let Some(program) = &lineup.promtool {
         let api = members.api_address(cast.leader)?;
-        let ended = Ended::of(|| promtool::check(workspace, program, api, folder));
-        rows.push(Row { scenario: "metrics and alert rules", client: "promtool", place: cast.leader, ended });
+        let ended = Ended::of(|| promtool::check(workspace, program, api, directory));
+        rows.push(Row { scenario: "metrics and alert rules", client: "promtool", node_index: cast.leader, ended });
     }
     let Some(browser) = &lineup.browser else { return Ok(()) };
     let mut command = browser.script("site.js");
     command.arg(members.api(cast.own)?).arg(members.gateway(cast.other)?);
-    command.arg(&browser.chromium).arg(folder.join("site"));
+    command.arg(&browser.chromium).arg(directory.join("site"));
     let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
-    rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", place: cast.own, ended });
-    rows.push(use_page(programs, members, browser, page, folder)?);
+    rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", node_index: cast.own, ended });
+    rows.push(use_page(programs, members, browser, page, directory)?);
     Ok(())
 }
 
-fn use_page(programs: &Programs, members: &mut Members, browser: &Browser, page: &Page, folder: &Path) -> Result<Row> {
-    let (mut command, cast) = (page.script(programs, members, browser, folder)?, members.cast()?);
-    command.arg(members.api(cast.own)?).arg(&browser.chromium).arg(folder.join("page"));
+fn use_page(
+    programs: &Programs,
+    members: &mut Members,
+    browser: &Browser,
+    page: &Page,
+    directory: &Path,
+) -> Result<Row> {
+    let (mut command, cast) = (page.script(programs, members, browser, directory)?, members.cast()?);
+    command.arg(members.api(cast.own)?).arg(&browser.chromium).arg(directory.join("page"));
     let ended = run_and_kill(members, cast, command, 1, page.time_max())?;
-    Ok(Row { scenario: "web page, leader killed", client: "Chromium", place: cast.own, ended })
+    Ok(Row { scenario: "web page, leader killed", client: "Chromium", node_index: cast.own, ended })
 }
 
 /// Runs a script, and kills the leader after `before` steps of the script.
-fn run_and_kill(members: &mut Members, cast: NodeRoles, command: Command, before: usize, limit: Duration) -> Result<Ended> {
+fn run_and_kill(
+    members: &mut Members,
+    cast: NodeRoles,
+    command: Command,
+    before: usize,
+    limit: Duration,
+) -> Result<Ended> {
     let mut done = 0;
     let mut ended = script::run(command, limit, |line| {
         done += usize::from(line.starts_with(STEP_DONE));

@@ -14,16 +14,15 @@
 
 mod blocks;
 mod bucket;
-mod membership_costs;
 mod control;
-mod membership_plan;
-pub(crate) mod rng;
 mod disasters;
 mod faults;
 mod features;
 pub(crate) mod files;
 pub(crate) mod key_value;
 mod links;
+mod membership_costs;
+mod membership_plan;
 pub(crate) mod model;
 mod nemesis;
 mod operator;
@@ -31,6 +30,7 @@ mod outcome;
 mod plan;
 mod prefix;
 mod raft_program;
+pub(crate) mod rng;
 mod schedule;
 mod server_program;
 mod stage;
@@ -57,10 +57,10 @@ use xtask::workspace::Workspace;
 use crate::cluster::blocks::Blocks;
 use crate::cluster::bucket::BucketRun;
 use crate::cluster::control::Control;
-use crate::cluster::membership_plan::MembershipPlan;
 use crate::cluster::faults::Fault;
 use crate::cluster::key_value::KeyValueRun;
 use crate::cluster::key_value::protocol::Protocol;
+use crate::cluster::membership_plan::MembershipPlan;
 use crate::cluster::model::clients::Clients;
 use crate::cluster::model::run_state::RunState;
 use crate::cluster::nemesis::Nemesis;
@@ -172,8 +172,8 @@ impl Cluster {
         if self.of_example.key_value {
             let program = key_value::program(workspace, &self.choice, "key_value")?;
             let scratch = Scratch::claim(self.dir.as_deref(), "key-value")?;
-            return key_value::run(&program, scratch, self.seed, |folder| {
-                self.of_example.play(&program, folder, self.seed, self.time())
+            return key_value::run(&program, scratch, self.seed, |directory| {
+                self.of_example.play(&program, directory, self.seed, self.time())
             });
         }
         if let Some(program) = &self.raft_program {
@@ -203,18 +203,18 @@ impl Cluster {
         if self.with_bucket.bucket && self.selection.is_empty() && self.old.is_none() && sizes == Default::default() {
             return self.run_with_bucket(programs, scratch);
         }
-        let (folder, program) = (scratch.path().join("cluster"), programs.blockraft.clone());
+        let (directory, program) = (scratch.path().join("cluster"), programs.blockraft.clone());
         let (nodes, clients, seconds) = (self.nodes(), self.clients(&plan), self.time().as_secs());
-        println!("{nodes} nodes, {clients} clients, seed {}, {seconds} s; {}", self.seed, folder.display());
+        println!("{nodes} nodes, {clients} clients, seed {}, {seconds} s; {}", self.seed, directory.display());
         if plan.load == Load::Model {
             println!("{}", plan.options());
         }
         let server = s3_server(&plan, scratch.path())?;
-        let mut members = self.form(programs, &folder, plan.load)?;
+        let mut members = self.form(programs, &directory, plan.load)?;
         if let Some(library) = preload {
             members.preload(library);
         }
-        let mut stage = Stage::new(members, self.equipment(&plan, server.as_ref()))?;
+        let mut stage = Stage::new(members, self.setup(&plan, server.as_ref()))?;
         let mut outcome = Outcome::default();
         if let Err(error) = self.play(&plan, &mut stage, program, &mut outcome) {
             outcome.fallen.push(format!("{error:#}"));
@@ -223,7 +223,7 @@ impl Cluster {
         outcome.panics = stage.said("panicked at");
         outcome.violations.extend(stage.alarms());
         outcome.snapshots = stage.said("installed_snapshot").len();
-        if plan.pattern == Pattern::Course && outcome.snapshots == 0 {
+        if plan.pattern == Pattern::MembershipChanges && outcome.snapshots == 0 {
             outcome.fallen.push("whoever joined needed no snapshot: fewer --log-entries would change that".to_owned());
         }
         // The disks may explain a failure, so their files stay, except for thin disks; the mounts go.
@@ -265,7 +265,7 @@ impl Cluster {
             skips_flush,
         };
         let scratch = Scratch::claim(self.dir.as_deref(), "raft-program")?;
-        key_value::run(&run.program, scratch, self.seed, |folder| run.play(folder))
+        key_value::run(&run.program, scratch, self.seed, |directory| run.play(directory))
     }
 
     /// The library that disables syncs, if the control asks for it.
@@ -275,24 +275,24 @@ impl Cluster {
     }
 
     fn run_with_bucket(&self, programs: Programs, scratch: Scratch) -> Result<()> {
-        let (folder, program) = (scratch.path().join("cluster"), programs.blockraft.clone());
-        println!("3 nodes with a bucket, seed {}; {}", self.seed, folder.display());
-        let judged = self.with_bucket.run(&mut self.form(programs, &folder, Load::Blocks)?, &program, self.seed);
-        if judged.is_err() {
+        let (directory, program) = (scratch.path().join("cluster"), programs.blockraft.clone());
+        println!("3 nodes with a bucket, seed {}; {}", self.seed, directory.display());
+        let checked = self.with_bucket.run(&mut self.form(programs, &directory, Load::Blocks)?, &program, self.seed);
+        if checked.is_err() {
             println!("Kept: {} (logs, data, the server's objects)", scratch.keep()?.display());
         }
-        judged
+        checked
     }
 
-    fn form(&self, programs: Programs, folder: &Path, load: Load) -> Result<Members> {
+    fn form(&self, programs: Programs, directory: &Path, load: Load) -> Result<Members> {
         let mut members = match &self.old {
             Some(old) if load != Load::Blocks => {
                 let old = Programs::inside(&old.canonicalize().context("can't find the folder of --old")?)?;
-                let mut members = Members::form(&old, folder, self.nodes(), Lifetime::Ours)?;
+                let mut members = Members::form(&old, directory, self.nodes(), Lifetime::Ours)?;
                 members.plan_upgrade(programs)?;
                 members
             }
-            _ => Members::form(&programs, folder, self.nodes(), Lifetime::Ours)?,
+            _ => Members::form(&programs, directory, self.nodes(), Lifetime::Ours)?,
         };
         if let (Some(old), Load::Blocks) = (&self.old, load) {
             Upgrade::mix(old, &mut members, self.seed)?;
@@ -307,9 +307,11 @@ impl Cluster {
         Ok(members)
     }
 
-    fn equipment(&self, plan: &Plan, server: Option<&Server>) -> NodeSetup {
+    fn setup(&self, plan: &Plan, server: Option<&Server>) -> NodeSetup {
         let (mut settings, entries) = match plan.load {
-            Load::Blocks => (String::new(), (plan.pattern == Pattern::Course).then_some(MEMBERS_LOG_ENTRIES)),
+            Load::Blocks => {
+                (String::new(), (plan.pattern == Pattern::MembershipChanges).then_some(MEMBERS_LOG_ENTRIES))
+            }
             Load::Model => (plan.features.iter().map(|feature| feature.settings).collect(), Some(MODEL_LOG_ENTRIES)),
         };
         // These features create tokens, which are enforced, while the model's other clients send none.
@@ -336,7 +338,7 @@ impl Cluster {
         stage.members.start_all()?;
         stage.members.level(LEVEL_TIME_MAX)?;
         if self.server_program.is_some() {
-            let logs = (0..self.nodes()).map(|place| fs::read(stage.members.log(place)).unwrap_or_default());
+            let logs = (0..self.nodes()).map(|index| fs::read(stage.members.log(index)).unwrap_or_default());
             let logs: Vec<String> = logs.map(|log| String::from_utf8_lossy(&log).into_owned()).collect();
             println!("{}", server_program::describe(&logs)?);
         }
@@ -344,7 +346,7 @@ impl Cluster {
         stage.disks.values().try_for_each(Disk::sync)?;
         let mut workload = self.workload(plan, stage, program)?;
         let mut upgrade = Upgrade::begin(&stage.members, self.time());
-        let mut nemesis = self.nemesis(plan, workload.world());
+        let mut nemesis = self.nemesis(plan, workload.run_state());
         loop {
             match workload.watch(TICK, outcome) {
                 Progress::Ended => break,
@@ -363,7 +365,7 @@ impl Cluster {
             }
         }
         println!("healed; every node must become level");
-        workload.judge(stage, outcome)
+        workload.check(stage, outcome)
     }
 
     fn workload(&self, plan: &Plan, stage: &mut Stage, program: PathBuf) -> Result<Box<dyn Workload>> {
@@ -371,16 +373,12 @@ impl Cluster {
         Ok(match plan.load {
             Load::Blocks => Box::new(Blocks::start(stage, seed, clients, time)?),
             Load::Model => {
-                let world = RunState {
+                let run_state = RunState {
                     seed,
                     features: plan.features.clone(),
                     control: self.selection.control,
-                    folder: stage.members.folder().to_owned(),
-                    tenant: Tenant {
-                        program,
-                        client: stage.members.folder().join("client"),
-                        bucket: stage.equipment.bucket,
-                    },
+                    dir: stage.members.dir().to_owned(),
+                    tenant: Tenant { program, client: stage.members.dir().join("client"), bucket: stage.setup.bucket },
                     apis: stage.apis.clone(),
                     has_faults: self.old.is_some() || !plan.faults.is_empty(),
                     has_only_crashes: plan.faults.iter().all(|fault| fault.is_crash()),
@@ -388,20 +386,24 @@ impl Cluster {
                     records: Mutex::default(),
                     gate: RwLock::default(),
                 };
-                Box::new(Clients::start(world, clients, time)?)
+                Box::new(Clients::start(run_state, clients, time)?)
             }
         })
     }
 
-    fn nemesis(&self, plan: &Plan, world: Option<Arc<RunState>>) -> Nemesis {
+    fn nemesis(&self, plan: &Plan, run_state: Option<Arc<RunState>>) -> Nemesis {
         let (seed, nodes, time) = (self.seed, self.nodes(), self.time());
         let schedule = match plan.pattern {
             Pattern::Crashes => Schedule::draw(seed, time, nodes, plan.cuts_power),
             Pattern::OnePowerCut => Schedule::one_cut(time),
-            Pattern::Course | Pattern::Chosen => Schedule::among(&plan.faults, seed, time, nodes),
+            Pattern::MembershipChanges | Pattern::Chosen => Schedule::among(&plan.faults, seed, time, nodes),
         };
-        let course = if plan.pattern == Pattern::Course { MembershipPlan::draw } else { MembershipPlan::between_faults };
-        Nemesis::new(schedule, &plan.faults, course(seed, nodes), time, world)
+        let membership_plan = if plan.pattern == Pattern::MembershipChanges {
+            MembershipPlan::draw
+        } else {
+            MembershipPlan::between_faults
+        };
+        Nemesis::new(schedule, &plan.faults, membership_plan(seed, nodes), time, run_state)
     }
 
     fn conclude(&self, outcome: &Outcome) -> Result<()> {
@@ -434,7 +436,7 @@ impl Cluster {
 }
 
 /// The server for the feature `bucket`.
-fn s3_server(plan: &Plan, folder: &Path) -> Result<Option<Server>> {
+fn s3_server(plan: &Plan, directory: &Path) -> Result<Option<Server>> {
     if !plan.features.iter().any(|feature| feature.name == "bucket") {
         return Ok(None);
     }
@@ -445,7 +447,7 @@ fn s3_server(plan: &Plan, folder: &Path) -> Result<Option<Server>> {
     if plan.faults.iter().any(|fault| fault.needs_bucket()) {
         ensure_curl()?;
     }
-    Server::start(Kind::Garage, &folder.join("server")).map(Some)
+    Server::start(Kind::Garage, &directory.join("server")).map(Some)
 }
 
 const NOT_FOR_RAFT_PROGRAMS: [&str; 14] = [

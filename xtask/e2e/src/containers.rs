@@ -17,9 +17,9 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
+use xtask::live::number_format;
 use xtask::live::programs;
 use xtask::live::scratch::Scratch;
-use xtask::live::number_format;
 use xtask::workspace::Workspace;
 
 use crate::containers::engine::Engine;

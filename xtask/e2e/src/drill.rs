@@ -1,7 +1,6 @@
 //! `cargo xtask drill`: runs each disaster recovery procedure with the commands from its page in the manual.
 
 mod all_disks;
-mod timeline;
 mod disaster;
 mod hosts;
 mod listings;
@@ -10,6 +9,7 @@ mod owners;
 mod planned;
 mod runbook;
 mod site;
+mod timeline;
 mod timeout;
 mod usage;
 
@@ -71,7 +71,7 @@ impl Drills {
                 Disaster::Planned => planned::run(site, &commands),
                 _ => timeline::run(site, disaster, &backup, &commands, self.control),
             };
-            let verdict = judge(outcome, self.control);
+            let verdict = check_outcome(outcome, self.control);
             match &verdict {
                 Ok(words) => println!("{name} ({} s): {words}", begun.elapsed().as_secs()),
                 Err(error) => {
@@ -88,7 +88,7 @@ impl Drills {
     }
 }
 
-fn judge(outcome: Result<()>, control: Option<Control>) -> Result<String> {
+fn check_outcome(outcome: Result<()>, control: Option<Control>) -> Result<String> {
     match (outcome, control) {
         (Ok(()), None) => Ok("passed".to_owned()),
         (Ok(()), Some(_)) => Err(anyhow!("the injected mistake was not detected")),
@@ -102,7 +102,7 @@ fn judge(outcome: Result<()>, control: Option<Control>) -> Result<String> {
 /// Installs libfaketime once per machine, and returns the library.
 fn install_faketime() -> Result<PathBuf> {
     let _lock = cache::lock("libfaketime")?;
-    let prefix = cache::folder()?.join(format!("libfaketime-{FAKETIME_VERSION}"));
+    let prefix = cache::dir()?.join(format!("libfaketime-{FAKETIME_VERSION}"));
     let library = prefix.join("lib/faketime/libfaketimeMT.so.1");
     if !library.is_file() {
         ensure!(process::exists("micromamba"), "micromamba is needed to install libfaketime from conda-forge");

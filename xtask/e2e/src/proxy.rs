@@ -124,7 +124,7 @@ impl Proxy {
         state.outage = Some((outage, state.counts.down + bytes));
     }
 
-    pub(crate) fn mend(&self) {
+    pub(crate) fn repair(&self) {
         self.link.state().outage = None;
     }
 }
@@ -156,9 +156,9 @@ impl Link {
     fn serve(&self, near: &TcpStream, far: &TcpStream) -> io::Result<()> {
         near.set_nodelay(true)?;
         far.set_nodelay(true)?;
-        let (is_answered, latency) = (AtomicBool::new(true), self.state().latency);
+        let (gets_response, latency) = (AtomicBool::new(true), self.state().latency);
         let carry = |direction, from, to: &TcpStream| {
-            write_late(to, latency, |send| self.carry(direction, from, send, &is_answered))
+            write_late(to, latency, |send| self.carry(direction, from, send, &gets_response))
                 .and(to.shutdown(Shutdown::Both))
         };
         thread::scope(|scope| {
@@ -172,11 +172,11 @@ impl Link {
         direction: Direction,
         mut from: &TcpStream,
         send: Writer<'_>,
-        is_answered: &AtomicBool,
+        gets_response: &AtomicBool,
     ) -> io::Result<()> {
         let mut buffer = vec![0; 256 << 10];
         while let bytes @ 1.. = from.read(&mut buffer)? {
-            let mut is_request = is_answered.swap(direction == Direction::Down, SeqCst) && direction == Direction::Up;
+            let mut is_request = gets_response.swap(direction == Direction::Down, SeqCst) && direction == Direction::Up;
             let piece_bytes = self.state().rates[direction as usize].map_or(bytes, |_| SLOW_PIECE_BYTES);
             for piece in buffer[..bytes].chunks(piece_bytes) {
                 let admitted = self.state().admit(direction, piece.len() as u64, is_request);
@@ -273,9 +273,9 @@ mod tests {
     }
 
     fn ask(mut stream: &TcpStream) -> io::Result<[u8; 12]> {
-        let mut answer = [0; 12];
+        let mut response = [0; 12];
         stream.write_all(b"twelve bytes")?;
-        stream.read_exact(&mut answer).map(|()| answer)
+        stream.read_exact(&mut response).map(|()| response)
     }
 
     #[test]
@@ -287,7 +287,7 @@ mod tests {
         assert!(3 * DELAY <= begun.elapsed());
         assert!(ask(&stream).is_err());
         assert_eq!(proxy.counts(), Counts { requests: 4, failed: 1, up: 36, down: 36 });
-        proxy.mend();
+        proxy.repair();
         ask(&TcpStream::connect(proxy.address()).unwrap()).unwrap();
     }
 
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn each_direction_has_its_rate_and_a_busy_server_answers_503() {
+    fn each_direction_has_its_rate_and_a_busy_server_returns_503() {
         for direction in [Direction::Up, Direction::Down] {
             let proxy = before_echo(1);
             let (stream, begun) = (TcpStream::connect(proxy.address()).unwrap(), Instant::now());

@@ -12,7 +12,7 @@ use xtask::live::ports::free_address;
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::live::signal::Signal;
-use xtask::live::{wait, number_format};
+use xtask::live::{number_format, wait};
 use xtask::workspace::Workspace;
 
 use crate::clients::lineup::or_skip;
@@ -45,11 +45,11 @@ impl Restarts {
         let directory = scratch.path().join("cluster");
         let mut members = Members::form(&programs, &directory, NODES, Lifetime::Ours)?;
         let recipe = Recipe::prepare(workspace, &directory)?;
-        for place in 0..NODES {
+        for index in 0..NODES {
             // Only reserves the ports.
-            members.configure_http(place, &[API, GATEWAY], "")?;
+            members.configure_http(index, &[API, GATEWAY], "")?;
             members
-                .configure(place, &recipe.settings(members.api_address(place)?, members.gateway_address(place)?)?)?;
+                .configure(index, &recipe.settings(members.api_address(index)?, members.gateway_address(index)?)?)?;
         }
         members.gather(TIMEOUT)?;
         let token = members.blockraft(["token", "add", "proxy", "--scope", "admin"])?;
@@ -59,7 +59,7 @@ impl Restarts {
         for (proxy, program) in proxies {
             let addresses = [free_address()?, free_address()?];
             for (server, address) in [API, GATEWAY].into_iter().zip(addresses) {
-                let nodes = (0..NODES).map(|place| members.http(server, place)).collect::<Result<Vec<_>>>()?;
+                let nodes = (0..NODES).map(|index| members.http(server, index)).collect::<Result<Vec<_>>>()?;
                 let own = directory.join(format!("{}-{server}", proxy.name()));
                 daemons.push(recipe.start(proxy, &program, &own, address, &nodes)?);
             }
@@ -68,7 +68,7 @@ impl Restarts {
 
         let (signal, count) = if self.control { (Signal::Kill, 1) } else { (Signal::Terminate, NODES) };
         let (restarted, outcomes) =
-            Traffic::during(&clients, || (0..count).try_for_each(|place| restart(&mut members, place, signal)));
+            Traffic::during(&clients, || (0..count).try_for_each(|index| restart(&mut members, index, signal)));
         drop(daemons);
         let mut problems = Vec::from_iter(restarted.err().map(|error| format!("{error:#}")));
         for (proxy, outcomes) in clients.iter().map(|traffic| traffic.proxy).zip(outcomes) {
@@ -92,16 +92,16 @@ impl Restarts {
 }
 
 /// Follows the manual's steps for one node of a rolling restart.
-fn restart(members: &mut Members, place: usize, signal: Signal) -> Result<()> {
-    let (node, seconds) = ((place + 1).to_string(), TIMEOUT.as_secs().to_string());
+fn restart(members: &mut Members, index: usize, signal: Signal) -> Result<()> {
+    let (node, seconds) = ((index + 1).to_string(), TIMEOUT.as_secs().to_string());
     members.blockraft(["members", "can-stop", &node, "--wait", &seconds])?;
     let begun = Instant::now();
-    members.node(place).context("the node doesn't run")?.signal(signal)?;
-    let (status, last_line) = members.end(place, TIMEOUT)?;
+    members.node(index).context("the node doesn't run")?.signal(signal)?;
+    let (status, last_line) = members.end(index, TIMEOUT)?;
     println!("node {node} stopped after {} ({status})", number_format::time(begun.elapsed()));
     ensure!(status.success() || matches!(signal, Signal::Kill), "node {node} failed: {last_line}");
-    members.start(place)?;
-    wait::for_listener(TIMEOUT, members.api_address(place)?)?;
+    members.start(index)?;
+    wait::for_listener(TIMEOUT, members.api_address(index)?)?;
     members.blockraft(["status", "--wait", &seconds]).map(drop)
 }
 

@@ -3,9 +3,9 @@
 mod backup;
 pub(crate) mod content;
 mod links;
-pub(crate) mod single_node;
 pub(crate) mod objects;
 pub(crate) mod server;
+pub(crate) mod single_node;
 pub(crate) mod tenant;
 
 use std::path::PathBuf;
@@ -52,7 +52,7 @@ impl S3 {
             return io::stdin().read_line(&mut String::new()).map(drop).context("can't read standard input");
         }
         let programs = match self.programs {
-            Some(folder) => folder.canonicalize().context("can't find the folder of --programs")?,
+            Some(dir) => dir.canonicalize().context("can't find the folder of --programs")?,
             None => programs::build_as_tests(workspace, &["--bin=blockraft", "--example=check_bucket"])?,
         };
         let mut check = Command::new(programs.join("examples/check_bucket"));

@@ -23,4 +23,4 @@ mod verdict;
 
 pub use finding::{Fault, Finding};
 pub use register::{FinalState, Search, Step, Transition, search};
-pub use verdict::{Verdict, judge};
+pub use verdict::{Verdict, check};

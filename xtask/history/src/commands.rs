@@ -8,7 +8,7 @@ use clap::{Args, Parser};
 use crate::report::Event;
 use crate::store::{CompareOptions, StoreOptions};
 use crate::verify::VerifyOptions;
-use crate::{history, checker, recorded_client, status, store, verify};
+use crate::{checker, history, recorded_client, status, store, verify};
 
 /// Drive a blockraft cluster, record its responses, and check them.
 #[derive(Debug, Parser)]
@@ -87,7 +87,7 @@ impl HistoryCommand {
                 verify::run(config, VerifyOptions { history, nodes }).await
             }
             Self::Check { history } => {
-                Event::Judged(checker::judge(&history::read(&history)?)).tell();
+                Event::Checked(checker::check(&history::read(&history)?)).tell();
                 Ok(())
             }
             Self::Store { cluster, tree: TreeArguments { tree, bytes_max }, clients, history } => {

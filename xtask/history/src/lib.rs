@@ -14,7 +14,7 @@
 //!
 //! ```
 //! use blockraft_history::history::Operation;
-//! use blockraft_history::checker::{Fault, judge};
+//! use blockraft_history::checker::{Fault, check};
 //!
 //! let lines = [
 //!     r#"{"client":1,"action":"put","key":"12ab","bytes":5,"invoked":0,"returned":9,
@@ -23,7 +23,7 @@
 //!         "result":"done","position":{"term":1,"index":4},"effect":"absent"}"#,
 //! ];
 //! let history: Vec<Operation> = lines.map(|line| serde_json::from_str(line)).into_iter().collect::<Result<_, _>>()?;
-//! let verdict = judge(&history);
+//! let verdict = check(&history);
 //! assert_eq!(verdict.faults.keys().collect::<Vec<_>>(), [&Fault::Lost, &Fault::NotLinearizable]);
 //! # Ok::<(), serde_json::Error>(())
 //! ```
@@ -40,11 +40,11 @@
 //! A history is held in memory while it is checked. Blocks with more than 64 concurrent operations count as undecided;
 //! the workload stays far below this limit.
 
+pub mod checker;
 pub mod clock;
 pub mod commands;
 pub mod gaps;
 pub mod history;
-pub mod checker;
 pub mod material;
 pub mod recorded_client;
 pub mod report;

@@ -9,8 +9,8 @@ use anyhow::{Context, Result, bail};
 use blockraft_blocks::{Block, Multihash};
 use blockraft_client::unavailable::MemberFailureKind;
 use blockraft_client::{
-    Client, ClientConfig, ListCursor, DeleteError, DeleteOutcome, GetError, ListError, OnUnknownOutcome, UnlistedMembers, PutError,
-    PutOutcome, StatError, Unavailable,
+    Client, ClientConfig, DeleteError, DeleteOutcome, GetError, ListCursor, ListError, OnUnknownOutcome, PutError,
+    PutOutcome, StatError, Unavailable, UnlistedMembers,
 };
 use blockraft_types::{NodeId, Position};
 
@@ -44,8 +44,8 @@ pub struct RecordedClient {
 /// # Errors
 /// The client folder can't be read.
 pub fn load(cluster: &Path) -> Result<ClientConfig> {
-    let folder = cluster.join("client");
-    ClientConfig::load(&folder).with_context(|| format!("can't use the client folder {}", folder.display()))
+    let dir = cluster.join("client");
+    ClientConfig::load(&dir).with_context(|| format!("can't use the client folder {}", dir.display()))
 }
 
 /// Replaces the members in the configuration by the cluster's current members.
@@ -69,8 +69,8 @@ impl RecordedClient {
         config.options.request_time_max = REQUEST_TIME_MAX;
         let node = match reach {
             Reach::Any { first } => {
-                let place = first % config.members.len().max(1);
-                config.prefer = config.members.get(place).map(|member| member.node);
+                let index = first % config.members.len().max(1);
+                config.prefer = config.members.get(index).map(|member| member.node);
                 None
             }
             Reach::Only(node) => {
@@ -188,21 +188,21 @@ impl RecordedClient {
     fn operation(&self, action: Action, invoked: u64, outcome: Outcome) -> Operation {
         let returned = self.clock.now_ns();
         let node = match outcome {
-            Outcome::Done { .. } => self.answered().0,
+            Outcome::Done { .. } => self.responder().0,
             Outcome::Refused { .. } | Outcome::Unknown { .. } => self.node,
         };
         Operation { client: self.number, node, action, invoked, returned, outcome }
     }
 
     fn done(&self, effect: Observation) -> Outcome {
-        Outcome::Done { position: self.answered().1, effect }
+        Outcome::Done { position: self.responder().1, effect }
     }
 
     /// The node and position of the last answer, unambiguous because a session performs one operation at a time.
     ///
     /// An empty list of blocks causes no request; the client's highest seen position is used then.
-    fn answered(&self) -> (Option<u64>, Position) {
-        match self.client.last_answer() {
+    fn responder(&self) -> (Option<u64>, Position) {
+        match self.client.last_response() {
             Some((node, position)) => (Some(node.0), position),
             None => (self.node, self.client.position()),
         }
@@ -222,7 +222,7 @@ const fn wire(consistency: Consistency) -> blockraft_client::Consistency {
 }
 
 fn is_wrong(unavailable: &Unavailable) -> bool {
-    unavailable.members.iter().any(|member| matches!(member.trouble, MemberFailureKind::WrongBytes))
+    unavailable.members.iter().any(|member| matches!(member.failure, MemberFailureKind::WrongBytes))
 }
 
 fn refused(error: &dyn core::fmt::Display) -> Outcome {

@@ -4,10 +4,10 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
+use crate::checker::Verdict;
 use crate::clock::Clock;
 use crate::gaps::Gap;
 use crate::history::{Operation, Outcome};
-use crate::checker::Verdict;
 
 /// A progress report or a result of a command.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -76,7 +76,7 @@ pub enum Event {
         unreadable: u64,
     },
     /// A history was judged.
-    Judged(Verdict),
+    Checked(Verdict),
     /// The status of a node.
     Node {
         /// The node.

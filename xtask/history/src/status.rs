@@ -13,14 +13,14 @@ use crate::report::Event;
 /// # Errors
 /// The client's configuration can't be used. Nodes that don't answer are no error.
 pub async fn run(mut config: ClientConfig) -> Result<()> {
-    config.options.connect_time_max = PATIENCE;
+    config.options.connect_time_max = TIMEOUT;
     let configured = config.members.clone();
     let asked = match Client::connect(config).await {
         Ok(client) => {
-            let answers = client.status_all().await;
+            let responses = client.status_all().await;
             // A node that stops next would wait for this client.
             client.close().await;
-            answers.into_iter().map(|(member, said)| (member.node, said.ok())).collect()
+            responses.into_iter().map(|(member, said)| (member.node, said.ok())).collect()
         }
         Err(_) => configured.into_iter().map(|member| (member.node, None)).collect::<Vec<_>>(),
     };
@@ -43,4 +43,4 @@ pub async fn run(mut config: ClientConfig) -> Result<()> {
 }
 
 /// The time limit for connecting to a node.
-const PATIENCE: Duration = Duration::from_millis(1_500);
+const TIMEOUT: Duration = Duration::from_millis(1_500);

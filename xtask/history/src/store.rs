@@ -38,7 +38,7 @@ pub struct StoreOptions {
 /// Stores the blocks of each file, repeats puts until they are acknowledged, and reports progress and gaps.
 ///
 /// # Errors
-/// A file can't be read, or a block is not acknowledged for [`PATIENCE`].
+/// A file can't be read, or a block is not acknowledged for [`TIMEOUT`].
 pub async fn store(config: ClientConfig, options: StoreOptions) -> Result<()> {
     let Continuation { begins_ns, first_client } = Continuation::behind(&options.history)?;
     let clock = Clock::continued(begins_ns);
@@ -109,8 +109,8 @@ async fn put(client: &RecordedClient, mut batch: Vec<Block>, ended: &mpsc::Sende
             ended.send(operation).await.ok().context("the history can't be written")?;
         }
         if let Some(block) = batch.first() {
-            if PATIENCE < begun.elapsed() {
-                bail!("block {} is not acknowledged after {PATIENCE:?}", block.multihash());
+            if TIMEOUT < begun.elapsed() {
+                bail!("block {} is not acknowledged after {TIMEOUT:?}", block.multihash());
             }
             sleep(PUT_PAUSE).await;
         }
@@ -194,7 +194,7 @@ pub async fn compare(config: ClientConfig, options: CompareOptions) -> Result<()
 }
 
 /// How long a block may stay without an acknowledgement.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The limits of a batch, in bytes and blocks.
 const BATCH_BYTES: usize = 2 << 20;

@@ -17,15 +17,15 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// Walks `folder`.
+    /// Walks `dir`.
     ///
     /// Links are not followed; files that can't be read are left out.
     ///
     /// # Errors
     /// The folder itself can't be read.
-    pub fn walk(folder: &Path, bytes_max: u64) -> Result<Self> {
+    pub fn walk(dir: &Path, bytes_max: u64) -> Result<Self> {
         let mut tree = Self { files: Vec::new(), bytes: 0 };
-        let entries = fs::read_dir(folder).with_context(|| format!("can't read {}", folder.display()))?;
+        let entries = fs::read_dir(dir).with_context(|| format!("can't read {}", dir.display()))?;
         tree.add(entries.flatten().map(|entry| entry.path()).collect(), bytes_max);
         Ok(tree)
     }
@@ -78,22 +78,22 @@ mod tests {
 
     #[test]
     fn a_walk_is_sorted_and_stops_at_the_limit() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("b")).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("b")).unwrap();
         for (name, bytes) in [("b/inner", 3), ("a", 5), ("c", 7)] {
-            fs::write(folder.path().join(name), vec![0; bytes]).unwrap();
+            fs::write(dir.path().join(name), vec![0; bytes]).unwrap();
         }
-        let tree = |bytes_max| Tree::walk(folder.path(), bytes_max).unwrap();
-        let all: Vec<_> = ["a", "b/inner", "c"].map(|name| folder.path().join(name)).into();
+        let tree = |bytes_max| Tree::walk(dir.path(), bytes_max).unwrap();
+        let all: Vec<_> = ["a", "b/inner", "c"].map(|name| dir.path().join(name)).into();
         assert_eq!(tree(15), Tree { files: all.clone(), bytes: 15 });
         assert_eq!(tree(9).files, all[..2]);
     }
 
     #[test]
     fn a_files_blocks_hold_its_bytes() {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         for bytes in [0, 1, BLOCK_BYTES as usize - 1, BLOCK_BYTES as usize, BLOCK_BYTES as usize + 1] {
-            let path = folder.path().join("file");
+            let path = dir.path().join("file");
             let content: Vec<u8> = (0..bytes).map(|at| at as u8).collect();
             fs::write(&path, &content).unwrap();
             let blocks = blocks(&path).unwrap();

@@ -12,9 +12,9 @@ use blockraft_types::NodeId;
 use futures::{StreamExt, stream};
 use tokio::time::sleep;
 
+use crate::checker::{FinalState, linearizable};
 use crate::clock::Clock;
 use crate::history::{self, Consistency, Continuation, HistoryWriter, Key, Observation, Operation};
-use crate::checker::{FinalState, linearizable};
 use crate::material;
 use crate::recorded_client::{Reach, RecordedClient};
 use crate::report::Event;
@@ -39,8 +39,8 @@ pub async fn run(config: ClientConfig, options: VerifyOptions) -> Result<()> {
     let ends = ends(&history);
     let writer = HistoryWriter::append(&options.history)?;
     let members = config.members.iter().map(|member| member.node).zip(0..);
-    for (node, place) in members.filter(|(node, _)| options.nodes.is_empty() || options.nodes.contains(&node.0)) {
-        let first_client = first_client + place * CLIENTS;
+    for (node, index) in members.filter(|(node, _)| options.nodes.is_empty() || options.nodes.contains(&node.0)) {
+        let first_client = first_client + index * CLIENTS;
         let clients = connect(&config, node, first_client, clock).await?;
         look(node, clients, &ends, &writer).await?;
     }
@@ -164,9 +164,9 @@ const READ_PAUSE: Duration = Duration::from_millis(250);
 #[cfg(test)]
 mod tests {
     use super::{Found, ends};
+    use crate::checker::FinalState;
     use crate::history::story::HistoryBuilder;
     use crate::history::{Consistency, Observation};
-    use crate::checker::FinalState;
 
     #[test]
     fn loss_resurrection_and_wrong_bytes_are_told_apart() {

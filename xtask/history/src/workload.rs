@@ -163,8 +163,8 @@ impl Shared {
         let wanted = material::length(generator) as u64;
         let number = self.next_fresh.fetch_add(1, Ordering::Relaxed);
         let take = |left: u64| left.checked_sub(wanted);
-        let has_room = self.fresh_bytes_left.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok();
-        material::block(self.seed, number, if has_room { wanted as usize } else { 64 })
+        let fits_budget = self.fresh_bytes_left.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok();
+        material::block(self.seed, number, if fits_budget { wanted as usize } else { 64 })
     }
 
     fn remember(&self, multihash: Multihash) {

@@ -162,7 +162,7 @@ struct LineArguments {
 impl TargetArguments {
     fn target(self) -> Result<Target> {
         Ok(match self.cluster {
-            Some(folder) => Target::Cluster(Box::new(recorded_client::load(&folder)?)),
+            Some(directory) => Target::Cluster(Box::new(recorded_client::load(&directory)?)),
             None if !self.members.is_empty() => Target::Members(self.members),
             None if !self.stores.is_empty() => Target::Stores(self.stores),
             None => Target::Etcd(self.etcd),

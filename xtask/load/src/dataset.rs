@@ -20,20 +20,20 @@ use crate::car::Leaves;
 /// The file can't be written.
 pub fn write(file: &mut impl Write, leaves: Leaves, version: u32) -> Result<Cid> {
     let (mut top, mut blocks) = (DirectoryBuilder::new(Profile::KUBO_CID_V1), Vec::new());
-    for first in (0..leaves.blocks).take(FOLDERS) {
-        let mut folder = DirectoryBuilder::new(Profile::KUBO_CID_V1);
-        for number in (first..leaves.blocks).step_by(FOLDERS) {
+    for first in (0..leaves.blocks).take(DIRECTORIES) {
+        let mut dir = DirectoryBuilder::new(Profile::KUBO_CID_V1);
+        for number in (first..leaves.blocks).step_by(DIRECTORIES) {
             let content = if number == 0 { leaves.blocks + u64::from(version) } else { number };
             let block = material::block(leaves.seed, content, leaves.block_bytes);
             let (cid, total_size) = (block.cid(Codec::RAW), leaves.block_bytes as u64);
-            folder.add(Entry { name: format!("f{number}").into(), cid: cid.clone(), total_size })?;
+            dir.add(Entry { name: format!("f{number}").into(), cid: cid.clone(), total_size })?;
             blocks.extend((version == 0 || number == 0).then_some(NamedBlock { cid, block }));
         }
-        let mut folder = folder.finish()?;
+        let mut dir = dir.finish()?;
         if version == 0 || first == 0 {
-            blocks.append(&mut folder.blocks);
+            blocks.append(&mut dir.blocks);
         }
-        top.add(folder.into_entry(format!("d{first}")))?;
+        top.add(dir.into_entry(format!("d{first}")))?;
     }
     let top = top.finish()?;
     let (mut encoder, header) = CarEncoder::begin(std::slice::from_ref(&top.cid));
@@ -45,7 +45,7 @@ pub fn write(file: &mut impl Write, leaves: Leaves, version: u32) -> Result<Cid>
     Ok(top.cid)
 }
 
-const FOLDERS: usize = 100;
+const DIRECTORIES: usize = 100;
 
 #[cfg(test)]
 mod tests {

@@ -54,8 +54,8 @@ impl Etcd {
     /// # Errors
     /// etcd refused, or the answer was lost or invalid.
     pub async fn get(&self, multihash: &Multihash) -> Result<Option<Bytes>> {
-        let answer = self.call("Range", head(multihash.as_bytes(), None), Bytes::new()).await?;
-        Ok(RangeResponse::decode(answer)?.pairs.pop().map(|pair| pair.value))
+        let reply = self.call("Range", head(multihash.as_bytes(), None), Bytes::new()).await?;
+        Ok(RangeResponse::decode(reply)?.pairs.pop().map(|pair| pair.value))
     }
 
     /// Deletes the value under a multihash, and returns whether a value was present.
@@ -63,8 +63,8 @@ impl Etcd {
     /// # Errors
     /// etcd refused, or the answer was lost or invalid.
     pub async fn delete(&self, multihash: &Multihash) -> Result<bool> {
-        let answer = self.call("DeleteRange", head(multihash.as_bytes(), None), Bytes::new()).await?;
-        Ok(DeleteRangeResponse::decode(answer)?.deleted > 0)
+        let reply = self.call("DeleteRange", head(multihash.as_bytes(), None), Bytes::new()).await?;
+        Ok(DeleteRangeResponse::decode(reply)?.deleted > 0)
     }
 
     /// Sends `head` and then `value` to a method of etcd's `KV`, and returns the message in the answer.
@@ -79,19 +79,19 @@ impl Etcd {
         if !value.is_empty() {
             body.send_data(value, true)?;
         }
-        let (head, mut answer) = response.await?.into_parts();
+        let (head, mut reply) = response.await?.into_parts();
         // A refusal has its status in the headers, a successful answer in the trailers.
         if head.headers.contains_key(STATUS) {
-            judge(&head.headers)?;
+            check_status(&head.headers)?;
             return Ok(Bytes::new());
         }
         let mut message = BytesMut::new();
-        while let Some(data) = answer.data().await {
+        while let Some(data) = reply.data().await {
             let data = data?;
-            answer.flow_control().release_capacity(data.len())?;
+            reply.flow_control().release_capacity(data.len())?;
             message.extend_from_slice(&data);
         }
-        judge(&answer.trailers().await?.context("etcd's answer has no status")?)?;
+        check_status(&reply.trailers().await?.context("etcd's answer has no status")?)?;
         let _prefix = message.split_to(PREFIX_BYTES.min(message.len()));
         Ok(message.freeze())
     }
@@ -112,7 +112,7 @@ fn head(key: &[u8], value_bytes: Option<usize>) -> Bytes {
     [[0].as_slice(), &message_bytes.to_be_bytes(), &message].concat().into()
 }
 
-fn judge(headers: &HeaderMap) -> Result<()> {
+fn check_status(headers: &HeaderMap) -> Result<()> {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     match text(STATUS) {
         "0" => Ok(()),
@@ -136,7 +136,7 @@ const VALUE_FIELD: u8 = 0x12;
 mod tests {
     use http::HeaderMap;
 
-    use super::{head, judge};
+    use super::{check_status, head};
 
     #[test]
     fn a_put_is_framed_as_grpc_and_protobuf_have_it() {
@@ -152,10 +152,10 @@ mod tests {
         let status = |status: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert("grpc-status", status.parse().unwrap());
-            judge(&headers)
+            check_status(&headers)
         };
         assert!(status("0").is_ok());
         assert!(status("8").is_err());
-        assert!(judge(&HeaderMap::new()).is_err());
+        assert!(check_status(&HeaderMap::new()).is_err());
     }
 }

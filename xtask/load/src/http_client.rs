@@ -33,8 +33,8 @@ impl HttpClient {
 
     /// Sends a file to a command of the RPC that answers with a size.
     pub(crate) async fn upload(&self, command: &str, content: &[u8]) -> Result<()> {
-        let answer = self.post(command, form([("f", content)]))?.await?.into_body().collect().await?.to_bytes();
-        let text = String::from_utf8_lossy(&answer);
+        let response = self.post(command, form([("f", content)]))?.await?.into_body().collect().await?.to_bytes();
+        let text = String::from_utf8_lossy(&response);
         ensure!(text.contains(r#""Size":"#), "{command} was answered with {text}");
         Ok(())
     }

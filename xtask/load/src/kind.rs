@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_that_contradicts_what_was_put_is_a_failure() {
+    async fn a_response_that_contradicts_what_was_put_is_a_failure() {
         let connection = Connection::Framed(vec![client_of_new_server().await]);
         let block = material::block(1, 1, 32);
         let name = *block.multihash();

@@ -32,7 +32,7 @@ pub struct LineOptions {
 #[derive(Debug)]
 pub struct Line {
     options: LineOptions,
-    dice: ChaCha8Rng,
+    rng: ChaCha8Rng,
     /// When the wire will have sent all queued datagrams.
     free_at: Instant,
     /// When the last datagram arrives.
@@ -57,8 +57,8 @@ impl Line {
     /// Creates an empty line.
     #[must_use]
     pub fn new(options: LineOptions) -> Self {
-        let (dice, now) = (ChaCha8Rng::seed_from_u64(options.seed), Instant::now());
-        Self { options, dice, free_at: now, last_at: now }
+        let (rng, now) = (ChaCha8Rng::seed_from_u64(options.seed), Instant::now());
+        Self { options, rng, free_at: now, last_at: now }
     }
 
     /// When a datagram with this payload arrives if sent at `now`, or `None` if lost.
@@ -79,10 +79,10 @@ impl Line {
             self.free_at = sent_at;
         }
         // A datagram that is lost on the wire has used bandwidth all the same.
-        if self.dice.random_bool(loss.clamp(0.0, 1.0)) {
+        if self.rng.random_bool(loss.clamp(0.0, 1.0)) {
             return None;
         }
-        self.last_at = self.last_at.max(sent_at + delay + jitter.mul_f64(self.dice.random()));
+        self.last_at = self.last_at.max(sent_at + delay + jitter.mul_f64(self.rng.random()));
         Some(self.last_at)
     }
 }

@@ -74,8 +74,8 @@ pub async fn run(
     let (acknowledged, acknowledgements) = mpsc::channel(QUEUE_ACKNOWLEDGEMENTS);
     let mut clients = JoinSet::new();
     for number in 0..options.clients {
-        let place = number as usize % connections.len();
-        let Some(connection) = connections.get(place).cloned() else { break };
+        let index = number as usize % connections.len();
+        let Some(connection) = connections.get(index).cloned() else { break };
         let shared = Shared {
             operations: Arc::clone(&operations),
             next: Arc::clone(&next),
@@ -108,9 +108,9 @@ async fn connect(target: &Target, clients: u32) -> Result<Vec<Connection>> {
 
 /// Lets each connection open its session, find its path's datagram size, and learn who leads.
 async fn warm_up(connections: &[Connection], seed: u64) -> Result<()> {
-    let puts = connections.iter().enumerate().map(|(place, connection)| async move {
+    let puts = connections.iter().enumerate().map(|(index, connection)| async move {
         for number in 0..WARM_UP_PUTS {
-            connection.put(Block::hash(HashCode::Sha2_256, format!("warm-up {seed} {place} {number}"))).await?;
+            connection.put(Block::hash(HashCode::Sha2_256, format!("warm-up {seed} {index} {number}"))).await?;
         }
         anyhow::Ok(())
     });
@@ -157,7 +157,11 @@ async fn work_on(connection: Connection, number: u32, options: LoadOptions, cloc
     }
 }
 
-async fn watch(mut acknowledgements: mpsc::Receiver<Acknowledgement>, clock: Clock, block_bytes: u64) -> LatencyHistogram {
+async fn watch(
+    mut acknowledgements: mpsc::Receiver<Acknowledgement>,
+    clock: Clock,
+    block_bytes: u64,
+) -> LatencyHistogram {
     let mut gaps = Gaps::of_at_least(GAP_NS_MIN);
     let mut took = LatencyHistogram::new();
     let mut told_ns = 0;

@@ -39,7 +39,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
 /// With its default features, `blockraft` needs no C++ compiler, and contains nothing of the IPFS node.
 fn check_facade(workspace: &Workspace) -> Result<()> {
     let members = workspace.members()?;
-    let ipfs = members.iter().filter(|member| Layer::of(&member.folder) == Some(Layer::Ipfs));
+    let ipfs = members.iter().filter(|member| Layer::of(&member.dir) == Some(Layer::Ipfs));
     let banned = Vec::from_iter(ipfs.map(|member| member.name.as_str()).chain(NEED_CPP).chain(["libp2p"]));
     Budget { name: "blockraft", packages_max: usize::MAX, banned: &banned }.check(workspace)
 }

@@ -53,16 +53,16 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
 
     let started = Instant::now();
     let example = Example::of(&repository.read("docs/rust/embedding.md")?, embedding::PATH, &repository.dependency())?;
-    let folder = example.write(workspace, scratch.path(), EXAMPLE)?;
-    process::run(builds.cargo("build").current_dir(folder).args(["--offline", "--config"]).arg(&config), LIMIT)?;
+    let dir = example.write(workspace, scratch.path(), EXAMPLE)?;
+    process::run(builds.cargo("build").current_dir(dir).args(["--offline", "--config"]).arg(&config), LIMIT)?;
     embedding::run(&mut Command::new(builds.program(EXAMPLE)), &scratch.path().join("empty"))?;
     println!("Built and ran the program that embeds a node in {} s.", started.elapsed().as_secs());
 
     let started = Instant::now();
     let source = repository.read("crates/blockraft-server/examples/key_value.rs")?;
     let store = Example { source, dependencies: KEY_VALUE_DEPENDENCIES.replace("URL", url) };
-    let folder = store.write(workspace, scratch.path(), "blockraft-key-value")?;
-    process::run(builds.cargo("build").current_dir(folder).args(["--offline", "--config"]).arg(&config), LIMIT)?;
+    let dir = store.write(workspace, scratch.path(), "blockraft-key-value")?;
+    process::run(builds.cargo("build").current_dir(dir).args(["--offline", "--config"]).arg(&config), LIMIT)?;
     println!("Built the example key_value in {} s.", started.elapsed().as_secs());
 
     for dependent in DEPENDENTS {
@@ -85,11 +85,11 @@ impl Dependent {
     fn check(&self, workspace: &Workspace, url: &str, scratch: &Path, builds: &Builds) -> Result<()> {
         let Self { on, source, without } = self;
         let program = Example { source: (*source).to_owned(), dependencies: format!("{on} = {{ git = \"{url}\" }}") };
-        let folder = program.write(workspace, scratch, &format!("on-{on}"))?;
+        let dir = program.write(workspace, scratch, &format!("on-{on}"))?;
         let mut check = builds.cargo("check");
-        check.current_dir(&folder).arg("--offline");
+        check.current_dir(&dir).arg("--offline");
         process::run(check.env_remove("ROCKSDB_LIB_DIR").env_remove("ROCKSDB_STATIC"), LIMIT)?;
-        check_absent(&folder, without, &format!("a program that depends on {on} alone"))
+        check_absent(&dir, without, &format!("a program that depends on {on} alone"))
     }
 }
 

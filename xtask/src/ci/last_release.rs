@@ -15,7 +15,7 @@ use crate::{cache, process, setup};
 pub(crate) fn find_or_build(workspace: &Workspace) -> Result<PathBuf> {
     let name = format!("release-{}", LAST_RELEASE.version);
     let _lock = cache::lock(&name)?;
-    let directory = cache::folder()?.join(name);
+    let directory = cache::dir()?.join(name);
     if !is_complete(&directory)? {
         build(workspace, &directory)?;
     }

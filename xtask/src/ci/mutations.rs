@@ -8,11 +8,11 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use crate::live::scratch::Scratch;
-use crate::mutations::Mutation;
-use crate::process;
 use crate::mutated_build;
 use crate::mutated_build::selection::Selection;
 use crate::mutated_build::sources::{self, RECORD};
+use crate::mutations::Mutation;
+use crate::process;
 use crate::workspace::Workspace;
 
 /// Runs the tests for mistakes, and then the simulator, in a build with bugs that can be switched on.
@@ -35,21 +35,24 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     build.args(["build", "--locked", "--bin", "blockraft-sim"]).args(&targets);
     let target = mutated_build::build_with(&mut build, workspace)?;
     process::run(&mut build, LIMIT)?;
-    let mut worlds = Command::new(target.join("debug/blockraft-sim"));
+    let mut simulator = Command::new(target.join("debug/blockraft-sim"));
     // A search ends at its first finding, and the rarest bug needs over a thousand seeds.
-    worlds.args(["--seeded-bugs", "--seconds", "600"]).env(RECORD, records.path()).env("CARGO_PKG_NAME", "simulator");
-    process::run(&mut worlds, LIMIT)?;
+    simulator
+        .args(["--seeded-bugs", "--seconds", "600"])
+        .env(RECORD, records.path())
+        .env("CARGO_PKG_NAME", "simulator");
+    process::run(&mut simulator, LIMIT)?;
 
-    let known = sources::known(workspace)?;
-    all_were_made(&known, records.path())?;
-    println!("All {} mistakes were made, in {} tests and the simulator.", known.len(), selection.names().count());
+    let listed = sources::listed_mutations(workspace)?;
+    all_were_made(&listed, records.path())?;
+    println!("All {} mistakes were made, in {} tests and the simulator.", listed.len(), selection.names().count());
     Ok(())
 }
 
 /// Fails unless a wrong text of each mistake ran under the check that has to notice the mistake.
-fn all_were_made(known: &[Mutation], records: &Path) -> Result<()> {
+fn all_were_made(listed: &[Mutation], records: &Path) -> Result<()> {
     let mut left_out = Vec::new();
-    for Mutation { name, detected_by, .. } in known {
+    for Mutation { name, detected_by, .. } in listed {
         if !fs::read_to_string(records.join(detected_by)).is_ok_and(|made| made.lines().any(|line| line == name)) {
             left_out.push(format!("{name} (by {detected_by})"));
         }
@@ -72,14 +75,14 @@ mod tests {
     use super::{Mutation, all_were_made};
 
     #[test]
-    fn a_mistake_counts_only_if_the_named_check_made_it() {
+    fn a_mutation_counts_only_if_the_named_check_made_it() {
         let text = "name = 'Lost'\ndescription = ''\nsource = ''\ndetected_by = 'core'\nsite = []";
-        let known: [Mutation; 1] = [toml::from_str(text).unwrap()];
+        let listed: [Mutation; 1] = [toml::from_str(text).unwrap()];
         let records = tempfile::tempdir().unwrap();
         for (check, made) in [("simulator", "Lost\n"), ("core", "LostTail\n"), ("core", "LostTail\nLost\n")] {
-            assert!(all_were_made(&known, records.path()).unwrap_err().to_string().contains("Lost (by core)"));
+            assert!(all_were_made(&listed, records.path()).unwrap_err().to_string().contains("Lost (by core)"));
             fs::write(records.path().join(check), made).unwrap();
         }
-        all_were_made(&known, records.path()).unwrap();
+        all_were_made(&listed, records.path()).unwrap();
     }
 }

@@ -43,7 +43,7 @@ fn is_installed(workspace: &Workspace, target: &str) -> bool {
 /// A compiler with both standard libraries, from conda-forge.
 fn install() -> Result<PathBuf> {
     let _lock = cache::lock("rust-platforms")?;
-    let prefix = cache::folder()?.join(format!("rust-platforms-{CONDA_RUST}"));
+    let prefix = cache::dir()?.join(format!("rust-platforms-{CONDA_RUST}"));
     let is_complete = || {
         TARGETS.iter().all(|target| prefix.join("lib/rustlib").join(target).try_exists().unwrap_or(false))
             && process::capture(Command::new(prefix.join("bin/rustc")).arg("--version")).is_ok()

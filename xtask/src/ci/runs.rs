@@ -20,8 +20,8 @@ use crate::workspace::Workspace;
 /// step in the background may hold.
 pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    if let Some(folder) = BUILT.get() {
-        return Ok(folder);
+    if let Some(dir) = BUILT.get() {
+        return Ok(dir);
     }
     let targets = [
         "--bin=blockraft",
@@ -37,8 +37,8 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         "--example=own_transport",
         "--example=replicate",
     ];
-    let folder = programs::build_as_tests(workspace, &targets)?;
-    Ok(BUILT.get_or_init(|| folder))
+    let dir = programs::build_as_tests(workspace, &targets)?;
+    Ok(BUILT.get_or_init(|| dir))
 }
 
 /// The tests of the example `replicate` run the same program on the file log.
@@ -55,22 +55,22 @@ pub(crate) fn first_command(workspace: &Workspace) -> Result<()> {
 }
 
 pub(crate) fn s3(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "s3")
+    e2e(workspace, "s3")
 }
 
 pub(crate) fn bucket(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "cluster --bucket --local-mib 256 --data-mib 1024 --part-mib 128 --outage-seconds 15")
+    e2e(workspace, "cluster --bucket --local-mib 256 --data-mib 1024 --part-mib 128 --outage-seconds 15")
 }
 
 pub(crate) fn drill(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "drill backup planned")
+    e2e(workspace, "drill backup planned")
 }
 
 pub(crate) fn drills(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "drill")?;
+    e2e(workspace, "drill")?;
     ["no-renewal", "no-restore", "wrong-owner", "lost-pack", "no-keys", "deleted-key"]
         .into_iter()
-        .try_for_each(|control| trial(workspace, &format!("drill --control {control}")))
+        .try_for_each(|control| e2e(workspace, &format!("drill --control {control}")))
 }
 
 /// A busy machine needs a minute for the planned changes of members. After the run with files, the imports of killed
@@ -79,12 +79,12 @@ pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
     let all = "--seconds 20 --features all --faults kill,pause,cut,one-way";
     ["--seconds 30", "--seconds 60 --members", "--seconds 20 --files", all, "--seconds 1 --control lost-pin"]
         .into_iter()
-        .try_for_each(|kind| trial(workspace, &format!("cluster --seed 1 {kind}")))?;
-    trial(workspace, "cluster --key-value --seconds 5")?;
-    trial(workspace, "cluster --raft-program --partitions --seconds 1")?;
+        .try_for_each(|kind| e2e(workspace, &format!("cluster --seed 1 {kind}")))?;
+    e2e(workspace, "cluster --key-value --seconds 5")?;
+    e2e(workspace, "cluster --raft-program --partitions --seconds 1")?;
     ["--transport quic --seconds 1", "--transport tcp --seconds 1", "--control skipped-flush"]
         .into_iter()
-        .try_for_each(|kind| trial(workspace, &format!("cluster --block-program {kind}")))?;
+        .try_for_each(|kind| e2e(workspace, &format!("cluster --block-program {kind}")))?;
     let mut over_tcp = command(workspace, "cluster --seed 1 --seconds 10 --faults kill")?;
     run_over_custom_transport(over_tcp.arg("--server-program").arg(build(workspace)?.join("examples/own_transport")))
 }
@@ -107,20 +107,20 @@ pub(crate) fn upgrade(workspace: &Workspace) -> Result<()> {
 pub(crate) fn race_controls(workspace: &Workspace) -> Result<()> {
     ["wide-unpin", "reverted-reference"]
         .into_iter()
-        .try_for_each(|control| trial(workspace, &format!("cluster --seed 1 --seconds 1 --control {control}")))
+        .try_for_each(|control| e2e(workspace, &format!("cluster --seed 1 --seconds 1 --control {control}")))
 }
 
 /// The run would also pass over QUIC, and then prove nothing.
-fn run_over_custom_transport(trial: &mut Command) -> Result<()> {
+fn run_over_custom_transport(e2e: &mut Command) -> Result<()> {
     let mut is_custom = false;
-    process::run_watched(trial, LIMIT, |line| is_custom |= line == "3 of 3 nodes serve over a custom transport")?;
+    process::run_watched(e2e, LIMIT, |line| is_custom |= line == "3 of 3 nodes serve over a custom transport")?;
     ensure!(is_custom, "not all nodes served over the transport of the example");
     Ok(())
 }
 
 pub(crate) fn restarts(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "restarts")?;
-    trial(workspace, "restarts --control")
+    e2e(workspace, "restarts")?;
+    e2e(workspace, "restarts --control")
 }
 
 /// The command fails without an engine, but CI reports a missing tool as skipped.
@@ -128,11 +128,11 @@ pub(crate) fn containers(workspace: &Workspace) -> Result<()> {
     let has_engine = process::capture(Command::new("docker").arg("version")).is_ok();
     ensure!(has_engine, Skipped("no Docker engine responds".to_owned()));
     process::run_quoted(&mut command(workspace, "containers")?, 2 * LIMIT)?;
-    trial(workspace, "containers --control")
+    e2e(workspace, "containers --control")
 }
 
 pub(crate) fn clients(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "clients")
+    e2e(workspace, "clients")
 }
 
 /// Counts seeds and not seconds, so that all machines meet the same situations.
@@ -148,21 +148,21 @@ pub(crate) fn random_seeds(workspace: &Workspace) -> Result<()> {
     of_node.and(of_library)
 }
 
-fn trial(workspace: &Workspace, arguments: &str) -> Result<()> {
+fn e2e(workspace: &Workspace, arguments: &str) -> Result<()> {
     run_whole(&mut command(workspace, arguments)?)
 }
 
 fn command(workspace: &Workspace, arguments: &str) -> Result<Command> {
     let programs = build(workspace)?;
-    let mut trial = Command::new(programs.join("xtask-e2e"));
-    trial.current_dir(workspace.root()).args(arguments.split(' ')).arg("--programs").arg(programs);
-    Ok(trial)
+    let mut e2e = Command::new(programs.join("xtask-e2e"));
+    e2e.current_dir(workspace.root()).args(arguments.split(' ')).arg("--programs").arg(programs);
+    Ok(e2e)
 }
 
 /// A trial that lacks a third-party program, or can't reach its registry, says so and continues.
-fn run_whole(trial: &mut Command) -> Result<()> {
+fn run_whole(e2e: &mut Command) -> Result<()> {
     let mut skipped = Vec::new();
-    process::run_watched(trial, LIMIT, |line| skipped.extend(line.strip_prefix("skipped: ").map(str::to_owned)))?;
+    process::run_watched(e2e, LIMIT, |line| skipped.extend(line.strip_prefix("skipped: ").map(str::to_owned)))?;
     ensure!(skipped.is_empty(), Skipped(format!("in part, since {}", skipped.join("; "))));
     Ok(())
 }

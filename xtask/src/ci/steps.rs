@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 
-use crate::ci::{bare, deny, dependents, features, package, platforms, providers, runs, mutations, workspaces};
+use crate::ci::{bare, deny, dependents, features, mutations, package, platforms, providers, runs, workspaces};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 use crate::{apt, kubo, process, rustdoc};

@@ -22,13 +22,13 @@ pub(crate) struct Report {
     /// The blocks that each node held at the end.
     pub(crate) verified: Vec<Verified>,
     /// The verdict on the history of the clients.
-    pub(crate) judged: HistoryVerdict,
+    pub(crate) verdict: HistoryVerdict,
 }
 
 impl Report {
     /// Whether the cluster kept its promise.
     pub(crate) fn is_whole(&self) -> bool {
-        self.verified.len() == 3 && self.verified.iter().all(Verified::is_whole) && self.judged.is_clean()
+        self.verified.len() == 3 && self.verified.iter().all(Verified::is_whole) && self.verdict.is_clean()
     }
 
     /// The number of blocks that every node must hold.
@@ -49,7 +49,12 @@ impl Report {
         let rate = self.bytes as f64 / self.writing.as_secs_f64().max(1e-3);
         line(
             "written",
-            format!("{} in {}, {}/s", number_format::bytes(self.bytes), number_format::time(self.writing), number_format::bytes(rate as u64)),
+            format!(
+                "{} in {}, {}/s",
+                number_format::bytes(self.bytes),
+                number_format::time(self.writing),
+                number_format::bytes(rate as u64)
+            ),
         );
         line("caught up after restart", format!("node {} in {}", self.killed + 1, number_format::time(self.caught_up)));
         for node in &self.verified {
@@ -58,8 +63,8 @@ impl Report {
                 format!("{} blocks, all bytes compared with their hash", number_format::count(node.present)),
             );
         }
-        if !self.judged.is_clean() {
-            line("broken promises", format!("{:?}, {} blocks undecided", self.judged.faults, self.judged.undecided));
+        if !self.verdict.is_clean() {
+            line("broken promises", format!("{:?}, {} blocks undecided", self.verdict.faults, self.verdict.undecided));
         }
         let unreadable = self.sum(|node| node.unreadable);
         if unreadable > 0 {
@@ -87,7 +92,7 @@ mod tests {
         lossy.verified[1].lost = 2;
         assert!(!lossy.is_whole());
         assert!(lossy.render("Next").contains("lost                         2\n"));
-        let undecided = Report { judged: HistoryVerdict { undecided: 1, ..HistoryVerdict::default() }, ..whole };
+        let undecided = Report { verdict: HistoryVerdict { undecided: 1, ..HistoryVerdict::default() }, ..whole };
         assert!(!undecided.is_whole());
     }
 }

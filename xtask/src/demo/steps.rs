@@ -34,9 +34,9 @@ impl DemoRun {
     }
 
     fn open(&mut self) -> Result<()> {
-        self.screen.fact("formed", &self.members.folder().display().to_string());
+        self.screen.fact("formed", &self.members.dir().display().to_string());
         self.members.start_all()?;
-        let leader = self.members.leader(PATIENCE)?;
+        let leader = self.members.leader(TIMEOUT)?;
         let ids = self.members.ids().into_iter().zip(1..);
         let nodes: Vec<String> = ids.map(|(id, node)| format!("node {node} is process {}", id.unwrap_or(0))).collect();
         self.screen.fact("serving", &nodes.join(", "));
@@ -49,13 +49,13 @@ impl DemoRun {
         let first_bytes_max = self.bytes_max / 2;
         let run = self.begin_store(first_bytes_max)?;
         self.finish_store(run, report)?;
-        let leader = self.members.leader(PATIENCE)?;
+        let leader = self.members.leader(TIMEOUT)?;
         let other = (leader + 1) % self.members.count();
         let mut arguments = self.tree_arguments(first_bytes_max);
         arguments.extend(["--node".to_owned(), (other + 1).to_string()]);
         let run = self.members.loader().start("compare", arguments)?;
         let compared = self.follow(&run, "reading")?;
-        run.finish(PATIENCE)?;
+        run.finish(TIMEOUT)?;
         let Some(Event::Done { done, bytes, ms, .. }) = compared else { bail!("the comparison told no result") };
         let took = number_format::time(Duration::from_millis(ms));
         self.screen.fact(
@@ -73,7 +73,7 @@ impl DemoRun {
     fn kill_the_leader(&mut self, report: &mut Report) -> Result<()> {
         self.screen.title("More files, and the leader dies in the middle");
         let run = self.begin_store(self.bytes_max)?;
-        let leader = self.members.leader(PATIENCE)?;
+        let leader = self.members.leader(TIMEOUT)?;
         let mut killed_unix_ms = None;
         let mut gap_ms = 0;
         // The first half is stored already and passes without sending a byte, so the middle of the new writes is at
@@ -105,13 +105,13 @@ impl DemoRun {
                 Next::End => break,
             }
         }
-        run.finish(PATIENCE)?;
+        run.finish(TIMEOUT)?;
         if killed_unix_ms.is_none() {
             bail!("the tree was stored before the leader could be killed: give a larger one with --tree");
         }
         report.killed = leader;
         report.gap = Duration::from_millis(gap_ms);
-        let now = self.members.leader(PATIENCE)?;
+        let now = self.members.leader(TIMEOUT)?;
         let gap = if gap_ms == 0 { "less than 100 ms".to_owned() } else { number_format::time(report.gap) };
         self.screen.fact("failover", &format!("writes paused for {gap}; node {} leads now", now + 1));
         self.count(last, report)
@@ -155,16 +155,16 @@ impl DemoRun {
         }
         let check = Run::start(&self.members.loader().program, "check", ["--history", &history])?;
         for event in check.finish(VERIFY_TIME_MAX)? {
-            if let Event::Judged(judged) = event {
+            if let Event::Checked(verdict) = event {
                 self.screen.fact(
                     "checked",
                     &format!(
                         "{} operations on {} blocks, in order",
-                        number_format::count(judged.done),
-                        number_format::count(judged.blocks)
+                        number_format::count(verdict.done),
+                        number_format::count(verdict.blocks)
                     ),
                 );
-                report.judged = judged;
+                report.verdict = verdict;
             }
         }
         Ok(())
@@ -178,7 +178,7 @@ impl DemoRun {
 
     fn finish_store(&self, run: Run, report: &mut Report) -> Result<()> {
         let done = self.follow(&run, "storing")?;
-        run.finish(PATIENCE)?;
+        run.finish(TIMEOUT)?;
         self.count(done, report)
     }
 
@@ -222,7 +222,7 @@ impl DemoRun {
     }
 
     fn history(&self) -> String {
-        self.members.folder().join("history.jsonl").to_string_lossy().into_owned()
+        self.members.dir().join("history.jsonl").to_string_lossy().into_owned()
     }
 }
 
@@ -231,7 +231,7 @@ fn unix_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(120);
 const VERIFY_TIME_MAX: Duration = Duration::from_secs(600);

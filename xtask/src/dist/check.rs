@@ -102,16 +102,16 @@ impl Root {
     /// All paths inside, relative to the root, but for the system's own books.
     fn files(&self) -> Result<BTreeSet<PathBuf>> {
         let mut files = BTreeSet::new();
-        let mut folders = vec![self.path.clone()];
-        while let Some(folder) = folders.pop() {
-            for entry in fs::read_dir(&folder).with_context(|| format!("can't read {}", folder.display()))? {
+        let mut dirs = vec![self.path.clone()];
+        while let Some(dir) = dirs.pop() {
+            for entry in fs::read_dir(&dir).with_context(|| format!("can't read {}", dir.display()))? {
                 let entry = entry?;
                 let path = entry.path().strip_prefix(&self.path)?.to_owned();
                 if BOOKS.iter().any(|book| path.starts_with(book)) {
                     continue;
                 }
                 if entry.file_type()?.is_dir() {
-                    folders.push(entry.path());
+                    dirs.push(entry.path());
                 }
                 files.insert(path);
             }

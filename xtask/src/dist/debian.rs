@@ -14,14 +14,14 @@ use crate::dist::program::Program;
 use crate::dist::release::Release;
 use crate::process;
 
-/// Makes the package in `folder`, with `scratch` for temporary files.
+/// Makes the package in `dir`, with `scratch` for temporary files.
 pub(crate) fn make(
     release: &Release,
     program: &Program,
     manual: &Files,
     texts: &Files,
     scratch: &Path,
-    folder: &Path,
+    dir: &Path,
 ) -> Result<PathBuf> {
     let mut files = contents(program, manual, texts)?;
     let bytes: usize = files.iter().map(|(_, bytes)| bytes.len()).sum();
@@ -41,7 +41,7 @@ pub(crate) fn make(
     let staged = scratch.join("debian");
     files.write(&staged)?;
 
-    let package = folder.join(format!("blockraft_{}_{architecture}.deb", release.version));
+    let package = dir.join(format!("blockraft_{}_{architecture}.deb", release.version));
     let mut dpkg = Command::new("dpkg-deb");
     // With several threads, the compressed bytes depend on the number of cores.
     dpkg.env("SOURCE_DATE_EPOCH", &release.time).env("DPKG_DEB_THREADS_MAX", "1");
@@ -54,12 +54,12 @@ pub(crate) fn make(
 fn contents(program: &Program, manual: &Files, texts: &Files) -> Result<Files> {
     let mut files = Files::default();
     files.add_program("usr/bin/blockraft", program.bytes.clone());
-    for (completions, place) in [
+    for (completions, drop_in) in [
         ("completions/blockraft.bash", "usr/share/bash-completion/completions/blockraft"),
         ("completions/_blockraft", "usr/share/zsh/vendor-completions/_blockraft"),
         ("completions/blockraft.fish", "usr/share/fish/vendor_completions.d/blockraft.fish"),
     ] {
-        files.add(place, manual.get(completions)?);
+        files.add(drop_in, manual.get(completions)?);
     }
     for (path, page) in manual.iter().filter(|(path, _)| path.starts_with("man1")) {
         files.add(Path::new("usr/share/man").join(path).with_extension("1.gz"), gzip(page)?);
@@ -79,8 +79,8 @@ fn contents(program: &Program, manual: &Files, texts: &Files) -> Result<Files> {
 
     let unit = texts.get("blockraft.service")?;
     files.add("usr/lib/systemd/system/blockraft.service", unit);
-    let place = "usr/lib/systemd/system/blockraft.service.d/10-package.conf";
-    files.add(place, program_of_package(std::str::from_utf8(unit)?)?);
+    let drop_in = "usr/lib/systemd/system/blockraft.service.d/10-package.conf";
+    files.add(drop_in, program_of_package(std::str::from_utf8(unit)?)?);
     Ok(files)
 }
 
@@ -100,11 +100,11 @@ fn libraries(program: &Program, scratch: &Path) -> Result<String> {
         ensure!(apt::install_as_root("dpkg-dev"), "dpkg-shlibdeps is missing; try: sudo apt-get install dpkg-dev");
     }
     // The tool wants to stand in the sources of a package.
-    let folder = scratch.join("sources");
-    fs::create_dir_all(folder.join("debian"))?;
-    fs::write(folder.join("debian/control"), "Source: blockraft\n\nPackage: blockraft\nArchitecture: any\n")?;
+    let dir = scratch.join("sources");
+    fs::create_dir_all(dir.join("debian"))?;
+    fs::write(dir.join("debian/control"), "Source: blockraft\n\nPackage: blockraft\nArchitecture: any\n")?;
     let mut tool = Command::new("dpkg-shlibdeps");
-    let said = process::capture(tool.current_dir(&folder).arg("-O").arg(&program.path))?;
+    let said = process::capture(tool.current_dir(&dir).arg("-O").arg(&program.path))?;
     let libraries = said.lines().find_map(|line| line.strip_prefix("shlibs:Depends="));
     Ok(libraries.context("dpkg-shlibdeps names no libraries")?.to_owned())
 }

@@ -43,10 +43,10 @@ impl Files {
 
     /// Writes all files below `root`, whatever the user's file mode mask is.
     pub(crate) fn write(&self, root: &Path) -> Result<()> {
-        make_folder(root)?;
+        make_dir(root)?;
         for (path, file) in &self.files {
             let ancestors: Vec<&Path> = path.ancestors().skip(1).filter(|path| !path.as_os_str().is_empty()).collect();
-            ancestors.iter().rev().try_for_each(|folder| make_folder(&root.join(folder)))?;
+            ancestors.iter().rev().try_for_each(|dir| make_dir(&root.join(dir)))?;
             let path = root.join(path);
             fs::write(&path, &file.bytes)
                 .and_then(|()| fs::set_permissions(&path, fs::Permissions::from_mode(file.mode)))
@@ -58,11 +58,11 @@ impl Files {
 
 /// Whether a path of the checkout is part of a package's documentation. The manual links to the READMEs.
 pub(crate) fn is_document(path: &Path) -> bool {
-    let places = ["CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "docs", "deploy"];
-    places.iter().any(|place| path.starts_with(place)) || path.ends_with("README.md")
+    let prefixes = ["CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "docs", "deploy"];
+    prefixes.iter().any(|prefix| path.starts_with(prefix)) || path.ends_with("README.md")
 }
 
-fn make_folder(path: &Path) -> Result<()> {
+fn make_dir(path: &Path) -> Result<()> {
     fs::create_dir_all(path)
         .and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o755)))
         .with_context(|| format!("can't create {}", path.display()))
@@ -75,14 +75,14 @@ mod tests {
     use super::Files;
 
     #[test]
-    fn files_and_folders_get_their_modes() {
-        let folder = tempfile::tempdir().unwrap();
+    fn files_and_directories_get_their_modes() {
+        let dir = tempfile::tempdir().unwrap();
         let mut files = Files::default();
         files.add_program("usr/bin/a", "program");
         files.add("usr/share/doc/a", "text");
-        files.write(folder.path()).unwrap();
+        files.write(dir.path()).unwrap();
         for (path, mode) in [("usr", 0o755), ("usr/bin/a", 0o755), ("usr/share/doc/a", 0o644)] {
-            assert_eq!(folder.path().join(path).metadata().unwrap().permissions().mode() & 0o777, mode, "{path}");
+            assert_eq!(dir.path().join(path).metadata().unwrap().permissions().mode() & 0o777, mode, "{path}");
         }
     }
 }

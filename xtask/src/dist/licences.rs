@@ -21,13 +21,13 @@ pub(crate) fn collect(workspace: &Workspace) -> Result<String> {
     let mut owners: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut rocksdb = None;
     for package in linked(workspace)? {
-        let folder = package.manifest_path.parent().context("a manifest lies in a folder")?;
-        let mut texts = licence_files(folder)?;
+        let dir = package.manifest_path.parent().context("a manifest lies in a folder")?;
+        let mut texts = licence_files(dir)?;
         if package.name == "librocksdb-sys" {
-            rocksdb = Some(folder.to_owned());
+            rocksdb = Some(dir.to_owned());
         }
         if package.name == "libmimalloc-sys" {
-            texts.extend(licence_files(&folder.join("mimalloc"))?);
+            texts.extend(licence_files(&dir.join("mimalloc"))?);
         }
         if texts.is_empty() {
             texts.push(package.mit(&template)?);
@@ -122,10 +122,10 @@ fn linked(workspace: &Workspace) -> Result<Vec<Package>> {
     Ok(metadata.packages.into_iter().filter(|package| package.source.is_some() && is_linked(package)).collect())
 }
 
-/// The texts of the licence files in `folder`, by the names that authors use.
-fn licence_files(folder: &Path) -> Result<Vec<String>> {
+/// The texts of the licence files in `dir`, by the names that authors use.
+fn licence_files(dir: &Path) -> Result<Vec<String>> {
     let mut texts = Vec::new();
-    for entry in fs::read_dir(folder).with_context(|| format!("can't read {}", folder.display()))? {
+    for entry in fs::read_dir(dir).with_context(|| format!("can't read {}", dir.display()))? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
         if path.is_file() && NAMES.iter().any(|prefix| name.starts_with(prefix)) {
@@ -169,10 +169,10 @@ mod tests {
 
     #[test]
     fn licence_files_are_found_by_name() {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         for (name, text) in [("LICENSE-MIT", "a \r\nb\r\n"), ("COPYING", "c"), ("README.md", "d")] {
-            std::fs::write(folder.path().join(name), text).unwrap();
+            std::fs::write(dir.path().join(name), text).unwrap();
         }
-        assert_eq!(licence_files(folder.path()).unwrap(), ["a\nb", "c"]);
+        assert_eq!(licence_files(dir.path()).unwrap(), ["a\nb", "c"]);
     }
 }

@@ -48,11 +48,11 @@ impl Program {
     }
 
     /// The man pages in `man1`, and the completions of the shells in `completions`.
-    pub(crate) fn manual(&self, folder: &Path) -> Result<Files> {
-        process::capture(Command::new(&self.path).env_clear().arg("write-manual").arg(folder))?;
+    pub(crate) fn manual(&self, dir: &Path) -> Result<Files> {
+        process::capture(Command::new(&self.path).env_clear().arg("write-manual").arg(dir))?;
         let mut files = Files::default();
         for part in ["man1", "completions"] {
-            for entry in fs::read_dir(folder.join(part)).with_context(|| format!("the program wrote no {part}"))? {
+            for entry in fs::read_dir(dir.join(part)).with_context(|| format!("the program wrote no {part}"))? {
                 let entry = entry?;
                 files.add(Path::new(part).join(entry.file_name()), fs::read(entry.path())?);
             }
@@ -63,7 +63,7 @@ impl Program {
 
 fn cargo_home() -> Result<PathBuf> {
     match std::env::var_os("CARGO_HOME") {
-        Some(folder) => Ok(PathBuf::from(folder)),
+        Some(dir) => Ok(PathBuf::from(dir)),
         None => {
             Ok(PathBuf::from(std::env::var_os("HOME").context("neither CARGO_HOME nor HOME is set")?).join(".cargo"))
         }
@@ -74,8 +74,8 @@ fn cargo_home() -> Result<PathBuf> {
 fn private_path(bytes: &[u8], private: &[String]) -> Option<String> {
     let texts = bytes.split(|byte| !byte.is_ascii_graphic() && *byte != b' ').filter(|text| 5 <= text.len());
     texts.filter_map(|text| std::str::from_utf8(text).ok()).find_map(|text| {
-        let folders = private.iter().filter(|folder| folder.len() > 2);
-        let mut paths = folders.flat_map(|folder| text.match_indices(folder.as_str()));
+        let dirs = private.iter().filter(|dir| dir.len() > 2);
+        let mut paths = dirs.flat_map(|dir| text.match_indices(dir.as_str()));
         let (start, _) = paths.find(|(start, _)| !ALLOWED.iter().any(|allowed| text[*start..].starts_with(allowed)))?;
         Some(text.get(start..)?.chars().take(200).collect())
     })

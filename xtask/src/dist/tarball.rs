@@ -10,14 +10,14 @@ use crate::dist::program::Program;
 use crate::dist::release::Release;
 use crate::process;
 
-/// Makes the tarball in `folder`, with `scratch` for temporary files.
+/// Makes the tarball in `dir`, with `scratch` for temporary files.
 pub(crate) fn make(
     release: &Release,
     program: &Program,
     manual: &Files,
     texts: &Files,
     scratch: &Path,
-    folder: &Path,
+    dir: &Path,
 ) -> Result<PathBuf> {
     let name = format!("blockraft-{}-{}-linux", release.version, std::env::consts::ARCH);
     let mut files = Files::default();
@@ -28,7 +28,7 @@ pub(crate) fn make(
     }
     let staged = scratch.join("tarball");
     files.write(&staged)?;
-    let tarball = folder.join(format!("{name}.tar.xz"));
+    let tarball = dir.join(format!("{name}.tar.xz"));
     let mut tar = Command::new("tar");
     tar.arg("--create").arg("--file").arg(&tarball).arg("--directory").arg(&staged);
     tar.args(["--sort=name", "--format=gnu", "--owner=0", "--group=0", "--numeric-owner", "--use-compress-program"]);

@@ -51,10 +51,9 @@ pub fn lacking() -> Option<String> {
 
 /// The path of libeatmydata, as installed on Debian, Fedora and their derivatives.
 pub fn sync_swallower() -> Option<PathBuf> {
-    let folders =
-        ["/usr/lib", "/usr/lib64", "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu", "/usr/local/lib"];
+    let dirs = ["/usr/lib", "/usr/lib64", "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu", "/usr/local/lib"];
     let names = ["libeatmydata.so", "libeatmydata.so.1", "libeatmydata/libeatmydata.so"];
-    let mut paths = folders.iter().flat_map(|folder| names.iter().map(move |name| Path::new(folder).join(name)));
+    let mut paths = dirs.iter().flat_map(|dir| names.iter().map(move |name| Path::new(dir).join(name)));
     paths.find(|path| path.is_file())
 }
 
@@ -64,8 +63,8 @@ pub fn reports_failed_sync(output: &str) -> bool {
 }
 
 impl Disk {
-    /// Moves `folder`, which is created if need be, onto a new disk in the file `image`. The folder must not be in use.
-    pub fn with_backing(folder: &Path, image: PathBuf, journal: Journal, backing: Backing) -> Result<Self> {
+    /// Moves `dir`, which is created if need be, onto a new disk in the file `image`. The folder must not be in use.
+    pub fn with_backing(dir: &Path, image: PathBuf, journal: Journal, backing: Backing) -> Result<Self> {
         let pool =
             (backing == Backing::Thin).then(|| Pool::create(image.with_extension("pool"), IMAGE_BYTES)).transpose()?;
         let image = pool.as_ref().map_or(image, |pool| pool.directory().join("image"));
@@ -76,19 +75,19 @@ impl Disk {
         if pool.is_some() {
             run(Command::new("fallocate").arg(format!("--length={METADATA_BYTES}")).arg(&image))?;
         }
-        let aside = folder.with_extension("formed");
-        fs::create_dir_all(folder)?;
-        fs::rename(folder, &aside)?;
-        fs::create_dir(folder)?;
+        let aside = dir.with_extension("formed");
+        fs::create_dir_all(dir)?;
+        fs::rename(dir, &aside)?;
+        fs::create_dir(dir)?;
         let options = match journal {
             Journal::Usual => "loop",
             Journal::Lazy => "loop,commit=3600",
         };
-        let disk = Self { image, mounted_at: folder.to_owned(), options, pool };
+        let disk = Self { image, mounted_at: dir.to_owned(), options, pool };
         disk.mount()?;
         run(Command::new("cp").arg("-a").arg(aside.join(".")).arg(&disk.mounted_at))?;
         run(Command::new("chmod").arg("--reference").arg(&aside).arg(&disk.mounted_at))?;
-        fs::remove_dir(folder.join("lost+found")).ok();
+        fs::remove_dir(dir.join("lost+found")).ok();
         disk.sync()?;
         fs::remove_dir_all(&aside)?;
         Ok(disk)
@@ -177,8 +176,8 @@ fn quietly(command: &mut Command) {
 }
 
 fn is_there(program: &str) -> bool {
-    let folders = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&folders).any(|folder| folder.join(program).is_file())
+    let dirs = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&dirs).any(|dir| dir.join(program).is_file())
 }
 
 /// The size of each disk. The files are sparse: only written data takes room.

@@ -18,7 +18,7 @@ pub enum Event {
     Unwritten { from_unix_ms: u64, ms: u64, result: String },
     Done { done: u64, refused: u64, unknown: u64, bytes: u64, ms: u64 },
     Verified(Verified),
-    Judged(HistoryVerdict),
+    Checked(HistoryVerdict),
     Node(NodeReport),
     Measured { name: String, value: f64, unit: String },
 }
@@ -100,7 +100,7 @@ mod tests {
         ];
         let events: Vec<Event> = lines.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
         assert_eq!(events[1], Event::Gap { client: None, from_unix_ms: 5, ms: 120 });
-        assert!(matches!(&events[2], Event::Judged(judged) if !judged.is_clean()));
+        assert!(matches!(&events[2], Event::Checked(checked) if !checked.is_clean()));
     }
 
     #[test]

@@ -15,19 +15,19 @@ use anyhow::{Context, Result};
 
 use crate::live::wait;
 
-/// Claims `folder` for this process, until the returned file is closed.
-pub fn claim(folder: &Path) -> Result<File> {
+/// Claims `dir` for this process, until the returned file is closed.
+pub fn claim(dir: &Path) -> Result<File> {
     // Other runs look for the final name, so only a locked file gets it.
-    let unnamed = folder.join("lock.new");
+    let unnamed = dir.join("lock.new");
     let lock = File::create_new(&unnamed).with_context(|| format!("can't create {}", unnamed.display()))?;
     lock.try_lock().context("a file that was just created is locked")?;
-    fs::rename(&unnamed, folder.join(LOCK)).context("can't name the lock")?;
+    fs::rename(&unnamed, dir.join(LOCK)).context("can't name the lock")?;
     Ok(lock)
 }
 
-/// Keeps `folder` from now on, even if this process is killed.
-pub fn disclaim(folder: &Path) -> Result<()> {
-    fs::remove_file(folder.join(LOCK)).with_context(|| format!("can't keep {}", folder.display()))
+/// Keeps `dir` from now on, even if this process is killed.
+pub fn disclaim(dir: &Path) -> Result<()> {
+    fs::remove_file(dir.join(LOCK)).with_context(|| format!("can't keep {}", dir.display()))
 }
 
 /// Removes the folders of dead runs beside `own`, if the owner is the same, and returns their paths.
@@ -54,29 +54,29 @@ pub enum Removal {
     NotOurs,
 }
 
-/// Removes `folder` if its run is dead.
-pub fn remove_if_dead(folder: &Path) -> Result<Removal> {
-    let lock = match File::open(folder.join(LOCK)) {
+/// Removes `dir` if its run is dead.
+pub fn remove_if_dead(dir: &Path) -> Result<Removal> {
+    let lock = match File::open(dir.join(LOCK)) {
         Ok(lock) => lock,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Removal::NotOurs),
-        Err(error) => return Err(error).with_context(|| format!("can't open the lock of {}", folder.display())),
+        Err(error) => return Err(error).with_context(|| format!("can't open the lock of {}", dir.display())),
     };
     if lock.try_lock().is_err() {
         return Ok(Removal::Alive);
     }
-    remove(folder).map(|()| Removal::Done)
+    remove(dir).map(|()| Removal::Done)
 }
 
-/// Thaws and unmounts every disk in `folder`, and removes it.
-pub fn remove(folder: &Path) -> Result<()> {
-    unmount_all(folder);
-    fs::remove_dir_all(folder).with_context(|| format!("can't remove {}", folder.display()))
+/// Thaws and unmounts every disk in `dir`, and removes it.
+pub fn remove(dir: &Path) -> Result<()> {
+    unmount_all(dir);
+    fs::remove_dir_all(dir).with_context(|| format!("can't remove {}", dir.display()))
 }
 
 /// Dying processes hold a disk for a moment. A disk that is held for longer is unmounted as soon as it is released.
-fn unmount_all(folder: &Path) {
+fn unmount_all(dir: &Path) {
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    for disk in mounted_in(&mounts, folder) {
+    for disk in mounted_in(&mounts, dir) {
         let run = |program: &str, options: &[&str]| {
             let mut command = Command::new(program);
             command.args(options).arg(&disk).stdout(Stdio::null()).stderr(Stdio::null());
@@ -90,11 +90,11 @@ fn unmount_all(folder: &Path) {
     }
 }
 
-/// The mount points below `folder`, the latest first: a mount may be inside an earlier one, or have its image there.
-fn mounted_in(mounts: &str, folder: &Path) -> Vec<PathBuf> {
+/// The mount points below `dir`, the latest first: a mount may be inside an earlier one, or have its image there.
+fn mounted_in(mounts: &str, dir: &Path) -> Vec<PathBuf> {
     let points = mounts.lines().filter_map(|line| line.split(' ').nth(1));
     let points = points.map(|point| PathBuf::from(point.replace("\\040", " ")));
-    points.filter(|point| point != folder && point.starts_with(folder)).rev().collect()
+    points.filter(|point| point != dir && point.starts_with(dir)).rev().collect()
 }
 
 /// The prefix of the folders of runs.
@@ -111,18 +111,18 @@ mod tests {
 
     use super::{LOCK, Removal, claim, disclaim, mounted_in, remove_beside, remove_if_dead};
 
-    fn folder(parent: &Path, name: &str) -> PathBuf {
-        let folder = parent.join(name);
-        fs::create_dir_all(folder.join("node-1/blocks")).unwrap();
-        folder
+    fn dir(parent: &Path, name: &str) -> PathBuf {
+        let dir = parent.join(name);
+        fs::create_dir_all(dir.join("node-1/blocks")).unwrap();
+        dir
     }
 
     #[test]
-    fn a_dead_runs_folder_goes_and_a_living_ones_stays() {
+    fn a_dead_runs_directory_goes_and_a_living_ones_stays() {
         let parent = tempfile::tempdir().unwrap();
-        let own = folder(parent.path(), "blockraft-cluster-1-3");
-        let living = folder(parent.path(), "blockraft-cluster-1-1");
-        let dead = folder(parent.path(), "blockraft-bench-2");
+        let own = dir(parent.path(), "blockraft-cluster-1-3");
+        let living = dir(parent.path(), "blockraft-cluster-1-1");
+        let dead = dir(parent.path(), "blockraft-bench-2");
         let _held = claim(&living).unwrap();
         drop(claim(&dead).unwrap());
         assert_eq!(remove_beside(&own), std::slice::from_ref(&dead));
@@ -133,23 +133,23 @@ mod tests {
     #[test]
     fn what_was_kept_or_is_somebody_elses_stays() {
         let parent = tempfile::tempdir().unwrap();
-        let own = folder(parent.path(), "blockraft-cluster-1-3");
-        let kept = folder(parent.path(), "blockraft-cluster-1-1");
+        let own = dir(parent.path(), "blockraft-cluster-1-3");
+        let kept = dir(parent.path(), "blockraft-cluster-1-1");
         drop(claim(&kept).unwrap());
         disclaim(&kept).unwrap();
-        let foreign = folder(parent.path(), "blockraft-data");
-        let other = folder(parent.path(), "photographs");
+        let foreign = dir(parent.path(), "blockraft-data");
+        let other = dir(parent.path(), "photographs");
         fs::write(other.join(LOCK), "").unwrap();
         let elsewhere = tempfile::tempdir().unwrap();
-        let target = folder(elsewhere.path(), "dead");
+        let target = dir(elsewhere.path(), "dead");
         drop(claim(&target).unwrap());
         std::os::unix::fs::symlink(&target, parent.path().join("blockraft-link")).unwrap();
         assert_eq!(remove_beside(&own), [] as [PathBuf; 0]);
-        assert!([kept, foreign, other, target].iter().all(|folder| folder.is_dir()));
+        assert!([kept, foreign, other, target].iter().all(|dir| dir.is_dir()));
     }
 
     #[test]
-    fn disks_in_the_folder_are_found_and_no_others() {
+    fn disks_in_the_directory_are_found_and_no_others() {
         let mounts = "/dev/vda / ext4 rw 0 0\n/dev/loop0 /t/a\\040b/node-1 ext4 rw 0 0\n\
                       /dev/loop1 /t/a\\040b/node-1/blocks ext4 rw 0 0\n/dev/loop2 /t/a\\040bc/node-1 ext4 rw 0 0\n";
         let found = mounted_in(mounts, Path::new("/t/a b"));

@@ -26,7 +26,7 @@ pub struct Members {
     programs: Programs,
     old: Option<Old>,
     server: Option<PathBuf>,
-    folder: PathBuf,
+    dir: PathBuf,
     lifetime: Lifetime,
     network: Network,
     preload: Option<PathBuf>,
@@ -65,7 +65,7 @@ pub enum Lifetime {
 #[derive(Debug)]
 struct Old {
     programs: Programs,
-    places: BTreeSet<usize>,
+    indices: BTreeSet<usize>,
     load: Load,
 }
 
@@ -77,33 +77,33 @@ pub enum Load {
 }
 
 impl Members {
-    /// Forms a cluster of `count` nodes in `folder`, which must not exist yet. The nodes don't run yet.
-    pub fn form(programs: &Programs, folder: &Path, count: usize, lifetime: Lifetime) -> Result<Self> {
-        Self::form_on(Network::Loopback, programs, folder, count, lifetime)
+    /// Forms a cluster of `count` nodes in `dir`, which must not exist yet. The nodes don't run yet.
+    pub fn form(programs: &Programs, dir: &Path, count: usize, lifetime: Lifetime) -> Result<Self> {
+        Self::form_on(Network::Loopback, programs, dir, count, lifetime)
     }
 
     /// As [`form`](Self::form), on any network.
     pub fn form_on(
         network: Network,
         programs: &Programs,
-        folder: &Path,
+        dir: &Path,
         count: usize,
         lifetime: Lifetime,
     ) -> Result<Self> {
         let mut init = Command::new(&programs.blockraft);
-        init.arg("init").arg("--dir").arg(folder).args(["--nodes", &count.to_string()]);
+        init.arg("init").arg("--dir").arg(dir).args(["--nodes", &count.to_string()]);
         let addresses = network.spread(free_addresses(count)?);
         for address in &addresses {
             init.args(["--address", &address.to_string()]);
         }
         process::capture(&mut init).context("can't form a cluster")?;
-        fs::create_dir_all(folder.join("logs")).context("can't make the folder for logs")?;
+        fs::create_dir_all(dir.join("logs")).context("can't make the folder for logs")?;
         let nodes = (0..count).map(|_| None).collect();
         Ok(Self {
             programs: programs.clone(),
             old: None,
             server: None,
-            folder: folder.to_owned(),
+            dir: dir.to_owned(),
             lifetime,
             network,
             preload: None,
@@ -117,31 +117,31 @@ impl Members {
         })
     }
 
-    /// Forms [`NODES`] nodes with HTTP servers in `folder`, which must not exist yet, and waits until all answer.
-    pub fn open(programs: &Programs, folder: &Path, further_settings: &str) -> Result<Self> {
-        Self::open_each(programs, folder, NODES, |_| further_settings.to_owned())
+    /// Forms [`NODES`] nodes with HTTP servers in `dir`, which must not exist yet, and waits until all answer.
+    pub fn open(programs: &Programs, dir: &Path, further_settings: &str) -> Result<Self> {
+        Self::open_each(programs, dir, NODES, |_| further_settings.to_owned())
     }
 
     /// As [`open`](Self::open), for `count` nodes. `further_settings` gets another free address for each node.
     pub fn open_each(
         programs: &Programs,
-        folder: &Path,
+        dir: &Path,
         count: usize,
         further_settings: impl Fn(SocketAddr) -> String,
     ) -> Result<Self> {
-        let mut members = Self::form(programs, folder, count, Lifetime::Ours)?;
-        for place in 0..count {
-            members.configure_http(place, &[API, GATEWAY], &further_settings(free_address()?))?;
+        let mut members = Self::form(programs, dir, count, Lifetime::Ours)?;
+        for index in 0..count {
+            members.configure_http(index, &[API, GATEWAY], &further_settings(free_address()?))?;
         }
         members.gather(START_TIME_MAX).map(|()| members)
     }
 
-    /// From now on, the nodes at `places` run another release; `load` chooses the release of the load generator.
-    pub fn run_old(&mut self, programs: Programs, places: BTreeSet<usize>, load: Load) -> Result<()> {
+    /// From now on, the nodes at `indices` run another release; `load` chooses the release of the load generator.
+    pub fn run_old(&mut self, programs: Programs, indices: BTreeSet<usize>, load: Load) -> Result<()> {
         if fs::read(&programs.blockraft)? == fs::read(&self.programs.blockraft)? {
             bail!("the program of the older release is the new one");
         }
-        self.old = Some(Old { programs, places, load });
+        self.old = Some(Old { programs, indices, load });
         Ok(())
     }
 
@@ -153,69 +153,69 @@ impl Members {
 
     /// The places of nodes that run the older release.
     pub fn old(&self) -> impl Iterator<Item = usize> {
-        self.old.iter().flat_map(|old| old.places.difference(&self.gone).copied())
+        self.old.iter().flat_map(|old| old.indices.difference(&self.gone).copied())
     }
 
     /// Stops a node and starts it with the newer release, as in an upgrade of the cluster.
-    pub fn upgrade(&mut self, place: usize) -> Result<()> {
+    pub fn upgrade(&mut self, index: usize) -> Result<()> {
         if let Some(old) = &mut self.old {
-            old.places.remove(&place);
+            old.indices.remove(&index);
         }
-        self.stop(place)?;
-        self.start(place)
+        self.stop(index)?;
+        self.start(index)
     }
 
     /// Gives every node `text` as its settings, from its next start on, and also nodes that join later.
     pub fn settings(&mut self, text: &str) -> Result<()> {
         self.settings = Some(text.to_owned());
-        (0..self.count()).try_for_each(|place| self.settle(place))
+        (0..self.count()).try_for_each(|index| self.settle(index))
     }
 
-    fn settle(&self, place: usize) -> Result<()> {
-        self.settings.iter().try_for_each(|text| self.configure(place, text))
+    fn settle(&self, index: usize) -> Result<()> {
+        self.settings.iter().try_for_each(|text| self.configure(index, text))
     }
 
     /// Replaces the settings of one node.
-    pub fn configure(&self, place: usize, text: &str) -> Result<()> {
-        fs::write(self.data(place).join("blockraft.toml"), text).context("can't write settings")
+    pub fn configure(&self, index: usize, text: &str) -> Result<()> {
+        fs::write(self.data(index).join("blockraft.toml"), text).context("can't write settings")
     }
 
     /// As [`configure`](Self::configure), with a free address for each of the `servers`: [`API`] or [`GATEWAY`].
-    pub fn configure_http(&mut self, place: usize, servers: &[&'static str], text: &str) -> Result<()> {
-        let (mut address, mut lines) = (self.address(place).context("no such node")?, String::new());
+    pub fn configure_http(&mut self, index: usize, servers: &[&'static str], text: &str) -> Result<()> {
+        let (mut address, mut lines) = (self.address(index).context("no such node")?, String::new());
         for server in servers {
             address.set_port(free_address()?.port());
-            self.listeners.insert((server, place), address);
+            self.listeners.insert((server, index), address);
             lines += &format!("{server} = \"{address}\"\n");
         }
-        self.configure(place, &(lines + text))
+        self.configure(index, &(lines + text))
     }
 
     /// The address of a server from [`configure_http`](Self::configure_http).
-    pub fn http(&self, server: &'static str, place: usize) -> Result<SocketAddr> {
-        self.listeners.get(&(server, place)).copied().with_context(|| format!("node {} has no {server}", place + 1))
+    pub fn http(&self, server: &'static str, index: usize) -> Result<SocketAddr> {
+        self.listeners.get(&(server, index)).copied().with_context(|| format!("node {} has no {server}", index + 1))
     }
 
-    pub fn api_address(&self, place: usize) -> Result<SocketAddr> {
-        self.http(API, place)
+    pub fn api_address(&self, index: usize) -> Result<SocketAddr> {
+        self.http(API, index)
     }
 
-    pub fn api(&self, place: usize) -> Result<String> {
-        Ok(format!("http://{}", self.api_address(place)?))
+    pub fn api(&self, index: usize) -> Result<String> {
+        Ok(format!("http://{}", self.api_address(index)?))
     }
 
-    pub fn gateway_address(&self, place: usize) -> Result<SocketAddr> {
-        self.http(GATEWAY, place)
+    pub fn gateway_address(&self, index: usize) -> Result<SocketAddr> {
+        self.http(GATEWAY, index)
     }
 
-    pub fn gateway(&self, place: usize) -> Result<String> {
-        Ok(format!("http://{}", self.gateway_address(place)?))
+    pub fn gateway(&self, index: usize) -> Result<String> {
+        Ok(format!("http://{}", self.gateway_address(index)?))
     }
 
     /// Runs `blockraft` as a user of the cluster does, and returns the output.
     pub fn blockraft<A: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = A>) -> Result<String> {
         let mut command = Command::new(&self.programs.blockraft);
-        command.env("BLOCKRAFT_CLIENT", self.folder.join("client"));
+        command.env("BLOCKRAFT_CLIENT", self.dir.join("client"));
         process::capture(command.args(arguments))
     }
 
@@ -223,51 +223,51 @@ impl Members {
     pub fn join(&mut self) -> Result<usize> {
         let free = free_address()?;
         let address = free.to_string();
-        let token = self.folder.join("node.token").to_string_lossy().into_owned();
-        let ca = self.folder.to_string_lossy().into_owned();
+        let token = self.dir.join("node.token").to_string_lossy().into_owned();
+        let ca = self.dir.to_string_lossy().into_owned();
         let invited =
             self.blockraft(["members", "invite", "--json", "--address", &address, "--ca", &ca, "--out", &token])?;
         let invited: serde_json::Value = serde_json::from_str(&invited).context("`members invite` prints no JSON")?;
-        let place = invited["node"].as_u64().and_then(|id| usize::try_from(id).ok()?.checked_sub(1));
-        let place = place.context("`members invite` names no node")?;
-        self.addresses.insert(place, free);
+        let index = invited["node"].as_u64().and_then(|id| usize::try_from(id).ok()?.checked_sub(1));
+        let index = index.context("`members invite` names no node")?;
+        self.addresses.insert(index, free);
         // Places of skipped ids have no node.
-        self.gone.extend(self.nodes.len()..place);
-        self.nodes.resize_with(self.nodes.len().max(place + 1), || None);
-        let data = self.data(place).to_string_lossy().into_owned();
+        self.gone.extend(self.nodes.len()..index);
+        self.nodes.resize_with(self.nodes.len().max(index + 1), || None);
+        let data = self.data(index).to_string_lossy().into_owned();
         self.blockraft(["join", "--token", &token, "--data", &data])?;
-        self.settle(place)?;
-        Ok(place)
+        self.settle(index)?;
+        Ok(index)
     }
 
     /// Makes a learner a voter, after waiting until the learner has caught up.
-    pub fn promote(&self, place: usize, limit: Duration) -> Result<()> {
-        let (node, limit) = ((place + 1).to_string(), limit.as_secs().to_string());
+    pub fn promote(&self, index: usize, limit: Duration) -> Result<()> {
+        let (node, limit) = ((index + 1).to_string(), limit.as_secs().to_string());
         self.blockraft(["members", "promote", &node, "--timeout", &limit]).map(drop)
     }
 
-    /// Records that the node at `place` was removed, and kills the process. The node never becomes a member again.
-    pub fn let_go(&mut self, place: usize) {
-        self.kill(place);
-        self.gone.insert(place);
+    /// Records that the node at `index` was removed, and kills the process. The node never becomes a member again.
+    pub fn let_go(&mut self, index: usize) {
+        self.kill(index);
+        self.gone.insert(index);
     }
 
     /// The places of members.
     pub fn present(&self) -> Vec<usize> {
-        (0..self.count()).filter(|place| !self.gone.contains(place)).collect()
+        (0..self.count()).filter(|index| !self.gone.contains(index)).collect()
     }
 
     /// Waits until a node has ended by itself, and returns the exit status and the last message. From then on the node
     /// counts as stopped.
-    pub fn end(&mut self, place: usize, limit: Duration) -> Result<(ExitStatus, String)> {
-        let status = wait::until(limit, || self.nodes.get_mut(place)?.as_mut()?.ended());
-        let status = status.with_context(|| format!("node {} goes on after {} s", place + 1, limit.as_secs()))?;
-        self.kill(place);
-        Ok((status, self.last_words(place)))
+    pub fn end(&mut self, index: usize, limit: Duration) -> Result<(ExitStatus, String)> {
+        let status = wait::until(limit, || self.nodes.get_mut(index)?.as_mut()?.ended());
+        let status = status.with_context(|| format!("node {} goes on after {} s", index + 1, limit.as_secs()))?;
+        self.kill(index);
+        Ok((status, self.last_words(index)))
     }
 
-    fn last_words(&self, place: usize) -> String {
-        let text = fs::read_to_string(self.log(place)).unwrap_or_default();
+    fn last_words(&self, index: usize) -> String {
+        let text = fs::read_to_string(self.log(index)).unwrap_or_default();
         let tells = |line: &&str| !line.trim().is_empty() && !line.starts_with("hint: ");
         text.lines().rev().find(tells).unwrap_or("it said nothing").to_owned()
     }
@@ -287,8 +287,8 @@ impl Members {
         self.threads = threads.to_vec();
     }
 
-    pub fn folder(&self) -> &Path {
-        &self.folder
+    pub fn dir(&self) -> &Path {
+        &self.dir
     }
 
     pub fn count(&self) -> usize {
@@ -298,59 +298,59 @@ impl Members {
     pub fn loader(&self) -> Loader {
         let old = self.old.as_ref().filter(|old| old.load == Load::Old);
         let programs = old.map_or(&self.programs, |old| &old.programs);
-        Loader { program: programs.load.clone(), cluster: self.folder.clone() }
+        Loader { program: programs.load.clone(), cluster: self.dir.clone() }
     }
 
     /// The address of a node, as members and clients know it.
-    pub fn address(&self, place: usize) -> Option<SocketAddr> {
-        self.addresses.get(&place).copied()
+    pub fn address(&self, index: usize) -> Option<SocketAddr> {
+        self.addresses.get(&index).copied()
     }
 
     /// The data directory of a node.
-    pub fn data(&self, place: usize) -> PathBuf {
-        self.folder.join(format!("node-{}", place + 1))
+    pub fn data(&self, index: usize) -> PathBuf {
+        self.dir.join(format!("node-{}", index + 1))
     }
 
     /// The log file with a node's output.
-    pub fn log(&self, place: usize) -> PathBuf {
-        self.folder.join("logs").join(format!("node-{}.log", place + 1))
+    pub fn log(&self, index: usize) -> PathBuf {
+        self.dir.join("logs").join(format!("node-{}.log", index + 1))
     }
 
     /// What a node has logged since its last start.
-    pub fn output(&self, place: usize) -> String {
-        let (log, start) = (fs::read(self.log(place)).unwrap_or_default(), self.log_starts.get(&place));
+    pub fn output(&self, index: usize) -> String {
+        let (log, start) = (fs::read(self.log(index)).unwrap_or_default(), self.log_starts.get(&index));
         String::from_utf8_lossy(start.and_then(|start| log.get(*start..)).unwrap_or_default()).into_owned()
     }
 
     /// Starts a node unless it runs.
-    pub fn start(&mut self, place: usize) -> Result<()> {
-        self.start_from(place, self.data(place))
+    pub fn start(&mut self, index: usize) -> Result<()> {
+        self.start_from(index, self.data(index))
     }
 
     /// As [`start`](Self::start), from any data directory.
-    pub fn start_from(&mut self, place: usize, data: PathBuf) -> Result<()> {
-        let old = self.old.as_ref().filter(|old| old.places.contains(&place));
+    pub fn start_from(&mut self, index: usize, data: PathBuf) -> Result<()> {
+        let old = self.old.as_ref().filter(|old| old.indices.contains(&index));
         let programs = old.map_or(&self.programs, |old| &old.programs);
         let program = self.server.as_ref().unwrap_or(&programs.blockraft);
-        if self.nodes.get(place).context("no such node")?.is_some() {
+        if self.nodes.get(index).context("no such node")?.is_some() {
             return Ok(());
         }
         let mut command = match self.lifetime {
-            Lifetime::Ours => self.network.command(place, program),
+            Lifetime::Ours => self.network.command(index, program),
             Lifetime::ItsOwn => Command::new(program),
         };
         command.args(["serve", "--data"]).arg(data).stdin(Stdio::null());
         command.envs(self.preload.iter().map(|library| ("LD_PRELOAD", library)));
-        command.envs(self.threads.iter().cycle().nth(place).map(|count| ("BLOCKRAFT_THREADS", count.to_string())));
-        let log = fs::File::options().create(true).append(true).open(self.log(place)).context("can't open a log")?;
-        self.log_starts.insert(place, log.metadata()?.len() as usize);
-        self.nodes[place] = Some(Daemon::spawn(command.stdout(log.try_clone()?).stderr(log))?);
+        command.envs(self.threads.iter().cycle().nth(index).map(|count| ("BLOCKRAFT_THREADS", count.to_string())));
+        let log = fs::File::options().create(true).append(true).open(self.log(index)).context("can't open a log")?;
+        self.log_starts.insert(index, log.metadata()?.len() as usize);
+        self.nodes[index] = Some(Daemon::spawn(command.stdout(log.try_clone()?).stderr(log))?);
         Ok(())
     }
 
     /// Starts every member that doesn't run.
     pub fn start_all(&mut self) -> Result<()> {
-        self.present().into_iter().try_for_each(|place| self.start(place))
+        self.present().into_iter().try_for_each(|index| self.start(index))
     }
 
     /// Starts every member that doesn't run, and waits until all are up to date and listen for HTTP.
@@ -372,8 +372,8 @@ impl Members {
     }
 
     /// Stops a node with SIGTERM, or with SIGKILL after a timeout.
-    pub fn stop(&mut self, place: usize) -> Result<()> {
-        if let Some(mut node) = self.nodes.get_mut(place).and_then(Option::take) {
+    pub fn stop(&mut self, index: usize) -> Result<()> {
+        if let Some(mut node) = self.nodes.get_mut(index).and_then(Option::take) {
             node.signal(Signal::Terminate)?;
             node.end(STOP_TIME_MAX);
         }
@@ -381,13 +381,13 @@ impl Members {
     }
 
     /// The process of a node, unless killed or not started.
-    pub fn node(&mut self, place: usize) -> Option<&mut Daemon> {
-        self.nodes.get_mut(place)?.as_mut()
+    pub fn node(&mut self, index: usize) -> Option<&mut Daemon> {
+        self.nodes.get_mut(index)?.as_mut()
     }
 
     /// Kills a node with SIGKILL.
-    pub fn kill(&mut self, place: usize) {
-        if let Some(slot) = self.nodes.get_mut(place) {
+    pub fn kill(&mut self, index: usize) {
+        if let Some(slot) = self.nodes.get_mut(index) {
             *slot = None;
         }
     }
@@ -400,11 +400,11 @@ impl Members {
     /// A sentence for every node that ended unexpectedly. Such nodes count as stopped from now on.
     pub fn fallen(&mut self) -> Vec<String> {
         let mut fallen = Vec::new();
-        for place in 0..self.count() {
-            let Some(slot) = self.nodes.get_mut(place) else { continue };
+        for index in 0..self.count() {
+            let Some(slot) = self.nodes.get_mut(index) else { continue };
             if let Some(status) = slot.as_mut().and_then(Daemon::ended) {
                 *slot = None;
-                fallen.push(format!("node {} ended by itself ({status}): {}", place + 1, self.last_words(place)));
+                fallen.push(format!("node {} ended by itself ({status}): {}", index + 1, self.last_words(index)));
             }
         }
         fallen
@@ -439,7 +439,7 @@ impl Members {
             self.node(own).context("no such node")?.signal(Signal::Continue)?;
             leader = next?;
         }
-        let other = (0..NODES).find(|place| ![leader, own].contains(place)).context("no third node")?;
+        let other = (0..NODES).find(|index| ![leader, own].contains(index)).context("no third node")?;
         Ok(NodeRoles { leader, own, other })
     }
 
@@ -498,7 +498,7 @@ const STATUS_TIME_MAX: Duration = Duration::from_secs(20);
 
 #[cfg(test)]
 mod tests {
-    use super::{NodeRoles, NODES, NodeReport, elected, is_level};
+    use super::{NODES, NodeReport, NodeRoles, elected, is_level};
 
     fn report(node: u64, role: &str, term: u64, leader: Option<u64>) -> NodeReport {
         NodeReport { node, role: Some(role.to_owned()), term, leader, applied: 7, blocks: 0 }
@@ -529,9 +529,9 @@ mod tests {
     fn the_client_never_uses_the_node_that_is_killed() {
         for leader in 0..NODES {
             let NodeRoles { own, other, .. } = NodeRoles::around(leader);
-            let mut places = [leader, own, other];
-            places.sort_unstable();
-            assert_eq!(places, [0, 1, 2]);
+            let mut indices = [leader, own, other];
+            indices.sort_unstable();
+            assert_eq!(indices, [0, 1, 2]);
         }
     }
 }

@@ -57,13 +57,13 @@ impl Network {
         addresses
     }
 
-    /// A command on the host at `place`, [bound to its parent](signal::bound_to_parent).
-    pub fn command(self, place: usize, program: &Path) -> Command {
+    /// A command on the host at `index`, [bound to its parent](signal::bound_to_parent).
+    pub fn command(self, index: usize, program: &Path) -> Command {
         if self == Self::Loopback {
             return signal::bound_to_parent(program);
         }
         let mut command = signal::bound_to_parent(Path::new("nsenter"));
-        command.arg(format!("--net=/run/netns/host{}", place % 3 + 1)).arg(program);
+        command.arg(format!("--net=/run/netns/host{}", index % 3 + 1)).arg(program);
         command
     }
 

@@ -42,7 +42,7 @@ impl Programs {
     /// The chosen programs. Without a choice, sets up the machine and builds both.
     pub fn find_or_build(workspace: &Workspace, choice: &Choice, profile: Profile) -> Result<Self> {
         match &choice.programs {
-            Some(folder) => Self::inside(&folder.canonicalize().context("can't find the folder of --programs")?),
+            Some(directory) => Self::inside(&directory.canonicalize().context("can't find the folder of --programs")?),
             None => Self::build(workspace, profile),
         }
     }
@@ -57,8 +57,8 @@ impl Programs {
     }
 
     /// The programs in a folder.
-    pub fn inside(folder: &Path) -> Result<Self> {
-        let programs = Self { blockraft: folder.join("blockraft"), load: folder.join("blockraft-load") };
+    pub fn inside(directory: &Path) -> Result<Self> {
+        let programs = Self { blockraft: directory.join("blockraft"), load: directory.join("blockraft-load") };
         for program in [&programs.blockraft, &programs.load] {
             if !program.is_file() {
                 bail!("{} is missing", program.display());
@@ -94,8 +94,8 @@ pub fn build_as_tests(workspace: &Workspace, targets: &[&str]) -> Result<PathBuf
 pub fn target(workspace: &Workspace) -> Result<PathBuf> {
     let text = process::capture(workspace.cargo().args(["metadata", "--no-deps", "--format-version=1"]))?;
     let metadata: serde_json::Value = serde_json::from_str(&text).context("can't understand `cargo metadata`")?;
-    let folder = metadata["target_directory"].as_str().context("`cargo metadata` names no target folder")?;
-    Ok(PathBuf::from(folder))
+    let directory = metadata["target_directory"].as_str().context("`cargo metadata` names no target folder")?;
+    Ok(PathBuf::from(directory))
 }
 
 const BUILD_TIME_MAX: Duration = Duration::from_secs(90 * 60);

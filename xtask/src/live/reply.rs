@@ -21,12 +21,12 @@ impl Reply {
     /// Sends a request such as `GET /path | Name: value` to `gateway`, whatever its `Host` says.
     pub fn fetch(gateway: SocketAddr, request: &str) -> Result<Self> {
         let host = if request.contains(" | Host:") { "" } else { " | Host: 127.0.0.1:8080" };
-        Self::send(gateway, &format!("{request}{host}"), &[], PATIENCE)
+        Self::send(gateway, &format!("{request}{host}"), &[], TIMEOUT)
     }
 
     /// Sends such a request with a body. The default `Host` is `server`.
-    pub fn send(server: SocketAddr, request: &str, body: &[u8], patience: Duration) -> Result<Self> {
-        let mut stream = connect(server, patience)?;
+    pub fn send(server: SocketAddr, request: &str, body: &[u8], time_limit: Duration) -> Result<Self> {
+        let mut stream = connect(server, time_limit)?;
         // Kubo refuses some uploads before their end.
         let _refused = stream.write_all(&[request_head(server, request, body.len()).as_bytes(), body].concat());
         Self::read(stream, request)
@@ -98,7 +98,7 @@ pub fn is_ready(api: SocketAddr, timeout: Duration) -> bool {
 
 /// The sum of a server's metric over its labels.
 pub fn metric(server: SocketAddr, name: &str) -> Result<f64> {
-    let text = Reply::send(server, "GET /metrics", &[], PATIENCE)?.text();
+    let text = Reply::send(server, "GET /metrics", &[], TIMEOUT)?.text();
     let lines = text.lines().filter(|line| line.split([' ', '{']).next() == Some(name));
     let values = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
     values.reduce(|sum, value| sum + value).with_context(|| format!("{server} has no metric {name}"))
@@ -156,7 +156,7 @@ fn line(from: &mut impl BufRead) -> Result<String> {
 
 pub const FORM: &str = "Content-Type: multipart/form-data; boundary=a-line-that-no-file-has";
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const BYTES_MAX: u64 = 4 << 30;
 
 #[cfg(test)]

@@ -61,11 +61,11 @@ impl Drop for Scratch {
 }
 
 /// Starts `cargo xtask janitor`, out of reach of the terminal's signals to this process.
-fn hire(folder: &Path) -> Result<Child> {
+fn hire(dir: &Path) -> Result<Child> {
     use std::os::unix::process::CommandExt as _;
 
     let mut janitor = Command::new(own_program()?);
-    janitor.arg("janitor").arg(folder).process_group(0);
+    janitor.arg("janitor").arg(dir).process_group(0);
     janitor.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
     janitor.spawn().context("can't start the janitor")
 }

@@ -52,10 +52,10 @@ pub fn bound_to_parent(program: &Path) -> Command {
     Command::new(program)
 }
 
-/// A command in `folder` without the caller's variables, which may name other servers and clusters.
-pub fn isolated(program: &Path, folder: &Path) -> Command {
+/// A command in `dir` without the caller's variables, which may name other servers and clusters.
+pub fn isolated(program: &Path, dir: &Path) -> Command {
     let mut command = bound_to_parent(program);
-    command.current_dir(folder).stdin(Stdio::null()).env_clear().env("HOME", folder);
+    command.current_dir(dir).stdin(Stdio::null()).env_clear().env("HOME", dir);
     command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
     command
 }

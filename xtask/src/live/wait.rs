@@ -14,12 +14,12 @@ pub fn pause(time: Duration) {
     }
 }
 
-/// Calls `answer` until there is a result; `None` after `limit`.
-pub fn until<T>(limit: Duration, mut answer: impl FnMut() -> Option<T>) -> Option<T> {
+/// Calls `probe` until there is a result; `None` after `limit`.
+pub fn until<T>(limit: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {
     let end = Instant::now() + limit;
     loop {
-        if let Some(answer) = answer() {
-            return Some(answer);
+        if let Some(probe) = probe() {
+            return Some(probe);
         }
         if end <= Instant::now() {
             return None;
@@ -43,7 +43,7 @@ mod tests {
     use super::until;
 
     #[test]
-    fn the_first_answer_ends_the_wait_and_the_limit_does_too() {
+    fn the_first_result_ends_the_wait_and_the_limit_does_too() {
         let mut asked = 0;
         let third = until(Duration::from_secs(60), || {
             asked += 1;

@@ -29,14 +29,14 @@ impl Selection {
         let mut modules = Vec::new();
         for (path, text) in files {
             let is_root = ["lib.rs", "main.rs", "mod.rs"].iter().any(|root| path.ends_with(root));
-            let folder = if is_root { path.with_file_name("") } else { path.with_extension("") };
-            let seeded = items(text).into_iter().filter(|item| item.is_seeded);
-            modules.extend(seeded.filter_map(|item| Some(folder.join(item.name_after("mod")?))));
+            let dir = if is_root { path.with_file_name("") } else { path.with_extension("") };
+            let with_mutations = items(text).into_iter().filter(|item| item.needs_mutations);
+            modules.extend(with_mutations.filter_map(|item| Some(dir.join(item.name_after("mod")?))));
         }
         let mut selected = BTreeMap::<PathBuf, BTreeMap<usize, String>>::new();
         for (path, text) in files {
-            let is_seeded = modules.iter().any(|module| path.with_extension("").starts_with(module));
-            for item in items(text).into_iter().filter(|item| is_seeded || item.is_seeded) {
+            let needs_mutations = modules.iter().any(|module| path.with_extension("").starts_with(module));
+            for item in items(text).into_iter().filter(|item| needs_mutations || item.needs_mutations) {
                 if let Some((line, name)) = item.test.zip(item.name_after("fn")) {
                     selected.entry(path.clone()).or_default().insert(line, name.to_owned());
                 }
@@ -82,7 +82,7 @@ pub(crate) const SIMULATOR: &str = "tests/sim";
 #[derive(Default)]
 pub(crate) struct Item<'a> {
     pub(crate) code: &'a str,
-    is_seeded: bool,
+    needs_mutations: bool,
     /// The line of the test attribute.
     pub(crate) test: Option<usize>,
 }
@@ -97,7 +97,7 @@ pub(crate) fn items(text: &str) -> Vec<Item<'_>> {
     let (mut items, mut item) = (Vec::new(), Item::default());
     for (number, code) in text.lines().map(str::trim).enumerate() {
         if code.starts_with("#[cfg(") && code.contains("mutations") && !code.contains("not(mutations") {
-            item.is_seeded = true;
+            item.needs_mutations = true;
         } else if code == "#[test]" || code.starts_with("#[tokio::test") {
             item.test = Some(number);
         } else if !code.starts_with("#[") && !code.starts_with("//") {

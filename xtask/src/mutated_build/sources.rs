@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
 
-use crate::mutations::{self, Mutation};
-use crate::inject::{Change, plant};
+use crate::inject::{Change, inject};
 use crate::mutated_build::selection::{SIMULATOR, Selection, crate_directory};
+use crate::mutations::{self, Mutation};
 use crate::workspace::Workspace;
 
 /// Brings the copies below `target` up to date.
 pub(crate) fn copy(workspace: &Workspace, selection: &Selection, target: &Path) -> Result<()> {
-    let known = known(workspace)?;
-    let crates = Crates::of(&known)?;
+    let listed = listed_mutations(workspace)?;
+    let crates = Crates::of(&listed)?;
     let mut copied = BTreeSet::new();
     for path in workspace.files()?.iter().filter(|path| crates.have(path)) {
         let mut bytes =
@@ -23,14 +23,14 @@ pub(crate) fn copy(workspace: &Workspace, selection: &Selection, target: &Path) 
             bytes = selection.without_others(path, &String::from_utf8_lossy(&bytes)).into_bytes();
         }
         let copy = target.join(path);
-        update(&copy, &crates.with_mistakes(path, bytes)?)?;
+        update(&copy, &crates.with_mutations(path, bytes)?)?;
         copied.insert(copy);
     }
     remove_others(target, &copied).with_context(|| format!("can't tidy up {}", target.display()))
 }
 
 /// All mistakes of the list.
-pub(crate) fn known(workspace: &Workspace) -> Result<Vec<Mutation>> {
+pub(crate) fn listed_mutations(workspace: &Workspace) -> Result<Vec<Mutation>> {
     let (files, mut lists) = (workspace.files()?, Vec::new());
     for path in files.iter().filter_map(|path| path.to_str()).filter(|path| mutations::is_listed(path)) {
         let text = fs::read_to_string(workspace.root().join(path)).with_context(|| format!("can't read {path}"))?;
@@ -51,53 +51,52 @@ pub(crate) fn update(path: &Path, bytes: &[u8]) -> Result<()> {
 /// The mistakes by the folder of the changed crate, such as `crates/raft/core`.
 struct Crates<'a> {
     known: &'a [Mutation],
-    mistakes: BTreeMap<String, Vec<&'a Mutation>>,
+    mutations: BTreeMap<String, Vec<&'a Mutation>>,
 }
 
 impl<'a> Crates<'a> {
-    fn of(known: &'a [Mutation]) -> Result<Self> {
-        let mut mistakes = BTreeMap::<String, Vec<&Mutation>>::from([(SIMULATOR.to_owned(), Vec::new())]);
-        for mistake in known {
-            for place in &mistake.places {
-                let folder = folder_of(Path::new(&place.file));
-                let folder =
-                    folder.with_context(|| format!("{}: {} is in none of our crates", mistake.list, place.file))?;
-                let made = mistakes.entry(folder).or_default();
-                if !made.iter().any(|known| known.name == mistake.name) {
-                    made.push(mistake);
+    fn of(listed: &'a [Mutation]) -> Result<Self> {
+        let mut mutations = BTreeMap::<String, Vec<&Mutation>>::from([(SIMULATOR.to_owned(), Vec::new())]);
+        for mutation in listed {
+            for site in &mutation.places {
+                let dir = dir_of(Path::new(&site.file));
+                let dir = dir.with_context(|| format!("{}: {} is in none of our crates", mutation.list, site.file))?;
+                let made = mutations.entry(dir).or_default();
+                if !made.iter().any(|listed| listed.name == mutation.name) {
+                    made.push(mutation);
                 }
             }
         }
-        Ok(Self { known, mistakes })
+        Ok(Self { known: listed, mutations })
     }
 
     fn have(&self, path: &Path) -> bool {
         // A test may include another crate's example by its relative path.
         let is_example = |directory: &str| path.starts_with(Path::new(directory).join("examples"));
-        folder_of(path).is_some_and(|folder| is_example(&folder) || self.mistakes.contains_key(&folder))
+        dir_of(path).is_some_and(|dir| is_example(&dir) || self.mutations.contains_key(&dir))
     }
 
     /// The bytes of a source file, with its mistakes added.
-    fn with_mistakes(&self, path: &Path, bytes: Vec<u8>) -> Result<Vec<u8>> {
-        let folder = folder_of(path).unwrap_or_default();
-        let made = self.mistakes.get(&folder).map(Vec::as_slice).unwrap_or_default();
-        let changes = made.iter().enumerate().flat_map(|(number, mistake)| {
-            let places = mistake.places.iter().filter(|place| Path::new(&place.file) == path);
-            places.map(move |place| Change { number, mistake, place })
+    fn with_mutations(&self, path: &Path, bytes: Vec<u8>) -> Result<Vec<u8>> {
+        let dir = dir_of(path).unwrap_or_default();
+        let made = self.mutations.get(&dir).map(Vec::as_slice).unwrap_or_default();
+        let changes = made.iter().enumerate().flat_map(|(number, mutation)| {
+            let sites = mutation.places.iter().filter(|site| Path::new(&site.file) == path);
+            sites.map(move |site| Change { number, mutation, site })
         });
         let changes: Vec<Change<'_>> = changes.collect();
-        let is_root = path == Path::new(&folder).join("src/lib.rs");
+        let is_root = path == Path::new(&dir).join("src/lib.rs");
         if changes.is_empty() && !is_root {
             return Ok(bytes);
         }
         let text = String::from_utf8(bytes).with_context(|| format!("{} isn't text", path.display()))?;
-        let mut text = plant(&text, &changes).map_err(|misfits| {
+        let mut text = inject(&text, &changes).map_err(|misfits| {
             let misfits: Vec<String> = misfits.iter().map(ToString::to_string).collect();
             anyhow!("{}", misfits.join("\n\n"))
         })?;
         if is_root {
             // The simulator reports how long each mutation goes undetected, so it needs the whole list.
-            let others = if folder == SIMULATOR { table(self.known) } else { String::new() };
+            let others = if dir == SIMULATOR { table(self.known) } else { String::new() };
             text.push_str(&switch(made, &others));
         }
         Ok(text.into_bytes())
@@ -105,27 +104,27 @@ impl<'a> Crates<'a> {
 }
 
 /// The crate of a file.
-fn folder_of(path: &Path) -> Option<String> {
+fn dir_of(path: &Path) -> Option<String> {
     crate_directory(path)?.to_str().map(str::to_owned)
 }
 
 /// The module for choosing mistakes. The declaration shares a line with its attribute, and so escapes tests that read a
 /// crate's declarations.
 fn switch(made: &[&Mutation], others: &str) -> String {
-    let names: Vec<String> = made.iter().map(|mistake| format!("{:?}", mistake.name)).collect();
+    let names: Vec<String> = made.iter().map(|mutation| format!("{:?}", mutation.name)).collect();
     SWITCH.replace("/* names */", &names.join(", ")).replace("/* others */", others).replace("/* record */", RECORD)
 }
 
 /// Every mistake, with the source and the tests that must notice it.
-fn table(known: &[Mutation]) -> String {
-    let rows = known
-        .iter()
-        .map(|Mutation { name, source, detected_by, .. }| format!("        ({name:?}, {source:?}, {detected_by:?}),\n"));
+fn table(listed: &[Mutation]) -> String {
+    let rows = listed.iter().map(|Mutation { name, source, detected_by, .. }| {
+        format!("        ({name:?}, {source:?}, {detected_by:?}),\n")
+    });
     format!("    pub const LISTED: &[(&str, &str, &str)] = &[\n{}    ];\n", rows.collect::<String>())
 }
 
-fn remove_others(folder: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+fn remove_others(dir: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()> {
+    for entry in fs::read_dir(dir)? {
         let path = entry?.path();
         if path.is_dir() {
             remove_others(&path, kept)?;

@@ -22,7 +22,7 @@ pub(crate) fn find_or_install(config: &LocalConfig) -> Result<Variables> {
     if let Some(library) = find_in_system() {
         return Ok(header_variables(&library));
     }
-    let wheel = cache::folder()?.join("libclang");
+    let wheel = cache::dir()?.join("libclang");
     if let Some(variables) = variables_of_wheel(&wheel) {
         return Ok(variables);
     }
@@ -45,24 +45,24 @@ pub(crate) fn find_or_install(config: &LocalConfig) -> Result<Variables> {
 
 /// The places where bindgen's loader looks by itself.
 fn find_in_system() -> Option<PathBuf> {
-    let mut folders: Vec<PathBuf> = Vec::new();
-    if let Ok(folder) = process::capture(Command::new("llvm-config").arg("--libdir")) {
-        folders.push(folder.trim().into());
+    let mut dirs: Vec<PathBuf> = Vec::new();
+    if let Ok(dir) = process::capture(Command::new("llvm-config").arg("--libdir")) {
+        dirs.push(dir.trim().into());
     }
     for parent in ["/usr/lib", "/usr/local/lib", "/opt/homebrew/opt/llvm/lib", "/usr/local/opt/llvm/lib"] {
-        folders.push(parent.into());
-        folders.extend(children(Path::new(parent)).filter(|child| child.is_dir() && is_multiarch(child)));
-        folders.extend(children(Path::new(parent)).filter(|child| is_llvm(child)).map(|child| child.join("lib")));
+        dirs.push(parent.into());
+        dirs.extend(children(Path::new(parent)).filter(|child| child.is_dir() && is_multiarch(child)));
+        dirs.extend(children(Path::new(parent)).filter(|child| is_llvm(child)).map(|child| child.join("lib")));
     }
-    folders.push("/usr/lib64".into());
-    folders.extend(children(Path::new("/usr/lib64")).filter(|child| is_llvm(child)).map(|child| child.join("lib64")));
-    folders.push("/Library/Developer/CommandLineTools/usr/lib".into());
-    folders.push("/Applications/Xcode.app/Contents/Developer/Toolchains/XcodeDefault.xctoolchain/usr/lib".into());
-    folders.iter().find_map(|folder| library_in(folder))
+    dirs.push("/usr/lib64".into());
+    dirs.extend(children(Path::new("/usr/lib64")).filter(|child| is_llvm(child)).map(|child| child.join("lib64")));
+    dirs.push("/Library/Developer/CommandLineTools/usr/lib".into());
+    dirs.push("/Applications/Xcode.app/Contents/Developer/Toolchains/XcodeDefault.xctoolchain/usr/lib".into());
+    dirs.iter().find_map(|dir| library_in(dir))
 }
 
-fn library_in(folder: &Path) -> Option<PathBuf> {
-    let mut found: Vec<PathBuf> = children(folder)
+fn library_in(dir: &Path) -> Option<PathBuf> {
+    let mut found: Vec<PathBuf> = children(dir)
         .filter(|path| path.is_file())
         .filter(|path| {
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
@@ -76,25 +76,25 @@ fn library_in(folder: &Path) -> Option<PathBuf> {
     found.into_iter().next()
 }
 
-fn is_llvm(folder: &Path) -> bool {
-    folder.file_name().is_some_and(|name| name.to_string_lossy().starts_with("llvm"))
+fn is_llvm(dir: &Path) -> bool {
+    dir.file_name().is_some_and(|name| name.to_string_lossy().starts_with("llvm"))
 }
 
-fn is_multiarch(folder: &Path) -> bool {
-    folder.file_name().is_some_and(|name| name.to_string_lossy().contains("-linux-"))
+fn is_multiarch(dir: &Path) -> bool {
+    dir.file_name().is_some_and(|name| name.to_string_lossy().contains("-linux-"))
 }
 
-fn children(folder: &Path) -> impl Iterator<Item = PathBuf> {
-    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+fn children(dir: &Path) -> impl Iterator<Item = PathBuf> {
+    fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
 /// libclang without its own headers (a runtime package alone) needs to borrow the compiler's.
 fn header_variables(library: &Path) -> Variables {
-    let folder = fs::canonicalize(library).ok().and_then(|path| path.parent().map(Path::to_owned)).unwrap_or_default();
+    let dir = fs::canonicalize(library).ok().and_then(|path| path.parent().map(Path::to_owned)).unwrap_or_default();
     let of_llvm = children(Path::new("/usr/lib")).filter(|child| is_llvm(child)).map(|child| child.join("lib"));
-    let has_headers = std::iter::once(folder)
+    let has_headers = std::iter::once(dir)
         .chain(of_llvm)
-        .flat_map(|folder| children(&folder.join("clang")).collect::<Vec<_>>())
+        .flat_map(|dir| children(&dir.join("clang")).collect::<Vec<_>>())
         .any(|version| version.join("include/stdbool.h").is_file());
     if has_headers || cfg!(target_os = "macos") { Vec::new() } else { compiler_headers() }
 }
@@ -102,22 +102,22 @@ fn header_variables(library: &Path) -> Variables {
 fn compiler_headers() -> Variables {
     let compiler = std::env::var("CC").unwrap_or_else(|_| "cc".to_owned());
     match process::capture(Command::new(compiler).arg("-print-file-name=include")) {
-        Ok(folder) => vec![("BINDGEN_EXTRA_CLANG_ARGS".to_owned(), format!("-I{}", folder.trim()))],
+        Ok(dir) => vec![("BINDGEN_EXTRA_CLANG_ARGS".to_owned(), format!("-I{}", dir.trim()))],
         Err(_) => Vec::new(),
     }
 }
 
 /// The wheel has only the library, 24 MB, and needs no permission.
-fn install_wheel(folder: &Path) -> Result<bool> {
+fn install_wheel(dir: &Path) -> Result<bool> {
     let _lock = cache::lock("libclang")?;
-    eprintln!("libclang is missing: fetching {WHEEL} with pip into {}.", folder.display());
+    eprintln!("libclang is missing: fetching {WHEEL} with pip into {}.", dir.display());
     let mut pip = Command::new("python3");
     pip.args(["-m", "pip", "install", "--quiet", "--only-binary=:all:", "--no-deps", "--upgrade", "--target"]);
-    Ok(pip.arg(folder).arg(WHEEL).status().is_ok_and(|status| status.success()))
+    Ok(pip.arg(dir).arg(WHEEL).status().is_ok_and(|status| status.success()))
 }
 
-fn variables_of_wheel(folder: &Path) -> Option<Variables> {
-    let native = folder.join("clang/native");
+fn variables_of_wheel(dir: &Path) -> Option<Variables> {
+    let native = dir.join("clang/native");
     library_in(&native)?;
     let mut variables = vec![("LIBCLANG_PATH".to_owned(), native.to_str()?.to_owned())];
     variables.extend(compiler_headers());

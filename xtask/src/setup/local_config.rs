@@ -94,8 +94,8 @@ mod tests {
 
     #[test]
     fn what_is_written_is_read_back_as_our_own() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("local.toml");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("local.toml");
         let home = std::env::var("PATH").unwrap();
 
         let mut config = LocalConfig::at(path.clone());
@@ -109,8 +109,8 @@ mod tests {
 
     #[test]
     fn a_file_written_by_hand_counts_as_ours() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("local.toml");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("local.toml");
         let home = std::env::var("PATH").unwrap();
         std::fs::write(&path, format!("[env]\nPATH = {home:?}\n")).unwrap();
         assert_eq!(LocalConfig::at(path).chosen_by_user("PATH"), None);

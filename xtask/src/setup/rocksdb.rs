@@ -35,31 +35,31 @@ pub(crate) fn find_or_build(
     purpose: Purpose,
 ) -> Result<Vec<(String, String)>> {
     // This process keeps the variable of the prebuilt library after a change to the static one.
-    if config.chosen_by_user("ROCKSDB_LIB_DIR").is_some_and(|folder| !folder.ends_with(prebuilt::LINKS)) {
+    if config.chosen_by_user("ROCKSDB_LIB_DIR").is_some_and(|dir| !dir.ends_with(prebuilt::LINKS)) {
         return Ok(Vec::new());
     }
     let Some(sys_version) = workspace.locked_version("librocksdb-sys")? else {
         return Ok(Vec::new());
     };
-    let folder = cache::folder()?.join(folder_name(&sys_version, compiler));
-    if !folder.join(LIBRARY).is_file() {
+    let dir = cache::dir()?.join(dir_name(&sys_version, compiler));
+    if !dir.join(LIBRARY).is_file() {
         let _lock = cache::lock("rocksdb")?;
         if purpose == Purpose::Tests && std::env::var_os("ROCKSDB_STATIC").is_none() {
             match prebuilt::find_or_install(&sys_version) {
-                Ok(folder) => return Ok(vec![("ROCKSDB_LIB_DIR".to_owned(), folder)]),
+                Ok(dir) => return Ok(vec![("ROCKSDB_LIB_DIR".to_owned(), dir)]),
                 Err(error) => eprintln!("No prebuilt RocksDB: {error:#}."),
             }
         }
-        if !folder.join(LIBRARY).is_file() {
-            build(workspace, config, &folder)?;
+        if !dir.join(LIBRARY).is_file() {
+            build(workspace, config, &dir)?;
         }
     }
-    let folder = folder.to_str().context("the cache folder's name is not UTF-8")?;
-    Ok(vec![("ROCKSDB_LIB_DIR".to_owned(), folder.to_owned()), ("ROCKSDB_STATIC".to_owned(), "1".to_owned())])
+    let dir = dir.to_str().context("the cache folder's name is not UTF-8")?;
+    Ok(vec![("ROCKSDB_LIB_DIR".to_owned(), dir.to_owned()), ("ROCKSDB_STATIC".to_owned(), "1".to_owned())])
 }
 
 /// The name covers all inputs of the build, so that another compiler or flag gets another folder.
-fn folder_name(sys_version: &str, compiler: &Compiler) -> String {
+fn dir_name(sys_version: &str, compiler: &Compiler) -> String {
     let recipe = format!("{}\n{}\n{}", compiler.version, std::env::consts::ARCH, compiler_flags());
     format!("rocksdb-{sys_version}-{:016x}", fnv1a(recipe.as_bytes()))
 }
@@ -80,9 +80,9 @@ fn compiler_flags() -> String {
 
 /// Builds the library and keeps the result. If the machine or the compiler can't take the sources in groups, every
 /// source is compiled alone.
-fn build(workspace: &Workspace, config: &LocalConfig, folder: &Path) -> Result<()> {
+fn build(workspace: &Workspace, config: &LocalConfig, dir: &Path) -> Result<()> {
     let version = workspace.locked_version("rocksdb")?.context("librocksdb-sys is locked, rocksdb is not")?;
-    let work = beside(folder, "build");
+    let work = beside(dir, "build");
     let (lock, flags) = (workspace.root().join("Cargo.lock"), compiler_flags());
     let build = Build { work: &work, version: &version, lock: &lock, config, flags: &flags };
     let alone = Sources::Single { jobs: memory::compilers(SOURCE_BYTES).unwrap_or(1) };
@@ -93,19 +93,19 @@ fn build(workspace: &Workspace, config: &LocalConfig, folder: &Path) -> Result<(
         })?,
         None => build.run(alone)?,
     };
-    let fresh = beside(folder, "new");
+    let fresh = beside(dir, "new");
     fs::create_dir_all(&fresh)?;
     fs::copy(out.join(LIBRARY), fresh.join(LIBRARY))
         .with_context(|| format!("the build left no {LIBRARY} in {}", out.display()))?;
-    fs::rename(&fresh, folder).with_context(|| format!("can't create {}", folder.display()))?;
+    fs::rename(&fresh, dir).with_context(|| format!("can't create {}", dir.display()))?;
     fs::remove_dir_all(&work).with_context(|| format!("can't clear {}", work.display()))?;
     Ok(())
 }
 
-/// A path beside `folder`: the library's folder gets its name only when complete.
-fn beside(folder: &Path, purpose: &str) -> PathBuf {
-    let name = folder.file_name().unwrap_or_default().to_string_lossy();
-    folder.with_file_name(format!("{name}.{purpose}"))
+/// A path beside `dir`: the library's folder gets its name only when complete.
+fn beside(dir: &Path, purpose: &str) -> PathBuf {
+    let name = dir.file_name().unwrap_or_default().to_string_lossy();
+    dir.with_file_name(format!("{name}.{purpose}"))
 }
 
 fn fnv1a(bytes: &[u8]) -> u64 {
@@ -119,13 +119,13 @@ const SOURCE_BYTES: u64 = 1 << 30;
 
 #[cfg(test)]
 mod tests {
-    use super::{Compiler, fnv1a, folder_name};
+    use super::{Compiler, dir_name, fnv1a};
 
     #[test]
-    fn another_compiler_gets_another_folder() {
+    fn another_compiler_gets_another_directory() {
         let [old, new] = ["g++ 12.2.0", "g++ 13.1.0"].map(|version| Compiler { version: version.to_owned() });
-        assert_ne!(folder_name("0.19.0+11.8.1", &old), folder_name("0.19.0+11.8.1", &new));
-        assert_eq!(folder_name("0.19.0+11.8.1", &old), folder_name("0.19.0+11.8.1", &old));
+        assert_ne!(dir_name("0.19.0+11.8.1", &old), dir_name("0.19.0+11.8.1", &new));
+        assert_eq!(dir_name("0.19.0+11.8.1", &old), dir_name("0.19.0+11.8.1", &old));
     }
 
     #[test]

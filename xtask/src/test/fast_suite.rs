@@ -99,7 +99,7 @@ const SLOW_TESTS: &[&str] = &[
     "a_node_that_joins_and_loses_its_power",
     "a_seed_takes_the_same_way_each_time",
     "each_restore_point_has_the_state_at_its_position",
-    "no_law_is_broken_in_any_state_of_the_small_spaces",
-    "no_law_is_broken_in_worlds_with_",
+    "no_invariant_is_broken_in_any_state_of_the_small_spaces",
+    "no_invariant_is_broken_in_runs_with_",
     "sixty_more_seeds_violate_no_invariant",
 ];

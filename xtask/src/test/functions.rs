@@ -30,7 +30,7 @@ pub(crate) fn all(workspace: &Workspace, seeds: Seeds) -> Result<Vec<TestFunctio
     let (members, mut functions) = (workspace.members()?, Vec::new());
     for file in workspace.files()?.iter().filter(|file| file.extension().is_some_and(|extension| extension == "rs")) {
         let directory = file.ancestors().find(|directory| workspace.root().join(directory).join("Cargo.toml").exists());
-        if let Some(member) = members.iter().find(|member| Some(member.folder.as_path()) == directory) {
+        if let Some(member) = members.iter().find(|member| Some(member.dir.as_path()) == directory) {
             let text = fs::read_to_string(workspace.root().join(file));
             functions.extend(of_file(
                 &member.name,

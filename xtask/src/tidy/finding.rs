@@ -6,23 +6,23 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     /// The path relative to the root, with a line if known.
-    pub(crate) place: String,
+    pub(crate) location: String,
     pub(crate) what: String,
     pub(crate) fix: &'static str,
 }
 
 impl Finding {
     pub(crate) fn at_line(path: &str, line: usize, what: impl Into<String>, fix: &'static str) -> Self {
-        Self { place: format!("{path}:{line}"), what: what.into(), fix }
+        Self { location: format!("{path}:{line}"), what: what.into(), fix }
     }
 
     pub(crate) fn in_file(path: &str, what: impl Into<String>, fix: &'static str) -> Self {
-        Self { place: path.to_owned(), what: what.into(), fix }
+        Self { location: path.to_owned(), what: what.into(), fix }
     }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}\n  Fix: {}", self.place, self.what, self.fix)
+        write!(f, "{}: {}\n  Fix: {}", self.location, self.what, self.fix)
     }
 }

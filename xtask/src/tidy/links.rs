@@ -39,9 +39,9 @@ fn broken(tree: &Tree, from: &str, target: &str) -> Option<String> {
     }
     let (path, heading) = target.split_once('#').map_or((target, None), |(path, heading)| (path, Some(heading)));
     let path = if path.is_empty() { from.to_owned() } else { resolve(from, path) };
-    let is_folder = || tree.files.iter().any(|file| Path::new(&file.path).starts_with(&path));
+    let is_dir = || tree.files.iter().any(|file| Path::new(&file.path).starts_with(&path));
     let Some(file) = tree.file(&path) else {
-        return (heading.is_some() || !is_folder()).then(|| format!("`{target}` leads to nothing"));
+        return (heading.is_some() || !is_dir()).then(|| format!("`{target}` leads to nothing"));
     };
     let heading = heading?;
     (!anchors(&file.text).iter().any(|anchor| anchor == heading))
@@ -84,7 +84,7 @@ mod tests {
     use crate::tidy::tree::Tree;
 
     #[test]
-    fn links_to_files_folders_and_headings_pass() {
+    fn links_to_files_directories_and_headings_pass() {
         let tree = Tree::of_files(&[
             (
                 "docs/a.md",
@@ -99,7 +99,7 @@ mod tests {
     #[test]
     fn a_link_to_nothing_is_found() {
         let findings = check(&Tree::of_files(&[("a.md", "text\n[b](missing.md)\n")]));
-        assert_eq!(findings.first().unwrap().place, "a.md:2");
+        assert_eq!(findings.first().unwrap().location, "a.md:2");
     }
 
     #[test]
@@ -125,7 +125,7 @@ mod tests {
     fn images_reference_links_and_links_in_tables_are_checked() {
         let page = "![a](a.svg)\n\n[b][label]\n\n| c |\n|---|\n| [c](c.md) |\n\n<me@example.org>\n\n[label]: b.md\n";
         let findings = check(&Tree::of_files(&[("a.md", page)]));
-        assert_eq!(Vec::from_iter(findings.iter().map(|finding| &finding.place)), ["a.md:1", "a.md:3", "a.md:7"]);
+        assert_eq!(Vec::from_iter(findings.iter().map(|finding| &finding.location)), ["a.md:1", "a.md:3", "a.md:7"]);
     }
 
     #[test]

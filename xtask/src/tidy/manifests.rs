@@ -42,7 +42,7 @@ fn find_lines(tree: &Tree, is_wrong: impl Fn(&str) -> bool, what: &str, fix: &'s
 }
 
 fn of_member(tree: &Tree, member: &Member) -> Vec<Finding> {
-    let path = format!("{}/Cargo.toml", member.folder.display());
+    let path = format!("{}/Cargo.toml", member.dir.display());
     let text = tree.file(&path).map(|file| file.text.as_str()).unwrap_or_default();
     let mut findings = Vec::new();
     let mut expect = |holds: bool, what: &str, fix: &'static str| {
@@ -71,9 +71,9 @@ fn of_member(tree: &Tree, member: &Member) -> Vec<Finding> {
     };
     expect(member.features == features, "it has unexpected features", "make what can be swapped a crate");
     let names = [member.name.as_str(), member.name.trim_start_matches("blockraft-")];
-    let is_checked = member.folder.starts_with("crates") || member.folder.starts_with("examples");
+    let is_checked = member.dir.starts_with("crates") || member.dir.starts_with("examples");
     expect(
-        !is_checked || names.iter().any(|name| member.folder.ends_with(name)),
+        !is_checked || names.iter().any(|name| member.dir.ends_with(name)),
         "the directory isn't named after the package",
         "use the package's name, with or without `blockraft-`",
     );
@@ -147,7 +147,7 @@ mod tests {
     fn the_directory_has_the_name_of_the_package_with_or_without_the_prefix() {
         let findings = |directory: &str| {
             let mut tree = Tree::of_files(&[(&format!("{directory}/Cargo.toml"), WHOLE)]).with_member("blockraft-a");
-            tree.members[0].folder = directory.into();
+            tree.members[0].dir = directory.into();
             check(&tree).len()
         };
         assert_eq!(["crates/blockraft-a", "crates/base/a", "tests/b"].map(findings), [0; 3]);

@@ -2,23 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use crate::mutations::{self, FOLDER, Mutation};
-use crate::inject::{Change, SiteMismatch, plant};
+use crate::inject::{Change, SiteMismatch, inject};
+use crate::mutations::{self, DIRECTORY, Mutation};
 use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let lists = tree.files.iter().filter(|file| mutations::is_listed(&file.path));
-    let known = match mutations::parse(lists.map(|file| (file.path.as_str(), file.text.as_str()))) {
-        Ok(known) => known,
+    let listed = match mutations::parse(lists.map(|file| (file.path.as_str(), file.text.as_str()))) {
+        Ok(listed) => listed,
         Err(error) => {
-            return vec![Finding::in_file(FOLDER, format!("{error:#}"), "see how the other mistakes are listed")];
+            return vec![Finding::in_file(DIRECTORY, format!("{error:#}"), "see how the other mistakes are listed")];
         }
     };
     let mut changes = BTreeMap::<&str, Vec<Change<'_>>>::new();
-    for mistake in &known {
-        for place in &mistake.places {
-            changes.entry(&place.file).or_default().push(Change { number: 0, mistake, place });
+    for mutation in &listed {
+        for site in &mutation.places {
+            changes.entry(&site.file).or_default().push(Change { number: 0, mutation, site });
         }
     }
     changes.into_iter().flat_map(|(path, changes)| misfits(tree, path, &changes)).collect()
@@ -28,15 +28,15 @@ fn misfits(tree: &Tree, path: &str, changes: &[Change<'_>]) -> Vec<Finding> {
     // A missing file has none of the texts.
     let text = tree.file(path).map_or("", |file| &file.text);
     let finding = |misfit: SiteMismatch<'_>| {
-        Finding::at_line(&misfit.mistake.list, line_of(tree, misfit.mistake), misfit.to_string(), FIX)
+        Finding::at_line(&misfit.mutation.list, line_of(tree, misfit.mutation), misfit.to_string(), FIX)
     };
-    plant(text, changes).err().into_iter().flatten().map(finding).collect()
+    inject(text, changes).err().into_iter().flatten().map(finding).collect()
 }
 
 /// The line of the list with the mistake's name.
-fn line_of(tree: &Tree, mistake: &Mutation) -> usize {
-    let name = format!("name = \"{}\"", mistake.name);
-    let lines = tree.file(&mistake.list).into_iter().flat_map(|file| file.lines());
+fn line_of(tree: &Tree, mutation: &Mutation) -> usize {
+    let name = format!("name = \"{}\"", mutation.name);
+    let lines = tree.file(&mutation.list).into_iter().flat_map(|file| file.lines());
     lines.into_iter().find_map(|(line, text)| (text.trim_end() == name).then_some(line)).unwrap_or(1)
 }
 
@@ -64,10 +64,10 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_changed_is_found_with_the_mistake_that_it_guards_against() {
+    fn a_line_that_changed_is_found_with_the_mutation_that_it_guards_against() {
         let findings = findings("fn f() {\n    recount();\n}\n");
         let [finding] = findings.as_slice() else { panic!("{findings:?}") };
-        assert_eq!(finding.place, "tests/mutations/a.toml:2");
+        assert_eq!(finding.location, "tests/mutations/a.toml:2");
         assert!(finding.what.contains("crates/a/src/lib.rs") && finding.what.contains("`Uncounted`"), "{finding}");
     }
 

@@ -11,7 +11,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 }
 
 fn of_manifest(tree: &Tree, member: &Member) -> Vec<Finding> {
-    let path = format!("{}/Cargo.toml", member.folder.display());
+    let path = format!("{}/Cargo.toml", member.dir.display());
     let manifest = tree.file(&path).and_then(|file| file.text.parse::<toml::Table>().ok()).unwrap_or_default();
     let value = |key: &str| manifest.get("package")?.get(key);
     let all = |key: &str, is_valid: fn(&str) -> bool| {
@@ -55,7 +55,7 @@ fn is_internal(tree: &Tree, member: &Member) -> bool {
 
 /// A registry resolves relative links against the manifest's `repository`, and ours have none.
 fn of_readme(tree: &Tree, member: &Member) -> Vec<Finding> {
-    let Some(readme) = tree.file(&format!("{}/README.md", member.folder.display())) else { return Vec::new() };
+    let Some(readme) = tree.file(&format!("{}/README.md", member.dir.display())) else { return Vec::new() };
     let relative = links(&readme.text).into_iter().filter(|(_, to)| !to.contains("://") && !to.starts_with('#'));
     let fix = "name the crate, module or file in plain text";
     relative

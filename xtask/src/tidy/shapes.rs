@@ -92,6 +92,6 @@ mod tests {
         let declaring = "//! Map.\n#![no_std]\nextern crate alloc;\nmod a;\npub use a::{A, B};\n";
         assert!(check(&Tree::of_files(&[("src/lib.rs", declaring)])).is_empty());
         let findings = check(&Tree::of_files(&[("src/lib.rs", "//! Map.\nmod a;\npub fn logic() {}\n")]));
-        assert_eq!(findings.first().unwrap().place, "src/lib.rs:3");
+        assert_eq!(findings.first().unwrap().location, "src/lib.rs:3");
     }
 }

@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn a_skipped_test_is_found_wherever_it_hides() {
         let text = "//! A.\nmod tests { #[test]\n#[ignore = \"slow\"] fn t() {} }";
-        assert_eq!(check(&Tree::of_files(&[("src/a.rs", text)])).first().unwrap().place, "src/a.rs:3");
+        assert_eq!(check(&Tree::of_files(&[("src/a.rs", text)])).first().unwrap().location, "src/a.rs:3");
     }
 
     #[test]

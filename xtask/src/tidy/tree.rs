@@ -53,7 +53,7 @@ impl Tree {
     pub(crate) fn with_member(mut self, name: &str) -> Self {
         self.members.push(Member {
             name: name.to_owned(),
-            folder: format!("crates/{name}").into(),
+            dir: format!("crates/{name}").into(),
             description: Some("What it is".to_owned()),
             published: true,
             needs: std::collections::BTreeSet::new(),

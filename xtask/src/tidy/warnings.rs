@@ -24,9 +24,9 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 fn events(tokens: TokenStream) -> Vec<(usize, String)> {
     let tokens: Vec<TokenTree> = tokens.into_iter().collect();
     let mut found = Vec::new();
-    for (place, token) in tokens.iter().enumerate() {
+    for (index, token) in tokens.iter().enumerate() {
         let TokenTree::Group(group) = token else { continue };
-        match &tokens[..place] {
+        match &tokens[..index] {
             [.., TokenTree::Ident(name), TokenTree::Punct(mark)]
                 if mark.as_char() == '!' && LEVELS.iter().any(|level| name == level) =>
             {
@@ -52,7 +52,7 @@ mod tests {
     fn only_a_warning_without_a_row_in_the_manual_is_found() {
         let source = "fn f() {\n error!(n = 1, \"disk_full\");\n warn!(%peer, \"peer_slow\");\n info!(\"started\");\n}";
         let findings = check(&Tree::of_files(&[("crates/a/src/b.rs", source), (MANUAL, "| `disk_full` |")]));
-        let places: Vec<&str> = findings.iter().map(|finding| finding.place.as_str()).collect();
-        assert_eq!(places, ["crates/a/src/b.rs:3"]);
+        let locations: Vec<&str> = findings.iter().map(|finding| finding.location.as_str()).collect();
+        assert_eq!(locations, ["crates/a/src/b.rs:3"]);
     }
 }

@@ -19,19 +19,19 @@ fn members_carry_their_directory_and_both_kinds_of_dependencies() {
         ]}]}"#;
     let members = parse_members(text).unwrap();
     let upper = members.first().unwrap();
-    assert_eq!(upper.folder.to_str(), Some("crates/upper"));
+    assert_eq!(upper.dir.to_str(), Some("crates/upper"));
     assert!(upper.needs.iter().eq(["lower"]));
     assert!(upper.tests_need.iter().eq(["fixture"]));
 }
 
 #[test]
 fn files_are_found_without_git_too() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::create_dir_all(folder.path().join("src")).unwrap();
-    std::fs::create_dir_all(folder.path().join("target")).unwrap();
-    std::fs::write(folder.path().join("src/lib.rs"), "").unwrap();
-    std::fs::write(folder.path().join("target/built.rs"), "").unwrap();
-    assert_eq!(walk(folder.path()).unwrap(), ["src/lib.rs"].map(std::path::PathBuf::from));
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::create_dir_all(dir.path().join("src")).unwrap();
+    std::fs::create_dir_all(dir.path().join("target")).unwrap();
+    std::fs::write(dir.path().join("src/lib.rs"), "").unwrap();
+    std::fs::write(dir.path().join("target/built.rs"), "").unwrap();
+    assert_eq!(walk(dir.path()).unwrap(), ["src/lib.rs"].map(std::path::PathBuf::from));
 }
 
 #[test]

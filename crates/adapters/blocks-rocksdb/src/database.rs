@@ -107,7 +107,9 @@ impl Database {
             let stored = self.length(&multihash)?;
             let present = pending.get(&multihash).copied().unwrap_or(stored.is_some());
             written.push(match write {
-                WriteOperation::Put(block) if present && (pending.contains_key(&multihash) || self.has_intact(block)) => {
+                WriteOperation::Put(block)
+                    if present && (pending.contains_key(&multihash) || self.has_intact(block)) =>
+                {
                     WriteOutcome::Put(PutOutcome::AlreadyPresent)
                 }
                 WriteOperation::Put(block) => {

@@ -89,7 +89,7 @@ impl RocksStore {
 
     /// Hands writes to the writer thread, as many at a time as the queue has room for, and waits for all answers.
     async fn write(&self, writes: Vec<WriteOperation>) -> Result<Vec<WriteOutcome>, WriteError> {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         let mut writes = writes.into_iter().peekable();
         while writes.peek().is_some() {
             let mut chunk = Vec::new();
@@ -101,16 +101,16 @@ impl RocksStore {
                 bytes += queue_bytes(&write);
                 chunk.push(write);
             }
-            let room = self.queue.clone().acquire_many_owned(bytes.min(QUEUE_BYTES_MAX)).await;
-            let room = room.map_err(|_| WriteError::Closed)?;
-            let (reply, answer) = oneshot::channel();
-            self.send(WriterRequest::Write { writes: chunk, room, reply })?;
-            answers.push(answer);
+            let permit = self.queue.clone().acquire_many_owned(bytes.min(QUEUE_BYTES_MAX)).await;
+            let permit = permit.map_err(|_| WriteError::Closed)?;
+            let (reply, response) = oneshot::channel();
+            self.send(WriterRequest::Write { writes: chunk, permit, reply })?;
+            responses.push(response);
         }
         let mut written = Vec::new();
         let mut failure = None;
-        for answer in answers {
-            match answer.await.map_err(|_| WriteError::Closed).flatten() {
+        for response in responses {
+            match response.await.map_err(|_| WriteError::Closed).flatten() {
                 Ok(some) => written.extend(some),
                 // All answers are awaited, so that no write of the call happens after its return.
                 Err(error) => failure = failure.or(Some(error)),
@@ -157,13 +157,13 @@ impl BlockStore for RocksStore {
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let job = ReadJob { multihashes: multihashes.to_vec(), reply };
         {
             let reads = self.reads.lock();
             reads.as_ref().and_then(|reads| reads.send(job).ok()).ok_or(ReadError::Closed)?;
         }
-        answer.await.map_err(|_| ReadError::Closed)?
+        response.await.map_err(|_| ReadError::Closed)?
     }
 
     async fn stat_many(&self, multihashes: &[Multihash]) -> Result<Vec<Option<u32>>, ReadError> {
@@ -188,9 +188,9 @@ impl BlockStore for RocksStore {
     }
 
     async fn flush(&self) -> Result<(), WriteError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.send(WriterRequest::Flush { reply })?;
-        answer.await.map_err(|_| WriteError::Closed)?
+        response.await.map_err(|_| WriteError::Closed)?
     }
 
     async fn close(&self) -> Result<(), WriteError> {
@@ -209,8 +209,8 @@ impl Drop for RocksStore {
     }
 }
 
-fn read<T>(answer: Result<T, rocksdb::Error>) -> Result<T, ReadError> {
-    answer.map_err(|error| ReadError::Failed { attempt: "read blocks".to_owned(), source: Arc::new(error) })
+fn read<T>(response: Result<T, rocksdb::Error>) -> Result<T, ReadError> {
+    response.map_err(|error| ReadError::Failed { attempt: "read blocks".to_owned(), source: Arc::new(error) })
 }
 
 /// The size of a write in the queue.

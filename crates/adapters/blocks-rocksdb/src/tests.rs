@@ -46,9 +46,9 @@ fn a_directory_that_is_open_is_refused() {
 
 #[test]
 fn text_logs_are_bounded() {
-    let folder = tempfile::tempdir().unwrap();
-    RocksStore::open(folder.path()).unwrap();
-    let files = fs::read_dir(folder.path()).unwrap().map(Result::unwrap);
+    let dir = tempfile::tempdir().unwrap();
+    RocksStore::open(dir.path()).unwrap();
+    let files = fs::read_dir(dir.path()).unwrap().map(Result::unwrap);
     let options = files.filter(|file| file.file_name().to_string_lossy().starts_with("OPTIONS"));
     let options = fs::read_to_string(options.map(|file| file.path()).max().unwrap()).unwrap();
     assert!(options.contains("max_log_file_size=4194304\n"));

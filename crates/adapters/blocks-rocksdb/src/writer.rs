@@ -10,8 +10,14 @@ use crate::database::{Database, WriteOperation, WriteOutcome};
 
 /// A request to the writer thread.
 pub(crate) enum WriterRequest {
-    Write { writes: Vec<WriteOperation>, room: OwnedSemaphorePermit, reply: oneshot::Sender<Result<Vec<WriteOutcome>, WriteError>> },
-    Flush { reply: oneshot::Sender<Result<(), WriteError>> },
+    Write {
+        writes: Vec<WriteOperation>,
+        permit: OwnedSemaphorePermit,
+        reply: oneshot::Sender<Result<Vec<WriteOutcome>, WriteError>>,
+    },
+    Flush {
+        reply: oneshot::Sender<Result<(), WriteError>>,
+    },
 }
 
 /// Runs the thread `blocks-rocksdb-write`, until no sender is left or the database is closed.
@@ -26,8 +32,8 @@ pub(crate) fn run(database: &Weak<Database>, received: &Receiver<WriterRequest>,
         let mut flushing = Vec::new();
         for request in std::iter::once(first).chain(received.try_iter()) {
             match request {
-                WriterRequest::Write { writes: more, room, reply } => {
-                    waiting.push((more.len(), room, reply));
+                WriterRequest::Write { writes: more, permit, reply } => {
+                    waiting.push((more.len(), permit, reply));
                     writes.extend(more);
                 }
                 WriterRequest::Flush { reply } => flushing.push(reply),
@@ -39,7 +45,7 @@ pub(crate) fn run(database: &Weak<Database>, received: &Receiver<WriterRequest>,
             let _full = deleted.try_send(());
         }
         let mut outcomes = written.as_ref().map(|written| written.iter().copied()).map_err(Clone::clone);
-        for (count, _room, reply) in waiting {
+        for (count, _permit, reply) in waiting {
             // A caller that stopped waiting doesn't need the answer.
             let _ = reply.send(match &mut outcomes {
                 Ok(outcomes) => Ok(outcomes.by_ref().take(count).collect()),

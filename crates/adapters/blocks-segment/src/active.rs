@@ -8,7 +8,7 @@ use crate::disk::{Disk, DiskFile, is_full};
 use crate::failure::StoreFailure;
 use crate::format::footer::{FooterBuilder, TRAILER_BYTES};
 use crate::format::segment::RECORDS_FROM;
-use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentHeader, aligned};
+use crate::format::{FooterEntry, RecordHeader, RecordKind, RecordMagic, SegmentHeader, aligned};
 use crate::index::{BlockLocation, RecordPosition};
 use crate::staged::StagedBytes;
 
@@ -48,7 +48,13 @@ impl ActiveSegment {
     }
 
     /// Resumes a segment whose records up to `tail` are `entries`, all synced.
-    pub(crate) fn resume(number: u64, mark: RecordMagic, file: Arc<dyn DiskFile>, tail: u64, entries: &[FooterEntry]) -> Self {
+    pub(crate) fn resume(
+        number: u64,
+        mark: RecordMagic,
+        file: Arc<dyn DiskFile>,
+        tail: u64,
+        entries: &[FooterEntry],
+    ) -> Self {
         let staged = StagedBytes::default();
         let (staged_from, synced, written_back, allocated) = (tail, tail, tail, tail);
         Self {
@@ -139,7 +145,12 @@ impl ActiveSegment {
     }
 
     /// Appends a record. Returns its location, and how many bytes the call wrote to the file; the rest stays staged.
-    pub(crate) fn append(&mut self, kind: RecordKind, body: &Bytes, body_crc: u32) -> Result<(BlockLocation, u64), StoreFailure> {
+    pub(crate) fn append(
+        &mut self,
+        kind: RecordKind,
+        body: &Bytes,
+        body_crc: u32,
+    ) -> Result<(BlockLocation, u64), StoreFailure> {
         self.start_writeback();
         let location = BlockLocation { segment: self.number, offset: self.tail, length: body.len() as u32 };
         let header = RecordHeader { kind, length: location.length, body_crc, synced: self.synced };
@@ -233,7 +244,7 @@ pub(crate) fn segment_of(name: &str) -> Option<u64> {
 }
 
 /// The disk space that a record takes.
-pub(crate) fn room_for(kind: RecordKind, length: u32) -> u64 {
+pub(crate) fn record_bytes_for(kind: RecordKind, length: u32) -> u64 {
     // The record's entry in the footer counts too.
     kind.record_bytes(length) + aligned(FOOTER_LINE_BYTES_MAX)
 }

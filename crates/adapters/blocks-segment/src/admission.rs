@@ -7,14 +7,14 @@
 use blockraft_blocks::limits::check_storable_bytes;
 use blockraft_blocks::{Multihash, VouchedBlock, WriteError};
 
-use crate::active::{SpaceCheck, room_for};
+use crate::active::{SpaceCheck, record_bytes_for};
 use crate::batch::IndexBatch;
-use crate::size_limit::SizeLimit;
 use crate::compaction::CompactionThreshold;
 use crate::failure::StoreFailure;
 use crate::format::RecordKind;
 use crate::format::segment::RECORDS_FROM;
 use crate::segments::{MoreFiles, Segments, VouchedWrite, Write, Written};
+use crate::size_limit::SizeLimit;
 
 impl Segments {
     /// Carries out `writes` in order, durably, with one sync, and returns the result of each.
@@ -40,17 +40,20 @@ impl Segments {
         if self.more_files == MoreFiles::Refused {
             self.more_files = MoreFiles::Doubtful;
         }
-        self.room_to_compact = SpaceCheck::Expected;
+        self.space_to_compact = SpaceCheck::Expected;
         let free_bytes = self.disk_free_bytes()?;
         let reserve_bytes = self.options.reserve_bytes;
-        let kept = ReservedBytes { of_disk: reserve_bytes, of_bound: self.bound.map_or(0, SizeLimit::reserve_bytes) };
-        let mut room = free_bytes + self.active.reserved_bytes();
+        let reserved = ReservedBytes {
+            of_disk: reserve_bytes,
+            of_size_limit: self.size_limit.map_or(0, SizeLimit::reserve_bytes),
+        };
+        let mut available_bytes = free_bytes + self.active.reserved_bytes();
         let mut batch = self.locate_together(writes)?;
         let mut written = Vec::with_capacity(writes.len());
         for write in writes {
             written.push(match write {
                 VouchedWrite::Put(block) => {
-                    let written = self.put(&mut batch, block, (free_bytes, kept), &mut room)?;
+                    let written = self.put(&mut batch, block, (free_bytes, reserved), &mut available_bytes)?;
                     self.tight = match written {
                         Written::Full { .. } => true,
                         Written::Created => false,
@@ -61,8 +64,8 @@ impl Segments {
                 VouchedWrite::PutReserved(block) => self.put(
                     &mut batch,
                     block,
-                    (free_bytes, ReservedBytes { of_disk: reserve_bytes / 2, of_bound: 0 }),
-                    &mut room,
+                    (free_bytes, ReservedBytes { of_disk: reserve_bytes / 2, of_size_limit: 0 }),
+                    &mut available_bytes,
                 )?,
                 VouchedWrite::Delete(multihash) => self.delete(&mut batch, multihash)?,
             });
@@ -83,13 +86,13 @@ impl Segments {
         IndexBatch::locating(&self.index, writes.iter().map(name).collect())
     }
 
-    /// Stores a block if afterwards at least the `kept` bytes of `room` and of the bound are left.
+    /// Stores a block if afterwards at least the `reserved` bytes of `available_bytes` and of the bound are left.
     fn put(
         &mut self,
         batch: &mut IndexBatch,
         block: &VouchedBlock,
-        (free_bytes, kept): (u64, ReservedBytes),
-        room: &mut u64,
+        (free_bytes, reserved): (u64, ReservedBytes),
+        available_bytes: &mut u64,
     ) -> Result<Written, StoreFailure> {
         if let Err(too_large) = check_storable_bytes(block.bytes().len() as u64) {
             return Ok(Written::TooLarge(too_large));
@@ -104,36 +107,38 @@ impl Segments {
             return Ok(Written::AlreadyPresent);
         }
         let kind = RecordKind::Block(multihash);
-        let needed = room_for(kind, block.bytes().len() as u32);
-        if let Some(bound) = self.bound {
-            let files_max = bound.bytes() - kept.of_bound;
+        let needed = record_bytes_for(kind, block.bytes().len() as u32);
+        if let Some(size_limit) = self.size_limit {
+            let files_max = size_limit.bytes() - reserved.of_size_limit;
             if self.needs_compaction_for(needed, files_max) {
                 // Compaction reads the index, which must know all appended records.
                 self.commit(core::mem::replace(batch, IndexBatch::new(&self.index)))?;
-                while self.needs_compaction_for(needed, files_max) && self.has_compaction_due(CompactionThreshold::Thorough) {
+                while self.needs_compaction_for(needed, files_max)
+                    && self.has_compaction_due(CompactionThreshold::Thorough)
+                {
                     self.compact_step(CompactionThreshold::Thorough)?;
                 }
-                *room = self.disk_free_bytes()? + self.active.reserved_bytes();
+                *available_bytes = self.disk_free_bytes()? + self.active.reserved_bytes();
             }
             if !self.fits(needed, files_max) {
-                let free_bytes = bound.bytes().saturating_sub(self.file_bytes());
-                return Ok(Written::BeyondBound { free_bytes, reserve_bytes: kept.of_bound });
+                let free_bytes = size_limit.bytes().saturating_sub(self.file_bytes());
+                return Ok(Written::BeyondSizeLimit { free_bytes, reserve_bytes: reserved.of_size_limit });
             }
         }
-        let Some(left) = room.checked_sub(needed).filter(|left| kept.of_disk <= *left) else {
-            return Ok(Written::Full { free_bytes: free_bytes.min(*room) });
+        let Some(left) = available_bytes.checked_sub(needed).filter(|left| reserved.of_disk <= *left) else {
+            return Ok(Written::Full { free_bytes: free_bytes.min(*available_bytes) });
         };
         let bytes = kind.record_bytes(block.bytes().len() as u32);
         if self.reserve(bytes)? == SpaceCheck::Refused {
             // The free space doesn't show a quota. The rest of the group commit doesn't ask again.
-            *room = 0;
+            *available_bytes = 0;
             return Ok(Written::Full { free_bytes: 0 });
         }
         self.roll_if_outgrown(bytes)?;
         if self.is_outgrown(bytes) {
             return Ok(Written::TooManyFiles);
         }
-        *room = left;
+        *available_bytes = left;
         let location = self.append(kind, block.bytes(), block.checksum())?;
         batch.add_block(&multihash, location)?;
         Ok(Written::Created)
@@ -164,7 +169,7 @@ impl Segments {
 #[derive(Clone, Copy, Debug)]
 struct ReservedBytes {
     of_disk: u64,
-    of_bound: u64,
+    of_size_limit: u64,
 }
 
 /// Fewer blocks are looked up one by one, which needs no view of the index.

@@ -10,7 +10,12 @@ use crate::index::{BlockIndex, BlockLocation, DeadRecordTracking};
 use crate::space::SpaceAccounting;
 
 /// The changes that the index lacks for `entries` of `segment`.
-pub(crate) fn backfill(index: &BlockIndex, space: &SpaceAccounting, segment: u64, entries: &[FooterEntry]) -> Result<IndexBatch, StoreFailure> {
+pub(crate) fn backfill(
+    index: &BlockIndex,
+    space: &SpaceAccounting,
+    segment: u64,
+    entries: &[FooterEntry],
+) -> Result<IndexBatch, StoreFailure> {
     let tracking = space.tracking(segment);
     let entries =
         entries.iter().filter(|entry| tracking.needs_backfill() || matches!(entry.kind, RecordKind::Tombstone(_)));
@@ -23,7 +28,7 @@ pub(crate) fn backfill(index: &BlockIndex, space: &SpaceAccounting, segment: u64
                 let (here, known) = (BlockLocation { segment, offset, length }, batch.locate(&multihash)?);
                 if tracking == DeadRecordTracking::Unread
                     && known.is_none_or(is_earlier)
-                    && batch.grave(&multihash)?.tombstone <= Some(segment)
+                    && batch.dead_records(&multihash)?.tombstone <= Some(segment)
                 {
                     batch.add_block(&multihash, here)?;
                 } else if known != Some(here) {
@@ -32,7 +37,8 @@ pub(crate) fn backfill(index: &BlockIndex, space: &SpaceAccounting, segment: u64
             }
             RecordKind::Tombstone(multihash) => {
                 // A block in any other segment was reported as present meanwhile, and callers may rely on that.
-                let is_deleted = |at: BlockLocation| is_earlier(at) && space.tracking(at.segment) == DeadRecordTracking::Unread;
+                let is_deleted =
+                    |at: BlockLocation| is_earlier(at) && space.tracking(at.segment) == DeadRecordTracking::Unread;
                 if batch.locate(&multihash)?.is_some_and(is_deleted) {
                     batch.supersede(&multihash, None)?;
                 }

@@ -10,7 +10,9 @@ use indexmap::map::Entry;
 
 use crate::failure::StoreFailure;
 use crate::format::RecordKind;
-use crate::index::{IndexCheckpoint, DeadRecords, BlockIndex, BlockLocation, RecordPosition, DeadRecordTracking, SegmentUsage};
+use crate::index::{
+    BlockIndex, BlockLocation, DeadRecordTracking, DeadRecords, IndexCheckpoint, RecordPosition, SegmentUsage,
+};
 use crate::space::SpaceAccounting;
 
 /// Changes that reach the index together. Look-ups through the batch see them at once.
@@ -18,7 +20,7 @@ use crate::space::SpaceAccounting;
 pub(crate) struct IndexBatch {
     index: BlockIndex,
     locations: RowChanges<Option<BlockLocation>>,
-    graves: RowChanges<DeadRecords>,
+    dead_record_rows: RowChanges<DeadRecords>,
     /// Bytes of appended tombstones, by segment.
     tombstone_bytes: BTreeMap<u64, u64>,
     tracking: Option<(u64, DeadRecordTracking)>,
@@ -29,8 +31,8 @@ type RowChanges<T> = IndexMap<Multihash, (T, T), RandomState>;
 
 impl IndexBatch {
     pub(crate) fn new(index: &BlockIndex) -> Self {
-        let (locations, graves) = (RowChanges::default(), RowChanges::default());
-        Self { index: index.clone(), locations, graves, tombstone_bytes: BTreeMap::new(), tracking: None }
+        let (locations, dead_record_rows) = (RowChanges::default(), RowChanges::default());
+        Self { index: index.clone(), locations, dead_record_rows, tombstone_bytes: BTreeMap::new(), tracking: None }
     }
 
     /// A batch that has located `names` with one look-up.
@@ -44,8 +46,8 @@ impl IndexBatch {
         self.location_mut(multihash).copied()
     }
 
-    pub(crate) fn grave(&mut self, multihash: &Multihash) -> Result<&DeadRecords, StoreFailure> {
-        Ok(self.grave_mut(multihash)?)
+    pub(crate) fn dead_records(&mut self, multihash: &Multihash) -> Result<&DeadRecords, StoreFailure> {
+        Ok(self.dead_records_mut(multihash)?)
     }
 
     /// Whether the batch has changed the location of a block. Readers don't see the change yet.
@@ -71,16 +73,16 @@ impl IndexBatch {
 
     /// Points the grave of a block, if any, to a tombstone in `segment`, unless a later one is known.
     pub(crate) fn link_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
-        let grave = self.grave_mut(multihash)?;
-        grave.tombstone = grave.tombstone.max((!grave.segments.is_empty()).then_some(segment));
+        let dead_records = self.dead_records_mut(multihash)?;
+        dead_records.tombstone = dead_records.tombstone.max((!dead_records.segments.is_empty()).then_some(segment));
         Ok(())
     }
 
     /// Notes a dead record of a block in `segment`.
     pub(crate) fn add_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
-        let grave = self.grave_mut(multihash)?;
-        if !grave.segments.contains(&segment) {
-            grave.segments.push(segment);
+        let dead_records = self.dead_records_mut(multihash)?;
+        if !dead_records.segments.contains(&segment) {
+            dead_records.segments.push(segment);
         }
         Ok(())
     }
@@ -93,10 +95,10 @@ impl IndexBatch {
 
     /// Takes a segment that is [`DeadRecordTracking::Emptying`] out of the grave of a block.
     pub(crate) fn forget_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
-        let grave = self.grave_mut(multihash)?;
-        grave.segments.retain(|listed| *listed != segment);
-        if grave.segments.is_empty() {
-            grave.tombstone = None;
+        let dead_records = self.dead_records_mut(multihash)?;
+        dead_records.segments.retain(|listed| *listed != segment);
+        if dead_records.segments.is_empty() {
+            dead_records.tombstone = None;
         }
         Ok(())
     }
@@ -115,18 +117,18 @@ impl IndexBatch {
         up_to: RecordPosition,
     ) -> Result<impl Iterator<Item = (Multihash, Option<BlockLocation>)> + use<>, StoreFailure> {
         self.locations.retain(|_, (before, after)| before != after);
-        self.graves.retain(|_, (before, after)| before != after);
+        self.dead_record_rows.retain(|_, (before, after)| before != after);
         for (before, after) in self.locations.values() {
             *blocks = (*blocks + u64::from(after.is_some())).saturating_sub(before.is_some().into());
         }
         let usages = self.usages(space);
-        if !usages.is_empty() || !self.graves.is_empty() {
+        if !usages.is_empty() || !self.dead_record_rows.is_empty() {
             usages.iter().for_each(|(segment, usage)| space.set_usage(*segment, *usage));
             let rows = self.locations.iter().map(|(multihash, (_, after))| (*multihash, *after));
-            let graves = self.graves.into_iter().map(|(multihash, (_, after))| (multihash, after));
+            let dead_record_rows = self.dead_record_rows.into_iter().map(|(multihash, (_, after))| (multihash, after));
             let usages = usages.into_iter().map(|(segment, usage)| (segment, Some(usage)));
-            let covered = IndexCheckpoint { up_to, blocks: *blocks };
-            self.index.write(rows, graves, usages, covered).map_err(StoreFailure::of_index("write"))?;
+            let checkpoint = IndexCheckpoint { up_to, blocks: *blocks };
+            self.index.write(rows, dead_record_rows, usages, checkpoint).map_err(StoreFailure::of_index("write"))?;
         }
         Ok(self.locations.into_iter().map(|(multihash, (_, after))| (multihash, after)))
     }
@@ -147,7 +149,7 @@ impl IndexBatch {
             });
             change(after.map(|at| at.segment), &|usage| usage.live_bytes += bytes(after));
         }
-        for (multihash, (before, after)) in &self.graves {
+        for (multihash, (before, after)) in &self.dead_record_rows {
             if before.tombstone != after.tombstone {
                 let bytes = RecordKind::Tombstone(*multihash).record_bytes(0);
                 // After a second put of the block, the tombstone may have gone with its segment.
@@ -178,8 +180,8 @@ impl IndexBatch {
         row(&mut self.locations, multihash, || self.index.get(multihash))
     }
 
-    fn grave_mut(&mut self, multihash: &Multihash) -> Result<&mut DeadRecords, StoreFailure> {
-        row(&mut self.graves, multihash, || self.index.grave(multihash))
+    fn dead_records_mut(&mut self, multihash: &Multihash) -> Result<&mut DeadRecords, StoreFailure> {
+        row(&mut self.dead_record_rows, multihash, || self.index.dead_records(multihash))
     }
 }
 

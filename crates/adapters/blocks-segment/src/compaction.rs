@@ -18,14 +18,14 @@ use tracing::warn;
 
 use crate::active::{SpaceCheck, file_name};
 use crate::batch::IndexBatch;
-use crate::disk::{DiskFile, are_too_many_open};
 use crate::compaction_source::CompactionSource;
-use crate::header_footer::{read_header, read_table};
+use crate::disk::{DiskFile, are_too_many_open};
 use crate::failure::StoreFailure;
 use crate::files::unless_missing;
 use crate::format::segment::RECORDS_FROM;
 use crate::format::{FooterEntry, RecordKind};
-use crate::index::{IndexCheckpoint, BlockLocation, DeadRecordTracking};
+use crate::header_footer::{read_header, read_table};
+use crate::index::{BlockLocation, DeadRecordTracking, IndexCheckpoint};
 use crate::scan::{ScannedRegion, header_at, read_or_zero, scan};
 use crate::segments::{IndexFlush, MoreFiles, Segments};
 
@@ -44,10 +44,11 @@ impl Segments {
     /// While too many files are open, or its copies find no room, compaction is put off until the next
     /// [`write`](Self::write).
     #[must_use]
-    pub fn has_compaction_due(&self, thoroughness: CompactionThreshold) -> bool {
-        let may_begin =
-            !self.is_poisoned() && self.more_files != MoreFiles::Refused && self.room_to_compact == SpaceCheck::Expected;
-        may_begin && (self.compaction.is_some() || self.worth_emptying(thoroughness).is_some())
+    pub fn has_compaction_due(&self, threshold: CompactionThreshold) -> bool {
+        let may_begin = !self.is_poisoned()
+            && self.more_files != MoreFiles::Refused
+            && self.space_to_compact == SpaceCheck::Expected;
+        may_begin && (self.compaction.is_some() || self.worth_emptying(threshold).is_some())
     }
 
     /// Does one bounded step of compaction: at most about `compaction_step_bytes` of copies, 1,024 index look-ups,
@@ -56,8 +57,8 @@ impl Segments {
     /// # Errors
     ///
     /// As [`write`](Self::write).
-    pub fn compact(&mut self, thoroughness: CompactionThreshold) -> Result<(), WriteError> {
-        self.guarded(|segments| segments.compact_step(thoroughness))
+    pub fn compact(&mut self, threshold: CompactionThreshold) -> Result<(), WriteError> {
+        self.guarded(|segments| segments.compact_step(threshold))
     }
 
     /// In a bounded store, does a few more steps on segments without live blocks. A batch of puts can fill several
@@ -67,7 +68,7 @@ impl Segments {
             let next = self.compaction.as_ref().map(|emptied| emptied.segment);
             let next = next.or_else(|| self.worth_emptying(CompactionThreshold::Lazy));
             let is_dead = next.is_some_and(|next| self.space.usage(next).is_none_or(|usage| usage.live_bytes == 0));
-            if !(self.bound.is_some() && is_dead && self.has_compaction_due(CompactionThreshold::Lazy)) {
+            if !(self.size_limit.is_some() && is_dead && self.has_compaction_due(CompactionThreshold::Lazy)) {
                 break;
             }
             self.compact(CompactionThreshold::Lazy)?;
@@ -75,7 +76,7 @@ impl Segments {
         Ok(())
     }
 
-    pub(crate) fn compact_step(&mut self, thoroughness: CompactionThreshold) -> Result<(), StoreFailure> {
+    pub(crate) fn compact_step(&mut self, threshold: CompactionThreshold) -> Result<(), StoreFailure> {
         if self.is_outgrown(0) && self.reserve(0)? == SpaceCheck::Expected {
             self.roll_if_outgrown(0)?;
         }
@@ -85,7 +86,7 @@ impl Segments {
         }
         let emptied = match self.compaction.take() {
             Some(emptied) => Some(emptied),
-            None => self.next_to_empty(thoroughness)?,
+            None => self.next_to_empty(threshold)?,
         };
         let Some(mut emptied) = emptied else { return Ok(()) };
         let mut batch = IndexBatch::new(&self.index);
@@ -102,7 +103,7 @@ impl Segments {
             match self.carry(&mut batch, &emptied, entry)? {
                 RecordOutcome::Copied { bytes } => copied += bytes,
                 RecordOutcome::Meaningless => {}
-                RecordOutcome::NoRoom => {
+                RecordOutcome::NoSpace => {
                     emptied.left.push_front(entry);
                     break;
                 }
@@ -122,12 +123,12 @@ impl Segments {
     }
 
     /// Chooses a segment and lists its records. If the list can't be read, the segment is held instead.
-    fn next_to_empty(&mut self, thoroughness: CompactionThreshold) -> Result<Option<CompactionSource>, StoreFailure> {
-        let Some(segment) = self.worth_emptying(thoroughness) else { return Ok(None) };
+    fn next_to_empty(&mut self, threshold: CompactionThreshold) -> Result<Option<CompactionSource>, StoreFailure> {
+        let Some(segment) = self.worth_emptying(threshold) else { return Ok(None) };
         // A compaction that stops halfway would keep wholly dead segments waiting.
         let live_bytes = self.space.usage(segment).map_or(0, |usage| usage.live_bytes);
         let is_active = segment == self.active.number();
-        if (is_active || 0 < live_bytes) && !self.find_room(live_bytes.min(self.options.extent_bytes))? {
+        if (is_active || 0 < live_bytes) && !self.find_space(live_bytes.min(self.options.extent_bytes))? {
             return Ok(None);
         }
         if is_active {
@@ -151,9 +152,9 @@ impl Segments {
     }
 
     /// Reserves space for copies of `bytes`. If refused, puts compaction off and returns false.
-    fn find_room(&mut self, bytes: u64) -> Result<bool, StoreFailure> {
-        self.room_to_compact = self.reserve(bytes)?;
-        Ok(self.room_to_compact == SpaceCheck::Expected)
+    fn find_space(&mut self, bytes: u64) -> Result<bool, StoreFailure> {
+        self.space_to_compact = self.reserve(bytes)?;
+        Ok(self.space_to_compact == SpaceCheck::Expected)
     }
 
     /// Excludes a segment from compaction, because of the damaged block, or of damage in unknown blocks.
@@ -164,23 +165,29 @@ impl Segments {
     }
 
     /// The segment with the largest share of dead bytes, if the share is large enough.
-    fn worth_emptying(&self, thoroughness: CompactionThreshold) -> Option<u64> {
+    fn worth_emptying(&self, threshold: CompactionThreshold) -> Option<u64> {
         let (live_bytes, file_bytes) = (self.space.live_bytes(), self.file_bytes());
-        let least_percent = match (thoroughness, self.bound) {
+        let least_percent = match (threshold, self.size_limit) {
             (CompactionThreshold::Thorough, _) => THOROUGH_PERCENT,
-            (CompactionThreshold::Lazy, Some(bound)) if bound.is_pressing(live_bytes, file_bytes) => THOROUGH_PERCENT,
+            (CompactionThreshold::Lazy, Some(size_limit)) if size_limit.is_pressing(live_bytes, file_bytes) => {
+                THOROUGH_PERCENT
+            }
             // The oldest blocks are deleted first, so the rest of a half dead segment is about to die too.
             (CompactionThreshold::Lazy, Some(_)) if self.space.sealed_bytes() / 2 < live_bytes => 100,
             (CompactionThreshold::Lazy, _) => 50,
         };
-        let active = (thoroughness == CompactionThreshold::Thorough && self.active.records() > 0)
+        let active = (threshold == CompactionThreshold::Thorough && self.active.records() > 0)
             .then(|| (self.active.number(), self.active.record_bytes()));
         self.space.worth_emptying(least_percent, active)
     }
 
     /// Lists the records of a sealed segment. `None` if a part can't be read: the part might hold a live tombstone, and
     /// its loss would go unnoticed.
-    pub(crate) fn enumerate(&self, segment: u64, file: Arc<dyn DiskFile>) -> Result<Option<CompactionSource>, StoreFailure> {
+    pub(crate) fn enumerate(
+        &self,
+        segment: u64,
+        file: Arc<dyn DiskFile>,
+    ) -> Result<Option<CompactionSource>, StoreFailure> {
         let read = || format!("read segment {segment} to compact it");
         let Some(header) = read_header(&*file).map_err(StoreFailure::to(read))? else { return Ok(None) };
         let mark = header.mark;
@@ -201,7 +208,12 @@ impl Segments {
     }
 
     /// Copies a record if it is live and readable.
-    fn carry(&mut self, batch: &mut IndexBatch, from: &CompactionSource, entry: FooterEntry) -> Result<RecordOutcome, StoreFailure> {
+    fn carry(
+        &mut self,
+        batch: &mut IndexBatch,
+        from: &CompactionSource,
+        entry: FooterEntry,
+    ) -> Result<RecordOutcome, StoreFailure> {
         let bytes = entry.kind.record_bytes(entry.length);
         match entry.kind {
             RecordKind::Void => Ok(RecordOutcome::Meaningless),
@@ -209,8 +221,8 @@ impl Segments {
                 if !self.is_tombstone_live(batch, &multihash, from.segment)? {
                     return Ok(RecordOutcome::Meaningless);
                 }
-                if !self.find_room(bytes)? {
-                    return Ok(RecordOutcome::NoRoom);
+                if !self.find_space(bytes)? {
+                    return Ok(RecordOutcome::NoSpace);
                 }
                 self.bury(batch, &multihash)?;
                 Ok(RecordOutcome::Copied { bytes })
@@ -221,10 +233,10 @@ impl Segments {
                     batch.forget_dead(&multihash, from.segment)?;
                     return Ok(RecordOutcome::Meaningless);
                 }
-                if !self.find_room(bytes)? {
-                    return Ok(RecordOutcome::NoRoom);
+                if !self.find_space(bytes)? {
+                    return Ok(RecordOutcome::NoSpace);
                 }
-                let Some((body, body_crc)) = self.read_sound(from, &multihash, &here)? else {
+                let Some((body, body_crc)) = self.read_intact(from, &multihash, &here)? else {
                     self.reader.remember_damaged(multihash, here);
                     return Ok(RecordOutcome::Unreadable(multihash));
                 };
@@ -236,16 +248,21 @@ impl Segments {
     }
 
     /// Whether a rebuild of the index might bring the block back without its tombstone in `segment`.
-    fn is_tombstone_live(&self, batch: &mut IndexBatch, multihash: &Multihash, segment: u64) -> Result<bool, StoreFailure> {
-        let grave = batch.grave(multihash)?;
-        let may_have_records = !grave.segments.is_empty() || self.space.follows_untracked(segment);
-        let is_latest = grave.tombstone.is_none_or(|latest| latest <= segment);
+    fn is_tombstone_live(
+        &self,
+        batch: &mut IndexBatch,
+        multihash: &Multihash,
+        segment: u64,
+    ) -> Result<bool, StoreFailure> {
+        let dead_records = batch.dead_records(multihash)?;
+        let may_have_records = !dead_records.segments.is_empty() || self.space.follows_untracked(segment);
+        let is_latest = dead_records.tombstone.is_none_or(|latest| latest <= segment);
         Ok(may_have_records && is_latest && batch.locate(multihash)?.is_none())
     }
 
     /// A verified body and its checksum. The checksum in the record's header proves the body. If the header is lost, or
     /// the block was found damaged before, the hash does. A failed read is tried again, since the failure may pass.
-    fn read_sound(
+    fn read_intact(
         &self,
         from: &CompactionSource,
         multihash: &Multihash,
@@ -291,8 +308,8 @@ impl Segments {
         self.disk.sync_directory().map_err(StoreFailure::to(remove))?;
         self.space.remove(segment);
         self.status.segments_removed += 1;
-        let covered = IndexCheckpoint { up_to: self.active.tail(), blocks: self.blocks };
-        self.index.write([], [], [(segment, None)], covered).map_err(StoreFailure::of_index("write"))?;
+        let checkpoint = IndexCheckpoint { up_to: self.active.tail(), blocks: self.blocks };
+        self.index.write([], [], [(segment, None)], checkpoint).map_err(StoreFailure::of_index("write"))?;
         Ok(IndexFlush::Now)
     }
 }
@@ -304,7 +321,7 @@ enum RecordOutcome {
     },
     Meaningless,
     /// The record is live, and the file system refuses the space for its copy.
-    NoRoom,
+    NoSpace,
     /// The block's bytes are wrong or can't be read.
     Unreadable(Multihash),
 }

@@ -5,8 +5,8 @@
 
 mod directory;
 mod memory;
-mod traits;
 mod streaming;
+mod traits;
 
 pub use directory::DirectoryDisk;
 pub use memory::{DiskCounters, MemoryDisk, SyncBehavior};

@@ -142,9 +142,9 @@ impl OpenFileCache {
 
     fn keep(&mut self, segment: u64, file: Arc<dyn DiskFile>) {
         // The segment may have been removed while its file was being opened.
-        if let Some(place) = self.segments.get_mut(&segment) {
+        if let Some(slot) = self.segments.get_mut(&segment) {
             self.uses += 1;
-            *place = Some(OpenFile { file, last_use: self.uses });
+            *slot = Some(OpenFile { file, last_use: self.uses });
             self.by_use.insert(self.uses, segment);
         }
     }

@@ -7,7 +7,7 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use crate::disk::DiskFile;
 use crate::format::footer::{self, TRAILER_BYTES};
 use crate::format::segment::{HeaderFound, RECORDS_FROM};
-use crate::format::{FooterEntry, RecordMagic, RecordKind, SegmentHeader, SegmentTrailer};
+use crate::format::{FooterEntry, RecordKind, RecordMagic, SegmentHeader, SegmentTrailer};
 use crate::scan::read_or_zero;
 
 /// A sealed segment's table.

@@ -118,9 +118,12 @@ impl BlockIndex {
         values.into_iter().map(|value| value.map(decode).transpose()).collect()
     }
 
-    pub(crate) fn grave(&self, multihash: &Multihash) -> io::Result<DeadRecords> {
-        let value = self.table.get(&grave_key(multihash)).map_err(|error| io_error(error.source))?;
-        value.map_or_else(|| Ok(DeadRecords::default()), |value| decode_grave(&value).ok_or_else(|| self.damaged("grave")))
+    pub(crate) fn dead_records(&self, multihash: &Multihash) -> io::Result<DeadRecords> {
+        let value = self.table.get(&dead_records_key(multihash)).map_err(|error| io_error(error.source))?;
+        value.map_or_else(
+            || Ok(DeadRecords::default()),
+            |value| decode_dead_records(&value).ok_or_else(|| self.damaged("grave")),
+        )
     }
 
     /// Blocks behind `after`, in order.
@@ -131,9 +134,9 @@ impl BlockIndex {
     }
 
     /// `None` if the table is new, or was written in a later version.
-    pub(crate) fn covered(&self) -> io::Result<Option<IndexCheckpoint>> {
-        let value = self.table.get(&[COVERED]).map_err(|error| io_error(error.source))?;
-        Ok(value.and_then(|value| decode_covered(&value)))
+    pub(crate) fn checkpoint(&self) -> io::Result<Option<IndexCheckpoint>> {
+        let value = self.table.get(&[CHECKPOINT]).map_err(|error| io_error(error.source))?;
+        Ok(value.and_then(|value| decode_checkpoint(&value)))
     }
 
     pub(crate) fn usages(&self) -> io::Result<Vec<(u64, SegmentUsage)>> {
@@ -155,17 +158,19 @@ impl BlockIndex {
     pub(crate) fn write(
         &self,
         rows: impl IntoIterator<Item = (Multihash, Option<BlockLocation>)>,
-        graves: impl IntoIterator<Item = (Multihash, DeadRecords)>,
+        dead_record_rows: impl IntoIterator<Item = (Multihash, DeadRecords)>,
         usages: impl IntoIterator<Item = (u64, Option<SegmentUsage>)>,
-        covered: IndexCheckpoint,
+        checkpoint: IndexCheckpoint,
     ) -> io::Result<()> {
         let rows = rows.into_iter().map(|(multihash, location)| {
             change(row_key(&multihash), location.map(|location| encode_location(&location)))
         });
-        let graves = graves.into_iter().map(|(multihash, grave)| change(grave_key(&multihash), encode_grave(&grave)));
+        let dead_record_rows = dead_record_rows
+            .into_iter()
+            .map(|(multihash, dead_records)| change(dead_records_key(&multihash), encode_dead_records(&dead_records)));
         let usages = usages.into_iter().map(|(segment, usage)| change(usage_key(segment), usage.map(encode_usage)));
-        let covered = Change::Set { key: vec![COVERED], value: encode_covered(&covered) };
-        self.change(rows.chain(graves).chain(usages).chain([covered]))
+        let checkpoint = Change::Set { key: vec![CHECKPOINT], value: encode_checkpoint(&checkpoint) };
+        self.change(rows.chain(dead_record_rows).chain(usages).chain([checkpoint]))
     }
 
     pub(crate) fn flush(&self) -> io::Result<()> {
@@ -199,8 +204,8 @@ fn row_key(multihash: &Multihash) -> Vec<u8> {
     [&[ROW], multihash.as_bytes()].concat()
 }
 
-fn grave_key(multihash: &Multihash) -> Vec<u8> {
-    [&[GRAVE], multihash.as_bytes()].concat()
+fn dead_records_key(multihash: &Multihash) -> Vec<u8> {
+    [&[DEAD_RECORDS], multihash.as_bytes()].concat()
 }
 
 fn usage_key(segment: u64) -> Vec<u8> {
@@ -231,12 +236,12 @@ fn decode_row(key: &[u8], value: &[u8]) -> Option<(Multihash, BlockLocation)> {
 }
 
 /// Segments are numbered from 1, so 0 stands for no tombstone.
-fn encode_grave(grave: &DeadRecords) -> Option<Vec<u8>> {
-    let numbers = [grave.tombstone.unwrap_or(0)].into_iter().chain(grave.segments.iter().copied());
-    (!grave.segments.is_empty()).then(|| numbers.flat_map(u64::to_le_bytes).collect())
+fn encode_dead_records(dead_records: &DeadRecords) -> Option<Vec<u8>> {
+    let numbers = [dead_records.tombstone.unwrap_or(0)].into_iter().chain(dead_records.segments.iter().copied());
+    (!dead_records.segments.is_empty()).then(|| numbers.flat_map(u64::to_le_bytes).collect())
 }
 
-fn decode_grave(value: &[u8]) -> Option<DeadRecords> {
+fn decode_dead_records(value: &[u8]) -> Option<DeadRecords> {
     let ([tombstone, segments @ ..], []) = value.as_chunks::<8>() else { return None };
     let tombstone = Some(u64::from_le_bytes(*tombstone)).filter(|segment| *segment != 0);
     Some(DeadRecords { segments: segments.iter().copied().map(u64::from_le_bytes).collect(), tombstone })
@@ -256,21 +261,27 @@ fn decode_usage(key: &[u8], value: &[u8]) -> Option<(u64, SegmentUsage)> {
         _ => return None,
     };
     let [live_bytes, tombstone_bytes, needed_tombstone_bytes] = [live, tombstones, needed].map(u64::from_le_bytes);
-    let tracking = [DeadRecordTracking::Complete, DeadRecordTracking::Emptying, DeadRecordTracking::Gaps, DeadRecordTracking::Unlisted, DeadRecordTracking::Unread]
-        .into_iter()
-        .find(|one| *one as u8 == code)?;
+    let tracking = [
+        DeadRecordTracking::Complete,
+        DeadRecordTracking::Emptying,
+        DeadRecordTracking::Gaps,
+        DeadRecordTracking::Unlisted,
+        DeadRecordTracking::Unread,
+    ]
+    .into_iter()
+    .find(|one| *one as u8 == code)?;
     Some((segment, SegmentUsage { live_bytes, tombstone_bytes, needed_tombstone_bytes, tracking }))
 }
 
-fn encode_covered(covered: &IndexCheckpoint) -> Vec<u8> {
+fn encode_checkpoint(checkpoint: &IndexCheckpoint) -> Vec<u8> {
     let mut value = VERSION.to_le_bytes().to_vec();
-    value.extend_from_slice(&covered.up_to.segment.to_le_bytes());
-    value.extend_from_slice(&covered.up_to.offset.to_le_bytes());
-    value.extend_from_slice(&covered.blocks.to_le_bytes());
+    value.extend_from_slice(&checkpoint.up_to.segment.to_le_bytes());
+    value.extend_from_slice(&checkpoint.up_to.offset.to_le_bytes());
+    value.extend_from_slice(&checkpoint.blocks.to_le_bytes());
     value
 }
 
-fn decode_covered(value: &[u8]) -> Option<IndexCheckpoint> {
+fn decode_checkpoint(value: &[u8]) -> Option<IndexCheckpoint> {
     let (version, rest) = value.split_first_chunk()?;
     let (segment, rest) = rest.split_first_chunk()?;
     let (offset, rest) = rest.split_first_chunk()?;
@@ -283,8 +294,8 @@ fn decode_covered(value: &[u8]) -> Option<IndexCheckpoint> {
 const VERSION: u16 = 2;
 
 // The first byte of a key. Keys of one kind stand together.
-const COVERED: u8 = b'c';
-const GRAVE: u8 = b'g';
+const CHECKPOINT: u8 = b'c';
+const DEAD_RECORDS: u8 = b'g';
 const ROW: u8 = b'm';
 const USAGE: u8 = b'u';
 

@@ -22,7 +22,7 @@
 //! - A failed write or sync permanently poisons the store, but a full disk does not. While free space is below the
 //!   reserve, puts are rejected and deletes and compaction continue. Puts are also rejected if a disk quota prevents
 //!   allocating the next extent; in that case the reserve is kept only if the reported free space reflects the quota.
-//! - [`SegmentStore::bound_bytes`] limits the total size of the segment files.
+//! - [`SegmentStore::size_limit_bytes`] limits the total size of the segment files.
 //! - The number of open files is limited regardless of the number of segments: see [`OpenFiles`]. Puts that need a new
 //!   segment are rejected for as long as the process is at its file descriptor limit.
 //! - You can delete the index while the store is closed; it is rebuilt from the segments on the next open. A store
@@ -70,24 +70,24 @@ mod active;
 mod admission;
 mod backfill;
 mod batch;
-mod size_limit;
 mod compaction;
-pub mod disk;
 mod compaction_source;
-mod header_footer;
+pub mod disk;
 mod failure;
 mod files;
 pub mod format;
+mod header_footer;
 mod index;
 pub mod options;
 pub mod reader;
 mod rebuilder;
-pub mod recovery_report;
 pub mod recovery;
+pub mod recovery_report;
 mod rescue;
 mod retrying;
 mod scan;
 pub mod segments;
+mod size_limit;
 mod space;
 mod staged;
 pub mod status;
@@ -98,8 +98,8 @@ mod writer;
 pub use compaction::CompactionThreshold;
 pub use disk::{DirectoryDisk, Disk, DiskFile, MemoryDisk};
 pub use options::{OpenFiles, Options};
-pub use recovery_report::{DamagedBlock, DamagedRange, RecoveryReport};
 pub use recovery::OpenError;
+pub use recovery_report::{DamagedBlock, DamagedRange, RecoveryReport};
 pub use segments::{Segments, Write, Written};
 pub use status::Status;
 pub use store::SegmentStore;

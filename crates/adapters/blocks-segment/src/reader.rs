@@ -14,7 +14,7 @@ use tracing::warn;
 
 use crate::disk::{DiskFile, are_too_many_open};
 use crate::files::SegmentFiles;
-use crate::format::{RecordMagic, RecordHeader, RecordKind};
+use crate::format::{RecordHeader, RecordKind, RecordMagic};
 use crate::index::{BlockIndex, BlockLocation, RecordPosition};
 
 /// The reading half of a store.
@@ -169,7 +169,8 @@ impl SegmentReader {
 
     fn is_lost(&self, multihash: &Multihash, &BlockLocation { segment, offset, length }: &BlockLocation) -> bool {
         let end = offset.saturating_add(RecordKind::Block(*multihash).header_bytes() + u64::from(length));
-        let nearest = self.lost.get().and_then(|lost| lost.range(..RecordPosition { segment, offset: end }).next_back());
+        let nearest =
+            self.lost.get().and_then(|lost| lost.range(..RecordPosition { segment, offset: end }).next_back());
         nearest.is_some_and(|(from, to)| from.segment == segment && offset < *to)
     }
 

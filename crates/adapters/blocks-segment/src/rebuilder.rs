@@ -14,7 +14,7 @@ use tracing::{error, warn};
 
 use crate::disk::Disk;
 use crate::files::SegmentFiles;
-use crate::index::{IndexCheckpoint, BlockIndex, RecordPosition};
+use crate::index::{BlockIndex, IndexCheckpoint, RecordPosition};
 use crate::options::{OpenFiles, Options};
 use crate::reader::{SegmentReader, index_failed};
 use crate::recovery::OpenError;
@@ -68,8 +68,8 @@ impl IndexRebuilder {
         if !incomplete.is_empty() {
             error!(incomplete_segments = ?incomplete, "block_index_not_rebuilt");
             // The next opening needs the synced end. The store is poisoned whether or not the write succeeds.
-            let covered = IndexCheckpoint { up_to: rebuilt.active.synced(), blocks: rebuilt.blocks };
-            let _ = rebuilt.index.write([], [], [], covered).and_then(|()| rebuilt.index.flush());
+            let checkpoint = IndexCheckpoint { up_to: rebuilt.active.synced(), blocks: rebuilt.blocks };
+            let _ = rebuilt.index.write([], [], [], checkpoint).and_then(|()| rebuilt.index.flush());
             return false;
         }
         warn!(blocks = rebuilt.blocks, blocks_before = segments.blocks, "block_index_rebuilt");
@@ -79,7 +79,7 @@ impl IndexRebuilder {
             }
         }
         rebuilt.status = segments.status.clone();
-        rebuilt.bound = segments.bound;
+        rebuilt.size_limit = segments.size_limit;
         *segments = rebuilt;
         *reader.0.write() = Some(segments.reader());
         true

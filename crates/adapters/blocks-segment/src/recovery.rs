@@ -35,19 +35,19 @@ use crate::active::{ActiveSegment, file_name, segment_of};
 use crate::backfill::backfill;
 use crate::batch::IndexBatch;
 use crate::disk::{Disk, DiskFile};
-use crate::header_footer::{read_any_header, read_table, read_trailer};
 use crate::failure::StoreFailure;
 use crate::files::SegmentFiles;
 use crate::format::record::FIXED_BYTES;
 use crate::format::segment::{HeaderFound, RECORDS_FROM, VERSION};
-use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentHeader};
-use crate::index::{IndexCheckpoint, BlockIndex, BlockLocation, RecordPosition, DeadRecordTracking};
+use crate::format::{FooterEntry, RecordHeader, RecordKind, RecordMagic, SegmentHeader};
+use crate::header_footer::{read_any_header, read_table, read_trailer};
+use crate::index::{BlockIndex, BlockLocation, DeadRecordTracking, IndexCheckpoint, RecordPosition};
 use crate::options::{InvalidOption, OpenFiles, Options};
 use crate::reader::SegmentReader;
 use crate::recovery_report::{DamagedBlock, DamagedRange, RecoveryReport};
 use crate::retrying::RetryingFile;
 use crate::scan::{BodyStatus, ScannedRegion, SegmentScan, scan};
-use crate::segments::{SegmentsInit, Segments};
+use crate::segments::{Segments, SegmentsInit};
 use crate::space::SpaceAccounting;
 
 /// Why a store didn't open.
@@ -124,7 +124,7 @@ impl Segments {
     ) -> Result<Self, OpenError> {
         options.check()?;
         let opening = StoreRecovery::begin(disk, index, options, files)?;
-        let synced = synced.unwrap_or(opening.covered.up_to).max(opening.covered.up_to);
+        let synced = synced.unwrap_or(opening.checkpoint.up_to).max(opening.checkpoint.up_to);
         opening.run(synced)
     }
 }
@@ -134,7 +134,7 @@ struct StoreRecovery {
     index: BlockIndex,
     reader: Arc<SegmentReader>,
     options: Options,
-    covered: IndexCheckpoint,
+    checkpoint: IndexCheckpoint,
     space: SpaceAccounting,
     /// Records with damaged bodies, live or dead.
     damaged: Vec<(Multihash, BlockLocation)>,
@@ -156,7 +156,7 @@ struct Segment {
 
 impl StoreRecovery {
     fn begin(disk: Arc<dyn Disk>, index: BlockIndex, options: Options, files: OpenFiles) -> Result<Self, OpenError> {
-        let covered = index.covered().map_err(StoreFailure::of_index("read"))?;
+        let covered = index.checkpoint().map_err(StoreFailure::of_index("read"))?;
         let covered = match covered {
             Some(covered) => covered,
             None => {
@@ -171,7 +171,7 @@ impl StoreRecovery {
             index,
             reader,
             options,
-            covered,
+            checkpoint: covered,
             space,
             damaged,
             recovered,
@@ -192,12 +192,14 @@ impl StoreRecovery {
             let segment = Segment { number, mark, file: RetryingFile::new(file) };
             let file_bytes = segment.file.length().map_err(StoreFailure::to(|| reading(number)))?;
             if self.is_indexed(number)
-                && let Some(trailer) = read_trailer(&segment.file, mark).map_err(StoreFailure::to(|| reading(number)))?
+                && let Some(trailer) =
+                    read_trailer(&segment.file, mark).map_err(StoreFailure::to(|| reading(number)))?
             {
                 self.space.seal(number, trailer.table_from.saturating_sub(RECORDS_FROM), file_bytes);
                 continue;
             }
-            let table = read_table(&segment.file, segment.mark).map_err(StoreFailure::to(|| reading(segment.number)))?;
+            let table =
+                read_table(&segment.file, segment.mark).map_err(StoreFailure::to(|| reading(segment.number)))?;
             match table {
                 Some(table) => {
                     self.space.seal(segment.number, table.tail.saturating_sub(RECORDS_FROM), file_bytes);
@@ -220,7 +222,7 @@ impl StoreRecovery {
         self.end_backfill(active.tail())?;
         self.hold_unread();
         self.reader.set_lost(self.lost_stretches(active.tail()));
-        let Self { disk, index, reader, options, covered, space, recovered, .. } = self;
+        let Self { disk, index, reader, options, checkpoint: covered, space, recovered, .. } = self;
         let blocks = covered.blocks;
         Ok(Segments::from_parts(SegmentsInit { disk, index, reader, options, active, space, blocks, recovered }))
     }
@@ -235,7 +237,7 @@ impl StoreRecovery {
 
     /// Whether a [replay](Self::replay) of the segment's table would add nothing to the index.
     fn is_indexed(&self, segment: u64) -> bool {
-        segment < self.covered.up_to.segment
+        segment < self.checkpoint.up_to.segment
             && self.backfilled.is_empty()
             && self.space.usage(segment).is_some_and(|usage| !usage.tracking.needs_backfill())
     }
@@ -254,7 +256,7 @@ impl StoreRecovery {
             let file = self.disk.open(&name).map_err(StoreFailure::to(|| reading(number)))?;
             if Some(number) == last {
                 // Every other segment was synced before its successor was created.
-                let synced = if self.covered.up_to.segment == number { self.covered.up_to.offset } else { 0 };
+                let synced = if self.checkpoint.up_to.segment == number { self.checkpoint.up_to.offset } else { 0 };
                 file.reconcile(synced).map_err(StoreFailure::to(|| format!("sync segment {number}")))?;
             }
             match read_any_header(&RetryingFile::new(file.clone())).map_err(StoreFailure::to(|| reading(number)))? {
@@ -266,7 +268,7 @@ impl StoreRecovery {
                 HeaderFound::Current(_) | HeaderFound::Damaged => {
                     let file_bytes = file.length().map_err(StoreFailure::to(|| reading(number)))?;
                     let is_torn =
-                        Some(number) == last && file_bytes <= RECORDS_FROM && self.covered.up_to.segment < number;
+                        Some(number) == last && file_bytes <= RECORDS_FROM && self.checkpoint.up_to.segment < number;
                     if is_torn {
                         // The header is synced before the first record is written.
                         let remove = || format!("remove the unfinished segment {number}");
@@ -296,7 +298,7 @@ impl StoreRecovery {
 
     /// Marks a segment with an unreadable stretch before `end`, unless the index knows the records there.
     fn note_unread(&mut self, end: RecordPosition) -> Result<(), StoreFailure> {
-        if end <= self.covered.up_to {
+        if end <= self.checkpoint.up_to {
             return Ok(());
         }
         self.set_tracking(end.segment, DeadRecordTracking::Unread)
@@ -309,12 +311,12 @@ impl StoreRecovery {
     }
 
     fn write(&mut self, batch: IndexBatch) -> Result<(), StoreFailure> {
-        batch.write(&mut self.space, &mut self.covered.blocks, self.covered.up_to).map(drop)
+        batch.write(&mut self.space, &mut self.checkpoint.blocks, self.checkpoint.up_to).map(drop)
     }
 
     /// Takes the marks off the segments that the index knows whole by now. All records end at `tail`.
     fn end_backfill(&mut self, tail: RecordPosition) -> Result<(), StoreFailure> {
-        self.covered.up_to = tail;
+        self.checkpoint.up_to = tail;
         // Newest first: a change of the oldest untracked segment ranks all segments again.
         for (segment, tracking) in std::mem::take(&mut self.backfilled).into_iter().rev() {
             let lacks_tombstones = self.space.tracking(segment) == DeadRecordTracking::Unread
@@ -346,7 +348,7 @@ impl StoreRecovery {
     /// The highest segment number ever used, according to files and index. Numbers are never reused.
     fn highest(&self, segments: &[(u64, RecordMagic)]) -> u64 {
         let listed = segments.iter().map(|(number, _)| *number).chain(self.recovered.lost_segments.iter().copied());
-        let indexed = self.space.usages().keys().copied().chain([self.covered.up_to.segment]);
+        let indexed = self.space.usages().keys().copied().chain([self.checkpoint.up_to.segment]);
         listed.chain(indexed).max().unwrap_or_default()
     }
 
@@ -446,7 +448,7 @@ impl StoreRecovery {
     }
 
     fn bodies_from(&self, segment: u64) -> u64 {
-        match self.covered.up_to {
+        match self.checkpoint.up_to {
             _ if self.space.tracking(segment) == DeadRecordTracking::Unread => RECORDS_FROM,
             up_to if up_to.segment > segment => u64::MAX,
             up_to if up_to.segment == segment => up_to.offset,
@@ -469,7 +471,7 @@ impl StoreRecovery {
 
     /// Adds the records that the index lacks. The segment's records are all durable, and end at `tail`.
     fn replay(&mut self, segment: u64, entries: &[FooterEntry], tail: u64) -> Result<(), OpenError> {
-        let is_covered = |entry: &FooterEntry| RecordPosition { segment, offset: entry.offset } < self.covered.up_to;
+        let is_covered = |entry: &FooterEntry| RecordPosition { segment, offset: entry.offset } < self.checkpoint.up_to;
         let (covered, mut entries) = entries.split_at(entries.partition_point(is_covered));
         if self.space.usage(segment).is_none() && covered.iter().any(|entry| entry.kind.multihash().is_some()) {
             // The file was missing when the index was built.
@@ -477,8 +479,11 @@ impl StoreRecovery {
         }
         let gap = self.recovered.gaps.last().filter(|gap| gap.segment == segment);
         if self.space.tracking(segment).needs_backfill() {
-            self.backfilled.push((segment, if gap.is_some() { DeadRecordTracking::Gaps } else { DeadRecordTracking::Complete }));
-        } else if gap.is_some_and(|gap| self.covered.up_to < RecordPosition { segment, offset: gap.offset + gap.bytes }) {
+            self.backfilled
+                .push((segment, if gap.is_some() { DeadRecordTracking::Gaps } else { DeadRecordTracking::Complete }));
+        } else if gap
+            .is_some_and(|gap| self.checkpoint.up_to < RecordPosition { segment, offset: gap.offset + gap.bytes })
+        {
             self.set_tracking(segment, DeadRecordTracking::Gaps)?;
         }
         if !self.backfilled.is_empty() {
@@ -511,13 +516,15 @@ impl StoreRecovery {
         let mut batch = IndexBatch::new(&self.index);
         for &FooterEntry { kind, offset, length } in entries {
             match kind {
-                RecordKind::Block(multihash) => batch.add_block(&multihash, BlockLocation { segment, offset, length })?,
+                RecordKind::Block(multihash) => {
+                    batch.add_block(&multihash, BlockLocation { segment, offset, length })?
+                }
                 RecordKind::Tombstone(multihash) => batch.add_tombstone(&multihash, segment)?,
                 RecordKind::Void => {}
             }
         }
         self.recovered.replayed_records += entries.len() as u64;
-        self.covered.up_to = self.covered.up_to.max(RecordPosition { segment, offset: up_to });
+        self.checkpoint.up_to = self.checkpoint.up_to.max(RecordPosition { segment, offset: up_to });
         self.write(batch)
     }
 

@@ -24,7 +24,7 @@ impl Segments {
         if self.more_files == MoreFiles::Refused {
             self.more_files = MoreFiles::Doubtful;
         }
-        self.room_to_compact = SpaceCheck::Expected;
+        self.space_to_compact = SpaceCheck::Expected;
         let is_active = segment == self.active.number();
         let file = if is_active { Some(self.active.file().clone()) } else { self.reader.files().open(segment).ok() };
         // No copy may go into another removed file.

@@ -8,7 +8,7 @@ use blockraft_platform::Errno;
 use crate::disk::DiskFile;
 use crate::format::record::HEADER_BYTES_MAX;
 use crate::format::segment::RECORDS_FROM;
-use crate::format::{ALIGNMENT, FooterEntry, RecordMagic, RecordHeader, RecordKind};
+use crate::format::{ALIGNMENT, FooterEntry, RecordHeader, RecordKind, RecordMagic};
 
 /// The contents of a segment, in the order of offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -170,9 +170,9 @@ fn next_header(file: &dyn DiskFile, mark: RecordMagic, from: u64, file_bytes: u6
     let mut window_from = from;
     while window_from < file_bytes {
         let read = read_or_zero(file, &mut window, window_from)?;
-        let (places, _) = window.get(..read).unwrap_or_default().as_chunks::<{ ALIGNMENT as usize }>();
-        for (place, bytes) in places.iter().enumerate() {
-            let offset = window_from + place as u64 * ALIGNMENT;
+        let (slots, _) = window.get(..read).unwrap_or_default().as_chunks::<{ ALIGNMENT as usize }>();
+        for (slot, bytes) in slots.iter().enumerate() {
+            let offset = window_from + slot as u64 * ALIGNMENT;
             if *bytes == mark.0 && header_at(file, mark, offset)?.is_some() {
                 return Ok(offset);
             }

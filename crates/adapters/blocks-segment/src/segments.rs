@@ -12,9 +12,8 @@ use tracing::warn;
 
 use crate::active::{ActiveSegment, SpaceCheck};
 use crate::batch::IndexBatch;
-use crate::size_limit::SizeLimit;
-use crate::disk::{Disk, are_too_many_open};
 use crate::compaction_source::CompactionSource;
+use crate::disk::{Disk, are_too_many_open};
 use crate::failure::StoreFailure;
 use crate::format::RecordKind;
 use crate::format::segment::RECORDS_FROM;
@@ -22,6 +21,7 @@ use crate::index::{BlockIndex, BlockLocation};
 use crate::options::Options;
 use crate::reader::SegmentReader;
 use crate::recovery_report::RecoveryReport;
+use crate::size_limit::SizeLimit;
 use crate::space::SpaceAccounting;
 use crate::status::Status;
 
@@ -74,8 +74,8 @@ pub enum Written {
         /// The free space in bytes.
         free_bytes: u64,
     },
-    /// The [bound](crate::SegmentStore::bound_bytes) on the segment files leaves no room for the block.
-    BeyondBound {
+    /// The [bound](crate::SegmentStore::size_limit_bytes) on the segment files leaves no room for the block.
+    BeyondSizeLimit {
         /// The bytes between the files and the bound.
         free_bytes: u64,
         /// How many bytes below the bound the put may not use.
@@ -99,13 +99,13 @@ pub struct Segments {
     pub(crate) active: ActiveSegment,
     pub(crate) space: SpaceAccounting,
     pub(crate) blocks: u64,
-    pub(crate) bound: Option<SizeLimit>,
+    pub(crate) size_limit: Option<SizeLimit>,
     pub(crate) compaction: Option<CompactionSource>,
     pub(crate) recovered: RecoveryReport,
     pub(crate) status: Status,
     pub(crate) more_files: MoreFiles,
     /// After a refusal, compaction is put off until the next write.
-    pub(crate) room_to_compact: SpaceCheck,
+    pub(crate) space_to_compact: SpaceCheck,
     flush_due: bool,
     pub(crate) tight: bool,
     pub(crate) poisoned_by: Option<String>,
@@ -147,12 +147,12 @@ impl Segments {
             active,
             space,
             blocks,
-            bound: None,
+            size_limit: None,
             compaction: None,
             recovered,
             status: Status::default(),
             more_files: MoreFiles::Allowed,
-            room_to_compact: SpaceCheck::Expected,
+            space_to_compact: SpaceCheck::Expected,
             flush_due: false,
             tight: false,
             poisoned_by: None,
@@ -215,7 +215,10 @@ impl Segments {
     }
 
     /// Runs `work` unless the store is poisoned. If `work` fails, the store is poisoned.
-    pub(crate) fn guarded<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T, StoreFailure>) -> Result<T, WriteError> {
+    pub(crate) fn guarded<T>(
+        &mut self,
+        work: impl FnOnce(&mut Self) -> Result<T, StoreFailure>,
+    ) -> Result<T, WriteError> {
         if let Some(attempt) = &self.poisoned_by {
             return Err(WriteError::Poisoned { attempt: attempt.clone() });
         }
@@ -236,7 +239,12 @@ impl Segments {
     /// Appends a record to the active segment, or to a new segment if the active one is full. While too many files are
     /// open for a new segment, tombstones and the copies of compaction may outgrow the active one: the number of stored
     /// blocks bounds their size.
-    pub(crate) fn append(&mut self, kind: RecordKind, body: &Bytes, body_crc: u32) -> Result<BlockLocation, StoreFailure> {
+    pub(crate) fn append(
+        &mut self,
+        kind: RecordKind,
+        body: &Bytes,
+        body_crc: u32,
+    ) -> Result<BlockLocation, StoreFailure> {
         let bytes = kind.record_bytes(body.len() as u32);
         self.roll_if_outgrown(bytes)?;
         if self.active.reserved_bytes() < bytes {
@@ -256,7 +264,7 @@ impl Segments {
         }
         // Extents must not eat into the reserve, though the record itself may.
         let spare = self.disk_free_bytes()?.saturating_sub(self.options.reserve_bytes);
-        let bounded = self.bound.map_or(u64::MAX, |bound| bound.extent_bytes(self.file_bytes()));
+        let bounded = self.size_limit.map_or(u64::MAX, |size_limit| size_limit.extent_bytes(self.file_bytes()));
         self.active.reserve(bytes, self.options.extent_bytes.min(spare).min(bounded))
     }
 
@@ -265,13 +273,13 @@ impl Segments {
     }
 
     fn segment_bytes_max(&self) -> u64 {
-        self.options.segment_bytes_max.min(self.bound.map_or(u64::MAX, SizeLimit::segment_bytes))
+        self.options.segment_bytes_max.min(self.size_limit.map_or(u64::MAX, SizeLimit::segment_bytes))
     }
 
     /// Sets the bound on the segment files. An extent from before may be too large for it, and is released.
-    pub(crate) fn set_bound(&mut self, bound: Option<SizeLimit>) -> Result<(), WriteError> {
-        self.bound = bound;
-        if bound.is_some() { self.guarded(|segments| segments.active.release()) } else { Ok(()) }
+    pub(crate) fn set_size_limit(&mut self, size_limit: Option<SizeLimit>) -> Result<(), WriteError> {
+        self.size_limit = size_limit;
+        if size_limit.is_some() { self.guarded(|segments| segments.active.release()) } else { Ok(()) }
     }
 
     /// The disk space of all segment files.

@@ -84,9 +84,10 @@ impl SpaceAccounting {
             space.usages.insert(segment, usage);
             match usage.tracking {
                 DeadRecordTracking::Complete => space.untracked.remove(&segment),
-                DeadRecordTracking::Emptying | DeadRecordTracking::Gaps | DeadRecordTracking::Unlisted | DeadRecordTracking::Unread => {
-                    space.untracked.insert(segment)
-                }
+                DeadRecordTracking::Emptying
+                | DeadRecordTracking::Gaps
+                | DeadRecordTracking::Unlisted
+                | DeadRecordTracking::Unread => space.untracked.insert(segment),
             }
         });
     }
@@ -167,9 +168,10 @@ impl SpaceAccounting {
         let percent = match usage.tracking {
             // An interrupted compaction goes first, since it keeps all later tombstones.
             DeadRecordTracking::Emptying => u64::MAX,
-            DeadRecordTracking::Complete | DeadRecordTracking::Gaps | DeadRecordTracking::Unlisted | DeadRecordTracking::Unread => {
-                (dead_bytes * 100).checked_div(bytes).unwrap_or(100)
-            }
+            DeadRecordTracking::Complete
+            | DeadRecordTracking::Gaps
+            | DeadRecordTracking::Unlisted
+            | DeadRecordTracking::Unread => (dead_bytes * 100).checked_div(bytes).unwrap_or(100),
         };
         (!self.held.contains_key(&segment)).then_some((percent, Reverse(segment)))
     }

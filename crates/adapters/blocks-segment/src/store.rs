@@ -18,14 +18,14 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
 
 use crate::active::segment_of;
-use crate::size_limit::SizeLimit;
 use crate::disk::{DirectoryDisk, Disk};
 use crate::options::{InvalidOption, OpenFiles, Options};
 use crate::reader::SegmentReader;
 use crate::rebuilder::{CurrentReader, IndexRebuilder};
-use crate::recovery_report::RecoveryReport;
 use crate::recovery::OpenError;
+use crate::recovery_report::RecoveryReport;
 use crate::segments::{Segments, VouchedWrite, Written};
+use crate::size_limit::SizeLimit;
 use crate::status::Status;
 use crate::writer::{ReplySender, WriterRequest, WriterThread};
 
@@ -201,9 +201,9 @@ impl SegmentStore {
     /// # Errors
     ///
     /// [`InvalidOption`] if the bound is below 2 MiB.
-    pub fn bound_bytes(&self, bytes: Option<u64>) -> Result<(), InvalidOption> {
+    pub fn size_limit_bytes(&self, bytes: Option<u64>) -> Result<(), InvalidOption> {
         // A closed store has no writes to bound.
-        let _ = self.send(WriterRequest::Bound(bytes.map(SizeLimit::new).transpose()?));
+        let _ = self.send(WriterRequest::SizeLimit(bytes.map(SizeLimit::new).transpose()?));
         Ok(())
     }
 
@@ -226,7 +226,7 @@ impl SegmentStore {
     ///
     /// [`ReadError`] if the directory can't be listed.
     pub async fn missing_segments(&self) -> Result<Vec<u64>, ReadError> {
-        self.with_sound_index(|| self.read(|reply| ReadJob::Missing { reply })).await
+        self.with_intact_index(|| self.read(|reply| ReadJob::Missing { reply })).await
     }
 
     /// Copies the blocks of a [missing](Self::missing_segments) segment, if its file is still open. Writes wait meanwhile.
@@ -241,9 +241,9 @@ impl SegmentStore {
     }
 
     async fn ask(&self, request: impl FnOnce(ReplySender) -> WriterRequest) -> Result<(), WriteError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.send(request(reply))?;
-        answer.await.map_err(|_| WriteError::Closed)?
+        response.await.map_err(|_| WriteError::Closed)?
     }
 
     fn send(&self, request: WriterRequest) -> Result<(), WriteError> {
@@ -253,7 +253,7 @@ impl SegmentStore {
 
     /// Hands writes to the writer thread, as much at a time as the queue has room for, and waits for all of them.
     async fn write(&self, writes: impl ExactSizeIterator<Item = VouchedWrite>) -> Result<Vec<Written>, WriteError> {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         let mut writes = writes.peekable();
         while writes.peek().is_some() {
             let mut chunk = Vec::with_capacity(writes.len().min(USUAL_WRITES_MAX));
@@ -264,16 +264,16 @@ impl SegmentStore {
                 bytes += queue_bytes(&write);
                 chunk.push(write);
             }
-            let room = self.queue.clone().acquire_many_owned(bytes.min(QUEUE_BYTES_MAX)).await;
-            let room = room.map_err(|_| WriteError::Closed)?;
-            let (reply, answer) = oneshot::channel();
-            self.send(WriterRequest::Write { writes: chunk, _room: room, reply })?;
-            answers.push(answer);
+            let permit = self.queue.clone().acquire_many_owned(bytes.min(QUEUE_BYTES_MAX)).await;
+            let permit = permit.map_err(|_| WriteError::Closed)?;
+            let (reply, response) = oneshot::channel();
+            self.send(WriterRequest::Write { writes: chunk, _permit: permit, reply })?;
+            responses.push(response);
         }
         let mut written = Vec::new();
         let mut failure = None;
-        for answer in answers {
-            match answer.await.map_err(|_| WriteError::Closed).flatten() {
+        for response in responses {
+            match response.await.map_err(|_| WriteError::Closed).flatten() {
                 Ok(some) => written.extend(some),
                 // The loop waits for all answers, so that no write of the call happens after its return.
                 Err(error) => failure = failure.or(Some(error)),
@@ -291,7 +291,9 @@ impl SegmentStore {
         let outcome = |written| match written {
             Written::Created => Ok(PutOutcome::Created),
             Written::Full { free_bytes } => Err(WriteError::Full { free_bytes, reserve_bytes: self.reserve_bytes }),
-            Written::BeyondBound { free_bytes, reserve_bytes } => Err(WriteError::Full { free_bytes, reserve_bytes }),
+            Written::BeyondSizeLimit { free_bytes, reserve_bytes } => {
+                Err(WriteError::Full { free_bytes, reserve_bytes })
+            }
             Written::TooManyFiles => Err(WriteError::TooManyFiles),
             Written::TooLarge(too_large) => Err(too_large.into()),
             Written::AlreadyPresent | Written::Deleted | Written::Absent => Ok(PutOutcome::AlreadyPresent),
@@ -300,7 +302,7 @@ impl SegmentStore {
     }
 
     /// Runs `read`. If it fails, waits for the rebuild of a damaged index, and runs it once more.
-    async fn with_sound_index<T, F: Future<Output = Result<T, ReadError>>>(
+    async fn with_intact_index<T, F: Future<Output = Result<T, ReadError>>>(
         &self,
         read: impl Fn() -> F,
     ) -> Result<T, ReadError> {
@@ -315,7 +317,7 @@ impl SegmentStore {
     /// Reads on the caller's thread.
     async fn with_reader<T>(&self, read: impl Fn(&SegmentReader) -> Result<T, ReadError>) -> Result<T, ReadError> {
         let once = || self.reads.read().as_ref().ok_or(ReadError::Closed)?.reader.with(&read);
-        self.with_sound_index(|| core::future::ready(once())).await
+        self.with_intact_index(|| core::future::ready(once())).await
     }
 
     /// Reads on a reader thread.
@@ -323,25 +325,25 @@ impl SegmentStore {
         &self,
         job: impl FnOnce(oneshot::Sender<Result<T, ReadError>>) -> ReadJob,
     ) -> Result<T, ReadError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.read_jobs()?.send(job(reply)).await.map_err(|_| ReadError::Closed)?;
-        answer.await.map_err(|_| ReadError::Closed)?
+        response.await.map_err(|_| ReadError::Closed)?
     }
 
     /// Reads on all reader threads.
     async fn read_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         let jobs = self.read_jobs()?;
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for some in multihashes.chunks(blocks_per_job(multihashes)) {
-            let (reply, answer) = oneshot::channel();
+            let (reply, response) = oneshot::channel();
             let job = ReadJob::Hashed { multihashes: some.to_vec(), reply };
             jobs.send(job).await.map_err(|_| ReadError::Closed)?;
-            answers.push(answer);
+            responses.push(response);
         }
         drop(jobs);
         let mut lookups = Vec::with_capacity(multihashes.len());
-        for answer in answers {
-            lookups.extend(answer.await.map_err(|_| ReadError::Closed)??);
+        for response in responses {
+            lookups.extend(response.await.map_err(|_| ReadError::Closed)??);
         }
         Ok(lookups)
     }
@@ -383,7 +385,7 @@ impl BlockStore for SegmentStore {
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
-        self.with_sound_index(|| self.read_many(multihashes)).await
+        self.with_intact_index(|| self.read_many(multihashes)).await
     }
 
     async fn stat_many(&self, multihashes: &[Multihash]) -> Result<Vec<Option<u32>>, ReadError> {
@@ -437,11 +439,11 @@ impl VouchedStore for SegmentStore {
     }
 
     async fn get_vouched(&self, multihash: Multihash) -> Result<Option<VouchedBlock>, ReadError> {
-        self.with_sound_index(|| self.read(move |reply| ReadJob::Vouched { multihash, reply })).await
+        self.with_intact_index(|| self.read(move |reply| ReadJob::Vouched { multihash, reply })).await
     }
 
     async fn is_intact(&self, multihash: Multihash) -> Result<bool, ReadError> {
-        self.with_sound_index(|| self.read(move |reply| ReadJob::Intact { multihash, reply })).await
+        self.with_intact_index(|| self.read(move |reply| ReadJob::Intact { multihash, reply })).await
     }
 }
 

@@ -1,4 +1,3 @@
-mod size_limit;
 mod compaction;
 mod damage;
 mod files;
@@ -10,6 +9,7 @@ mod poison;
 mod power;
 mod quota;
 mod rebuild;
+mod size_limit;
 mod stale;
 mod store;
 mod suite;

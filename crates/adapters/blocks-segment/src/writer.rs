@@ -11,17 +11,17 @@ use blockraft_blocks::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::size_limit::SizeLimit;
 use crate::compaction::CompactionThreshold;
 use crate::rebuilder::{CurrentReader, IndexRebuilder};
 use crate::segments::{Segments, VouchedWrite, Written};
+use crate::size_limit::SizeLimit;
 use crate::status::Status;
 use crate::writer::delay::CompactionDelay;
 
 pub(crate) enum WriterRequest {
     Write {
         writes: Vec<VouchedWrite>,
-        _room: OwnedSemaphorePermit,
+        _permit: OwnedSemaphorePermit,
         reply: oneshot::Sender<Result<Vec<Written>, WriteError>>,
     },
     Flush {
@@ -30,7 +30,7 @@ pub(crate) enum WriterRequest {
     Reclaim {
         reply: ReplySender,
     },
-    Bound(Option<SizeLimit>),
+    SizeLimit(Option<SizeLimit>),
     Rescue {
         segment: u64,
         reply: ReplySender,
@@ -82,7 +82,7 @@ impl WriterThread {
 
     pub(crate) fn run(mut self) {
         loop {
-            let first = if self.segments.has_compaction_due(self.thoroughness()) {
+            let first = if self.segments.has_compaction_due(self.threshold()) {
                 match self.received.recv_timeout(self.delay_left()) {
                     Ok(request) => Some(request),
                     Err(RecvTimeoutError::Timeout) => None,
@@ -104,11 +104,11 @@ impl WriterThread {
                 let _ = closing.send(flushed);
                 return;
             }
-            if self.segments.has_compaction_due(self.thoroughness()) && self.delay_left().is_zero() {
+            if self.segments.has_compaction_due(self.threshold()) && self.delay_left().is_zero() {
                 // A failure poisons the store, and the next write reports it.
-                let thoroughness = self.thoroughness();
-                let _ = self.with_sound_index(|segments| segments.compact(thoroughness));
-                let _ = self.with_sound_index(Segments::remove_dead);
+                let threshold = self.threshold();
+                let _ = self.with_intact_index(|segments| segments.compact(threshold));
+                let _ = self.with_intact_index(Segments::remove_dead);
             }
             self.publish();
         }
@@ -133,8 +133,8 @@ impl WriterThread {
         let mut waiting = Vec::new();
         for request in requests {
             match request {
-                WriterRequest::Write { writes: more, _room: room, reply } => {
-                    waiting.push((more.len(), room, reply));
+                WriterRequest::Write { writes: more, _permit: permit, reply } => {
+                    waiting.push((more.len(), permit, reply));
                     if writes.is_empty() { writes = more } else { writes.extend(more) }
                 }
                 WriterRequest::Flush { reply } => {
@@ -142,20 +142,20 @@ impl WriterThread {
                     if self.segments.is_tight() && !self.segments.is_poisoned() {
                         self.reclaiming.push(reply);
                     } else {
-                        let _ = reply.send(self.with_sound_index(Segments::flush));
+                        let _ = reply.send(self.with_intact_index(Segments::flush));
                     }
                 }
                 WriterRequest::Reclaim { reply } => {
                     self.commit(&mut writes, &mut waiting);
                     self.reclaiming.push(reply);
                 }
-                WriterRequest::Bound(bound) => {
+                WriterRequest::SizeLimit(size_limit) => {
                     self.commit(&mut writes, &mut waiting);
                     // A failure poisons the store, and the next write reports it.
-                    let _ = self.segments.set_bound(bound);
+                    let _ = self.segments.set_size_limit(size_limit);
                 }
                 WriterRequest::Rescue { segment, reply } => {
-                    let rescued = self.with_sound_index(|segments| segments.rescue(segment));
+                    let rescued = self.with_intact_index(|segments| segments.rescue(segment));
                     self.publish();
                     let _ = reply.send(rescued);
                 }
@@ -178,7 +178,7 @@ impl WriterThread {
         if writes.is_empty() {
             return;
         }
-        let written = self.with_sound_index(|segments| segments.write_vouched(writes));
+        let written = self.with_intact_index(|segments| segments.write_vouched(writes));
         let deletes = writes.iter().filter(|write| matches!(write, VouchedWrite::Delete(_))).count();
         self.delay.written(Instant::now(), deletes);
         writes.clear();
@@ -186,13 +186,13 @@ impl WriterThread {
         match written {
             Ok(written) => {
                 let mut written = written.into_iter();
-                for (count, _room, reply) in waiting.drain(..) {
+                for (count, _permit, reply) in waiting.drain(..) {
                     // The caller may have stopped waiting.
                     let _ = reply.send(Ok(written.by_ref().take(count).collect()));
                 }
             }
             Err(error) => {
-                for (_, _room, reply) in waiting.drain(..) {
+                for (_, _permit, reply) in waiting.drain(..) {
                     let _ = reply.send(Err(error.clone()));
                 }
             }
@@ -200,7 +200,7 @@ impl WriterThread {
     }
 
     /// Runs `work`, and once more with a new index if the old index was damaged.
-    fn with_sound_index<T>(&mut self, work: impl Fn(&mut Segments) -> Result<T, WriteError>) -> Result<T, WriteError> {
+    fn with_intact_index<T>(&mut self, work: impl Fn(&mut Segments) -> Result<T, WriteError>) -> Result<T, WriteError> {
         work(&mut self.segments).or_else(|error| if self.rebuild() { work(&mut self.segments) } else { Err(error) })
     }
 
@@ -208,7 +208,7 @@ impl WriterThread {
         self.rebuilder.as_mut().is_some_and(|rebuilder| rebuilder.rebuild(&mut self.segments, &self.reader))
     }
 
-    fn thoroughness(&self) -> CompactionThreshold {
+    fn threshold(&self) -> CompactionThreshold {
         if self.segments.is_tight() || !self.reclaiming.is_empty() {
             CompactionThreshold::Thorough
         } else {
@@ -217,7 +217,7 @@ impl WriterThread {
     }
 
     fn delay_left(&self) -> Duration {
-        match self.thoroughness() {
+        match self.threshold() {
             CompactionThreshold::Lazy => self.delay.left(Instant::now(), &self.segments),
             CompactionThreshold::Thorough => Duration::ZERO,
         }
@@ -225,7 +225,7 @@ impl WriterThread {
 
     fn end_reclaiming(&mut self) {
         if !self.reclaiming.is_empty() {
-            let flushed = self.with_sound_index(Segments::flush);
+            let flushed = self.with_intact_index(Segments::flush);
             self.publish();
             for reply in self.reclaiming.drain(..) {
                 let _ = reply.send(flushed.clone());

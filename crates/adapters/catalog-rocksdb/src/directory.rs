@@ -113,7 +113,7 @@ pub enum OpenError {
 
 /// Formats the database at `path` and returns its table.
 pub(crate) fn create(path: &Path, options: &RocksTableOptions) -> Result<RocksTable, CreateError> {
-    let failed = |source: rocksdb::Error| match trouble(&source) {
+    let failed = |source: rocksdb::Error| match failure_kind(&source) {
         OpenFailureKind::Locked => CreateError::Locked { path: path.into() },
         OpenFailureKind::Damage | OpenFailureKind::Other => CreateError::Failed { path: path.into(), source },
     };
@@ -140,7 +140,7 @@ pub(crate) fn open(path: &Path, options: &RocksTableOptions, open_files_max: u32
     if !exists.map_err(|source| OpenError::Unreachable { path: path.into(), source })? {
         return Err(OpenError::Missing { path: path.into() });
     }
-    let failed = |source: rocksdb::Error| match trouble(&source) {
+    let failed = |source: rocksdb::Error| match failure_kind(&source) {
         OpenFailureKind::Locked => OpenError::Locked { path: path.into() },
         OpenFailureKind::Damage => OpenError::Damaged { path: path.into(), source },
         OpenFailureKind::Other => OpenError::Failed { path: path.into(), source },
@@ -161,7 +161,7 @@ enum OpenFailureKind {
     Other,
 }
 
-fn trouble(error: &rocksdb::Error) -> OpenFailureKind {
+fn failure_kind(error: &rocksdb::Error) -> OpenFailureKind {
     match error.kind() {
         ErrorKind::IOError if is_held_by_somebody(error.as_ref()) => OpenFailureKind::Locked,
         ErrorKind::Corruption => OpenFailureKind::Damage,

@@ -50,12 +50,12 @@
 //! Memory doesn't grow with the catalog. A cache of 32 MiB fits the filters of about ten million blocks; with more
 //! blocks, a look-up of an absent block reads a few KiB. [`RocksTable::open_bounded`] limits the number of open files.
 
-pub mod options;
 pub mod directory;
+pub mod options;
 pub mod table;
 
-pub use options::RocksTableOptions;
 pub use directory::{CreateError, OpenError};
+pub use options::RocksTableOptions;
 pub use table::RocksTable;
 
 #[cfg(test)]

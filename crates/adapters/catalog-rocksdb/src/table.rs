@@ -8,8 +8,8 @@ use blockraft_table::Table;
 use blockraft_table::table::{FlushError, ReadError, View, WriteBatch, WriteError};
 use blockraft_table_rocksdb::{BufferedTable, RocksTable as OrderedTable};
 
-use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
 use crate::directory::{self, CreateError, OpenError};
+use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
 
 /// A [`Table`] in a separate RocksDB database.
 ///
@@ -67,8 +67,8 @@ impl Table for RocksTable {
         self.table.write(batch)
     }
 
-    fn has_room_in_memory(&self) -> bool {
-        self.table.has_room_in_memory()
+    fn has_memory_capacity(&self) -> bool {
+        self.table.has_memory_capacity()
     }
 
     /// Writes the buffers and the memtable out, and syncs the files.

@@ -21,11 +21,11 @@ use crate::root::sync_path;
 pub(crate) struct UnflushedChanges(Mutex<Option<BTreeSet<String>>>);
 
 impl UnflushedChanges {
-    pub(crate) fn note(&self, place: &BlockPaths) {
+    pub(crate) fn note(&self, block_paths: &BlockPaths) {
         let mut changes = self.0.lock();
         changes.take_if(|paths| PATHS_MAX <= paths.len());
         if let Some(paths) = changes.as_mut() {
-            paths.extend([place.file.clone(), place.shard.clone()]);
+            paths.extend([block_paths.file.clone(), block_paths.shard.clone()]);
         }
     }
 

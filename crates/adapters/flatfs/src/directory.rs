@@ -6,7 +6,7 @@ use std::path::{self, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use blockraft_blocks::kubo_layout::names::{LOST_AND_FOUND, SHARDING};
-use blockraft_blocks::kubo_layout::sharding::{self, DEFAULT_SHARDING, BlockPaths, Sharding};
+use blockraft_blocks::kubo_layout::sharding::{self, BlockPaths, DEFAULT_SHARDING, Sharding};
 use blockraft_platform::{DataPath, LockFile, durable_file};
 
 use crate::access::Access;
@@ -79,12 +79,12 @@ impl Directory {
     }
 
     /// The length of a block's file, if there is one.
-    pub(crate) fn length(&self, place: &BlockPaths) -> io::Result<Option<u64>> {
-        found(self.root.length(&place.file))?.map(|length| length.ok_or_else(not_a_file)).transpose()
+    pub(crate) fn length(&self, paths: &BlockPaths) -> io::Result<Option<u64>> {
+        found(self.root.length(&paths.file))?.map(|length| length.ok_or_else(not_a_file)).transpose()
     }
 
-    pub(crate) fn read(&self, place: &BlockPaths) -> io::Result<Option<FileContent>> {
-        let Some(mut file) = found(self.root.open_to_read(&place.file))? else { return Ok(None) };
+    pub(crate) fn read(&self, paths: &BlockPaths) -> io::Result<Option<FileContent>> {
+        let Some(mut file) = found(self.root.open_to_read(&paths.file))? else { return Ok(None) };
         let metadata = file.metadata()?;
         if !metadata.is_file() {
             return Err(not_a_file());
@@ -94,7 +94,7 @@ impl Directory {
             return Err(io::Error::new(ErrorKind::InvalidData, format!("{length} bytes are too many for a block")));
         }
         let mut is_suspect = self.page_cache.is_inherited(metadata.modified()?);
-        if is_suspect && self.page_cache.evict_once(place, &file) {
+        if is_suspect && self.page_cache.evict_once(paths, &file) {
             // Other file systems may have a second cache behind the kernel's.
             is_suspect = self.file_system == FileSystem::Other;
         }
@@ -104,16 +104,16 @@ impl Directory {
     }
 
     /// Writes the bytes that a file already has, and syncs them. Only a copy-on-write file system needs space for that.
-    pub(crate) fn rewrite_in_place(&self, place: &BlockPaths, bytes: &[u8]) -> io::Result<()> {
-        let mut file = self.root.open_to_write(&place.file)?;
+    pub(crate) fn rewrite_in_place(&self, paths: &BlockPaths, bytes: &[u8]) -> io::Result<()> {
+        let mut file = self.root.open_to_write(&paths.file)?;
         file.write_all(bytes)?;
         file.sync_all()
     }
 
     /// Replaces a block's file atomically.
-    pub(crate) fn write(&self, place: &BlockPaths, bytes: &[u8], durability: SyncMode) -> io::Result<()> {
+    pub(crate) fn write(&self, paths: &BlockPaths, bytes: &[u8], durability: SyncMode) -> io::Result<()> {
         self.announce_change()?;
-        self.replace(&place.shard, &place.file, bytes, durability)
+        self.replace(&paths.shard, &paths.file, bytes, durability)
     }
 
     /// Replaces a file atomically, and creates its `parent` if necessary. Both paths are relative to the store.
@@ -126,9 +126,9 @@ impl Directory {
             .inspect_err(|_| drop(self.unlink(&temporary)))
     }
 
-    pub(crate) fn delete(&self, place: &BlockPaths) -> io::Result<()> {
+    pub(crate) fn delete(&self, paths: &BlockPaths) -> io::Result<()> {
         self.announce_change()?;
-        self.unlink(&place.file)
+        self.unlink(&paths.file)
     }
 
     /// Kubo trusts its cached size without a check, and computes the size again if the file is missing.

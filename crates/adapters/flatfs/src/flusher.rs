@@ -56,9 +56,9 @@ impl Flusher {
     }
 
     /// Records a file that the next flush must cover.
-    pub(crate) fn note(&self, place: &BlockPaths) {
+    pub(crate) fn note(&self, paths: &BlockPaths) {
         if let Some(changes) = &self.changes {
-            changes.note(place);
+            changes.note(paths);
         }
     }
 }

@@ -73,7 +73,7 @@ impl Listing {
                  --migrate`; otherwise move the file out of the store",
             )
         })?;
-        let expected = self.root.join(self.sharding.place(&cid).file);
+        let expected = self.root.join(self.sharding.block_paths(&cid).file);
         if expected != path {
             return Err(invalid(&format!("the file is in the wrong directory: move it to {}", expected.display())));
         }
@@ -81,7 +81,7 @@ impl Listing {
     }
 }
 
-/// The raw CID of a key, if the key is exactly what [`Sharding::place`] would use for it.
+/// The raw CID of a key, if the key is exactly what [`Sharding::block_paths`] would use for it.
 pub(crate) fn decode(key: &str) -> Option<Cid> {
     let cid = Cid::new_v1(RAW, Multihash::from_bytes(&decode_key(key)?).ok()?);
     (encode_key(&cid) == key).then_some(cid)

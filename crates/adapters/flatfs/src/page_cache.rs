@@ -33,8 +33,8 @@ impl PageCache {
     /// Evicts a file's clean pages, unless that was done before. Returns whether they are known to be gone.
     ///
     /// Dirty pages stay, and the next flush reports it if they can't be written.
-    pub(crate) fn evict_once(&self, place: &BlockPaths, file: &File) -> bool {
-        if self.was_evicted(place) {
+    pub(crate) fn evict_once(&self, paths: &BlockPaths, file: &File) -> bool {
+        if self.was_evicted(paths) {
             return true;
         }
         if !evict(file) {
@@ -44,12 +44,12 @@ impl PageCache {
         if EVICTED_MAX <= evicted.len() {
             evicted.clear();
         }
-        evicted.insert(self.hasher.hash_one(&place.file));
+        evicted.insert(self.hasher.hash_one(&paths.file));
         true
     }
 
-    pub(crate) fn was_evicted(&self, place: &BlockPaths) -> bool {
-        let hash = self.hasher.hash_one(&place.file);
+    pub(crate) fn was_evicted(&self, paths: &BlockPaths) -> bool {
+        let hash = self.hasher.hash_one(&paths.file);
         self.evicted.lock().contains(&hash)
     }
 }

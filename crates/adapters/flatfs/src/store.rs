@@ -130,8 +130,8 @@ impl Flatfs {
     /// Runs a call on a block's file, and names the file in its error.
     fn on_file<T>(&self, cid: &Cid, call: impl FnOnce(&Directory, &BlockPaths) -> io::Result<T>) -> StoreResult<T> {
         let directory = &self.shared.directory;
-        let place = directory.sharding.place(cid);
-        call(directory, &place).map_err(|error| at(&directory.path.join(&place.file), &error).into())
+        let paths = directory.sharding.block_paths(cid);
+        call(directory, &paths).map_err(|error| at(&directory.path.join(&paths.file), &error).into())
     }
 
     fn read(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
@@ -139,33 +139,33 @@ impl Flatfs {
         Ok(bytes.filter(|bytes| !is_truncated(cid, bytes.len() as u64)))
     }
 
-    fn put(&self, place: &BlockPaths, bytes: &[u8], space: &mut SpaceBudget) -> io::Result<()> {
+    fn put(&self, paths: &BlockPaths, bytes: &[u8], space: &mut SpaceBudget) -> io::Result<()> {
         let (directory, length) = (&self.shared.directory, bytes.len() as u64);
         if BLOCK_BYTES_MAX < length {
             return Err(io::Error::new(ErrorKind::InvalidInput, format!("{length} bytes are too many for a block")));
         }
         let mut durability = SyncMode::AtFlush;
-        if directory.length(place)? != Some(length) {
+        if directory.length(paths)? != Some(length) {
             space.take(length)?;
-        } else if let Ok(Some(stored)) = directory.read(place)
+        } else if let Ok(Some(stored)) = directory.read(paths)
             // The length alone isn't enough: a put is also how a damaged block is repaired.
             && stored.bytes == bytes
         {
             if !stored.is_suspect || directory.access == Access::ReadOnly {
                 // A concurrent put may have written the file, and not have recorded it yet.
-                self.shared.flusher.note(place);
+                self.shared.flusher.note(paths);
                 return Ok(());
             }
             durability = SyncMode::BeforeRename;
         }
-        match directory.write(place, bytes, durability).map_err(quota_as_full) {
+        match directory.write(paths, bytes, durability).map_err(quota_as_full) {
             // A member must be able to replay its log on a full volume.
             Err(error) if error.kind() == ErrorKind::StorageFull && durability == SyncMode::BeforeRename => {
-                directory.rewrite_in_place(place, bytes).map_err(quota_as_full)?;
+                directory.rewrite_in_place(paths, bytes).map_err(quota_as_full)?;
             }
             written => written?,
         }
-        self.shared.flusher.note(place);
+        self.shared.flusher.note(paths);
         Ok(())
     }
 }
@@ -180,7 +180,7 @@ fn quota_as_full(error: io::Error) -> io::Error {
 impl CidStore for Flatfs {
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
         let mut space = SpaceBudget::new(self.shared.directory.root.volume()?, self.reserve);
-        blocks.iter().try_for_each(|(cid, bytes)| self.on_file(cid, |_, place| self.put(place, bytes, &mut space)))
+        blocks.iter().try_for_each(|(cid, bytes)| self.on_file(cid, |_, paths| self.put(paths, bytes, &mut space)))
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
@@ -206,8 +206,9 @@ impl CidStore for Flatfs {
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
-        let delete =
-            |directory: &Directory, place: &BlockPaths| directory.delete(place).map(|()| self.shared.flusher.note(place));
+        let delete = |directory: &Directory, paths: &BlockPaths| {
+            directory.delete(paths).map(|()| self.shared.flusher.note(paths))
+        };
         cids.iter().try_for_each(|cid| self.on_file(cid, delete))
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_log::WriteTotals;
 use blockraft_log::directory::{SyncUrgency, Watermark};
 
-use crate::frame::{GroupChange, Frame, ChecksumSalt};
+use crate::frame::{ChecksumSalt, Frame, GroupChange};
 use crate::reader::EntryReader;
 use crate::segment::{Segment, SegmentName};
 
@@ -28,11 +28,17 @@ pub(crate) struct Appender {
 
 impl Appender {
     /// Continues after the last of `frames` intact frames, and cuts off the bytes after it.
-    pub(crate) fn resume(reader: &EntryReader, frames: u64, watermark: Watermark, tuning: AppenderOptions) -> io::Result<Self> {
+    pub(crate) fn resume(
+        reader: &EntryReader,
+        frames: u64,
+        watermark: Watermark,
+        tuning: AppenderOptions,
+    ) -> io::Result<Self> {
         let index = reader.index.read();
         let oldest = index.segments.keys().next().copied().unwrap_or(1);
         let last = index.segments.values().next_back();
-        let tail = last.map(|last| TailSegment { segment: Arc::clone(&last.segment), end: last.bytes, length: last.bytes });
+        let tail =
+            last.map(|last| TailSegment { segment: Arc::clone(&last.segment), end: last.bytes, length: last.bytes });
         drop(index);
         if let Some(TailSegment { segment, end, .. }) = &tail {
             // Otherwise the sectors of a torn frame could mix with those of the next frame, which gets the same number.
@@ -43,7 +49,12 @@ impl Appender {
     }
 
     /// Makes `changes` durable in one frame, and then visible to readers.
-    pub(crate) fn append(&mut self, reader: &EntryReader, changes: &[GroupChange<'_>], mut urgency: SyncUrgency) -> io::Result<()> {
+    pub(crate) fn append(
+        &mut self,
+        reader: &EntryReader,
+        changes: &[GroupChange<'_>],
+        mut urgency: SyncUrgency,
+    ) -> io::Result<()> {
         self.frames += 1;
         let segment_bytes = self.tuning.segment_limit(reader.index.read().live_bytes());
         let tail = match &mut self.tail {
@@ -102,7 +113,11 @@ impl AppenderOptions {
 
 impl Default for AppenderOptions {
     fn default() -> Self {
-        Self { segment_bytes: 64 << 20, copy_bytes: 4 << 20, salt: |first| ChecksumSalt(RandomState::new().hash_one(first)) }
+        Self {
+            segment_bytes: 64 << 20,
+            copy_bytes: 4 << 20,
+            salt: |first| ChecksumSalt(RandomState::new().hash_one(first)),
+        }
     }
 }
 

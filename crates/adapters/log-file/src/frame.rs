@@ -32,7 +32,11 @@ impl<'a> Frame<'a> {
             }
             let anchor = (state.anchor.position, state.anchor.chain);
             let last = (state.last.position, state.last.chain);
-            table.push(GroupRow { group: *group, record: GroupRecord { hard_state: state.hard_state, anchor, last }, sizes });
+            table.push(GroupRow {
+                group: *group,
+                record: GroupRecord { hard_state: state.hard_state, anchor, last },
+                sizes,
+            });
         }
         let mut sealed_table = Vec::new();
         let table_bytes = salt.seal(&table, &mut sealed_table) as u64;

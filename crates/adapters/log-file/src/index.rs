@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_types::{GroupId, LogIndex};
 
-use crate::frame::{GroupRecord, GroupRow, EntrySize};
+use crate::frame::{EntrySize, GroupRecord, GroupRow};
 use crate::segment::Segment;
 
 /// The groups and segments of a log.
@@ -26,7 +26,8 @@ impl LogFileIndex {
         let start = offset;
         let mut dropped = Vec::new();
         for GroupRow { group, record, sizes } in table {
-            let group = self.groups.entry(*group).or_insert_with(|| GroupIndex { record: *record, slots: BTreeMap::new() });
+            let group =
+                self.groups.entry(*group).or_insert_with(|| GroupIndex { record: *record, slots: BTreeMap::new() });
             group.record = *record;
             for (index, size) in sizes {
                 dropped.extend(group.slots.insert(*index, EntryLocation { segment, offset, size: *size }));

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 
 use crate::frame::decode_entry;
-use crate::index::{LogFileIndex, EntryLocation};
+use crate::index::{EntryLocation, LogFileIndex};
 use crate::segment::Segment;
 
 /// Reads entries. Frames are never overwritten, so a read needs the index only to find them.
@@ -64,7 +64,13 @@ impl EntryReader {
         Ok(entries)
     }
 
-    fn locate(&self, group: GroupId, first: LogIndex, last: LogIndex, bytes_max: u64) -> Result<Vec<EntryRun>, ReadError> {
+    fn locate(
+        &self,
+        group: GroupId,
+        first: LogIndex,
+        last: LogIndex,
+        bytes_max: u64,
+    ) -> Result<Vec<EntryRun>, ReadError> {
         let log = self.index.read();
         let found = log.groups.get(&group).ok_or(ReadError::UnknownGroup { group })?;
         let anchor = found.record.anchor().position;

@@ -9,7 +9,7 @@ use blockraft_log::{LogState, ReadError};
 use blockraft_types::GroupId;
 
 use crate::error::OpenError;
-use crate::frame::{HEADER_BYTES, FrameHeader, GroupRow, decode_entry};
+use crate::frame::{FrameHeader, GroupRow, HEADER_BYTES, decode_entry};
 use crate::index::LogFileIndex;
 use crate::reader::{EntryReader, damaged};
 use crate::segment::{Segment, SegmentName};

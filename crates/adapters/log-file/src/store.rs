@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_log::directory::{Directory, Engine, SyncUrgency, Volume, Watermark, open_format, open_or_migrate};
 use blockraft_log::{
-    BatchAdmission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    Anchor, Batch, BatchAdmission, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
 use blockraft_page_cache::reconcile;
@@ -120,8 +120,11 @@ impl FileLog {
             return Ok(());
         }
         // The only record of an idle group may be in one of the old segments.
-        let restate =
-            |(group, state): (&GroupId, &LogState)| GroupChange { group: *group, state: state.clone(), entries: vec![] };
+        let restate = |(group, state): (&GroupId, &LogState)| GroupChange {
+            group: *group,
+            state: state.clone(),
+            entries: vec![],
+        };
         self.appender.oldest = oldest;
         self.write(self.groups.iter().map(restate).collect())
     }
@@ -157,14 +160,19 @@ impl FileLog {
         for batch in batches {
             let group = batch.group();
             let state = self.groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
-            let (admission, entries) = admitted.entry(group).or_insert_with(|| (BatchAdmission::new(state.clone()), vec![]));
+            let (admission, entries) =
+                admitted.entry(group).or_insert_with(|| (BatchAdmission::new(state.clone()), vec![]));
             admission
                 .admit(batch, |index| self.anchor_at(group, state, index))
                 .map_err(|error| PersistError::Failed { source: self.fail(error) })?
                 .map_err(|source| PersistError::Misfit { group, source })?;
             entries.extend(&batch.entries);
         }
-        let change = |(group, (admission, entries))| GroupChange { group, state: BatchAdmission::into_state(admission), entries };
+        let change = |(group, (admission, entries))| GroupChange {
+            group,
+            state: BatchAdmission::into_state(admission),
+            entries,
+        };
         Ok(admitted.into_iter().map(change).collect())
     }
 }
@@ -178,8 +186,12 @@ impl LogStore for FileLog {
         if self.load(group).map_err(|_| CreateGroupError::Poisoned)?.is_some() {
             return Err(CreateGroupError::Exists { group });
         }
-        self.write(vec![GroupChange { group, state: LogState::empty(HardState::default(), anchor), entries: Vec::new() }])
-            .map_err(|source| CreateGroupError::Failed { group, source })
+        self.write(vec![GroupChange {
+            group,
+            state: LogState::empty(HardState::default(), anchor),
+            entries: Vec::new(),
+        }])
+        .map_err(|source| CreateGroupError::Failed { group, source })
     }
 
     fn load(&self, group: GroupId) -> Result<Option<LogState>, LoadError> {

@@ -30,7 +30,11 @@ impl Engine {
         transaction.commit().map_err(OpenError::of)
     }
 
-    pub(crate) fn open(directory: LockedDirectory, file: impl StorageBackend, cache_bytes: usize) -> Result<Self, OpenError> {
+    pub(crate) fn open(
+        directory: LockedDirectory,
+        file: impl StorageBackend,
+        cache_bytes: usize,
+    ) -> Result<Self, OpenError> {
         let mut builder = Builder::new();
         builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
         // This is the only call in which redb sees unverified bytes.

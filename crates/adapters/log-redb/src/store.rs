@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use blockraft_log::directory::{self as shared, SyncUrgency, Watermark, open_or_migrate};
 use blockraft_log::{
-    BatchAdmission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    Anchor, Batch, BatchAdmission, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
 use blockraft_page_cache::reconcile;

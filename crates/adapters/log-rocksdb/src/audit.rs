@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_log::{Cause, LogState, InvalidChange};
+use blockraft_log::{Cause, InvalidChange, LogState};
 use blockraft_types::{GroupId, LogIndex};
 use rocksdb::{DB, IteratorMode};
 
 use crate::key::{self, ParsedKey};
-use crate::record::{RecordDamage, GroupRecord, decode_entry};
+use crate::record::{GroupRecord, RecordDamage, decode_entry};
 
 /// Why a database isn't a valid log.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, AuditError> 
         let damaged = |what| AuditError::Damaged { group, index, what };
         let state = states.get_mut(&group).ok_or_else(|| damaged("the entry's group has no record"))?;
         let entry = decode_entry(group, index, &value).map_err(|RecordDamage(what)| damaged(what))?;
-        state.append(&entry).map_err(|misfit| damaged(what_breaks(&misfit)))?;
+        state.append(&entry).map_err(|invalid_change| damaged(what_breaks(&invalid_change)))?;
     }
     for (group, record) in records {
         let state = states.get(&group);
@@ -69,8 +69,8 @@ fn failed(error: rocksdb::Error) -> AuditError {
     AuditError::Failed(error.into())
 }
 
-fn what_breaks(misfit: &InvalidChange) -> &'static str {
-    match misfit {
+fn what_breaks(invalid_change: &InvalidChange) -> &'static str {
+    match invalid_change {
         InvalidChange::OutOfOrder { .. } => "it doesn't follow the entry before it",
         InvalidChange::BreaksChain { .. } => "it breaks the digest chain",
         _ => "it isn't the entry that was written",

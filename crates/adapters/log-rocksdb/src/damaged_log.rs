@@ -35,7 +35,11 @@ impl DamagedLog<'_> {
     ///
     /// A log has no gaps, so only one run can be saved: the run around `applied`, or else the first. Applied entries
     /// are saved too, since their bodies may hold the only copy of some data.
-    pub(crate) fn best_run(self, recorded: Option<Anchor>, applied: Option<Anchor>) -> Result<Option<IntactRun>, Cause> {
+    pub(crate) fn best_run(
+        self,
+        recorded: Option<Anchor>,
+        applied: Option<Anchor>,
+    ) -> Result<Option<IntactRun>, Cause> {
         let Some(applied) = applied else { return recorded.map(|anchor| self.run_after(anchor)).transpose() };
         let beginning = match recorded {
             Some(anchor) => anchor,
@@ -50,26 +54,26 @@ impl DamagedLog<'_> {
     }
 
     fn run_after(self, anchor: Anchor) -> Result<IntactRun, Cause> {
-        let mut sound = LogState::empty(HardState::default(), anchor);
-        while let Some(entry) = self.entry(sound.last.position.index.next())? {
-            if sound.append(&entry).is_err() {
+        let mut intact = LogState::empty(HardState::default(), anchor);
+        while let Some(entry) = self.entry(intact.last.position.index.next())? {
+            if intact.append(&entry).is_err() {
                 break;
             }
         }
-        Ok(IntactRun { anchor, last: sound.last })
+        Ok(IntactRun { anchor, last: intact.last })
     }
 
     /// The earliest entry from which the digest chain leads to `end` without a gap.
     fn earliest_leading_to(self, end: Anchor) -> Result<Anchor, Cause> {
-        let found = self.entry(end.position.index)?.filter(|entry| place_of(entry) == end);
+        let found = self.entry(end.position.index)?.filter(|entry| anchor_of(entry) == end);
         let Some(mut earliest) = found else { return Ok(end) };
         while let Some(before) = self.entry(earliest.head.position.index.previous())? {
-            if LogState::empty(HardState::default(), place_of(&before)).append(&earliest).is_err() {
+            if LogState::empty(HardState::default(), anchor_of(&before)).append(&earliest).is_err() {
                 break;
             }
             earliest = before;
         }
-        Ok(place_of(&earliest))
+        Ok(anchor_of(&earliest))
     }
 
     /// The first entry, if it is sound.
@@ -78,7 +82,9 @@ impl DamagedLog<'_> {
         let start = key::entry(self.group, LogIndex::ZERO);
         let found = db.iterator(IteratorMode::From(&start, Direction::Forward)).next().transpose();
         match unless_damaged(found)?.flatten().and_then(|(found, _)| key::parse(&found)) {
-            Some(ParsedKey::Entry(group, index)) if group == self.group => Ok(self.entry(index)?.as_ref().map(place_of)),
+            Some(ParsedKey::Entry(group, index)) if group == self.group => {
+                Ok(self.entry(index)?.as_ref().map(anchor_of))
+            }
             Some(ParsedKey::Entry(..) | ParsedKey::Group(_)) | None => Ok(None),
         }
     }
@@ -98,6 +104,6 @@ pub(crate) fn unless_damaged<T>(read: Result<T, rocksdb::Error>) -> Result<Optio
     }
 }
 
-const fn place_of(entry: &Entry) -> Anchor {
+const fn anchor_of(entry: &Entry) -> Anchor {
     Anchor { position: entry.head.position, chain: entry.head.chain }
 }

@@ -99,25 +99,25 @@ mod tests {
     fn zeros_from_the_earlier_use_of_a_recycled_file_cost_no_later_writes() {
         // The second writer is that of release 0.1.0.
         for writer in ["", "track_and_verify_wals=true;recycle_log_file_num=4"] {
-            let folder = tempfile::tempdir().unwrap();
+            let dir = tempfile::tempdir().unwrap();
             let config = RocksLogConfig { memtable_bytes: 1 << 20 };
             let mut unflushed = options(config, OPEN_FILES_MAX).unwrap().get_options_from_string(writer).unwrap();
             unflushed.create_if_missing(true);
             // The first memtable stays unflushed, as at a crash soon after the change of files.
             unflushed.set_min_write_buffer_number_to_merge(2);
-            let db = DB::open(&unflushed, &folder).unwrap();
+            let db = DB::open(&unflushed, &dir).unwrap();
             (0..15_u8).for_each(|key| db.put_opt([key], vec![key; 100_000], &synced()).unwrap());
             drop(db);
 
-            let files = fs::read_dir(&folder).unwrap().map(|file| file.unwrap().path());
+            let files = fs::read_dir(&dir).unwrap().map(|file| file.unwrap().path());
             let logs: Vec<_> = files.filter(|path| path.extension().is_some_and(|ending| ending == "log")).collect();
             assert_eq!(logs.len(), 2);
             let first = File::options().write(true).open(logs.iter().min().unwrap()).unwrap();
             first.set_len(first.metadata().unwrap().len() + 100).unwrap();
 
             let keys = |db: DB| db.iterator(IteratorMode::Start).count();
-            assert_eq!(keys(open_untouched(folder.path(), OPEN_FILES_MAX).unwrap()), 15, "{writer}");
-            assert_eq!(keys(open(folder.path(), config, OPEN_FILES_MAX).unwrap()), 15, "{writer}");
+            assert_eq!(keys(open_untouched(dir.path(), OPEN_FILES_MAX).unwrap()), 15, "{writer}");
+            assert_eq!(keys(open(dir.path(), config, OPEN_FILES_MAX).unwrap()), 15, "{writer}");
         }
     }
 }

@@ -12,11 +12,11 @@ use thiserror::Error;
 
 use crate::audit::{AuditError, audit, records};
 use crate::config::RocksLogConfig;
-use crate::directory::{self, LockedDirectory, FormatRecord, LockError};
+use crate::directory::{self, FormatRecord, LockError, LockedDirectory};
 use crate::engine;
 use crate::reader::SharedDatabase;
 use crate::record::GroupRecord;
-use crate::watermark::{self, WatermarkRecord, CreationStage, WatermarkContents, Watermark};
+use crate::watermark::{self, CreationStage, Watermark, WatermarkContents, WatermarkRecord};
 
 /// Why a directory couldn't be made a log.
 #[derive(Debug, Error)]
@@ -236,7 +236,9 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
         LockError::Io(source) => io(source),
     })?;
     // A log without its version record must not be taken for an unfinished attempt.
-    if directory::read_format(path).map_err(io)? != FormatRecord::Missing || !directory.watermarks().map_err(io)?.is_empty() {
+    if directory::read_format(path).map_err(io)? != FormatRecord::Missing
+        || !directory.watermarks().map_err(io)?.is_empty()
+    {
         return Err(formatted);
     }
     let db = engine::create(&directory.database(), RocksLogConfig::default()).map_err(database)?;
@@ -278,7 +280,7 @@ pub(crate) fn open(
     let database = |source: rocksdb::Error| OpenError::Database { path: path.to_path_buf(), source: source.into() };
 
     let untouched = engine::open_untouched(&directory.database(), open_files_max).map_err(database)?;
-    let mut states = audit(&untouched).map_err(|error| unsound(path, error))?;
+    let mut states = audit(&untouched).map_err(|error| audit_error(path, error))?;
     drop(untouched);
     let found: BTreeMap<GroupId, GroupRecord> = states.iter().map(record_of).collect();
     let marks = testimonies(&directory)?;
@@ -291,7 +293,7 @@ pub(crate) fn open(
     }
 
     let db = engine::open(&directory.database(), config, open_files_max).map_err(database)?;
-    let replayed = records(&db).map_err(|error| unsound(path, error))?;
+    let replayed = records(&db).map_err(|error| audit_error(path, error))?;
     if replayed != found {
         let what = "replaying it gave something else than reading it";
         return Err(OpenError::ForeignDatabase { path: path.to_path_buf(), what });
@@ -321,7 +323,10 @@ fn testimonies(directory: &LockedDirectory) -> Result<BTreeMap<GroupId, Watermar
 }
 
 /// Compares the database with the acknowledged state, and records losses in the states of the groups.
-fn confront(states: &mut BTreeMap<GroupId, LogState>, marks: &BTreeMap<GroupId, WatermarkRecord>) -> Result<(), OpenError> {
+fn confront(
+    states: &mut BTreeMap<GroupId, LogState>,
+    marks: &BTreeMap<GroupId, WatermarkRecord>,
+) -> Result<(), OpenError> {
     for group in states.keys() {
         if !marks.contains_key(group) {
             return Err(OpenError::WatermarkMissing { group: *group });
@@ -377,7 +382,7 @@ fn record_of((group, state): (&GroupId, &LogState)) -> (GroupId, GroupRecord) {
     (*group, GroupRecord { hard_state: state.hard_state, anchor: state.anchor, last: state.last })
 }
 
-fn unsound(path: &Path, error: AuditError) -> OpenError {
+fn audit_error(path: &Path, error: AuditError) -> OpenError {
     match error {
         AuditError::Damaged { group, index, what } => OpenError::Damaged { group, index, what },
         AuditError::ForeignKey => {

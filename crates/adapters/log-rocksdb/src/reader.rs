@@ -10,7 +10,7 @@ use rocksdb::{DB, ReadOptions, Snapshot};
 
 use crate::directory::LockedDirectory;
 use crate::key;
-use crate::record::{RecordDamage, GroupRecord, decode_entry};
+use crate::record::{GroupRecord, RecordDamage, decode_entry};
 
 /// An open database, shared by a single writer and all readers; every clone keeps the database open.
 #[derive(Clone)]

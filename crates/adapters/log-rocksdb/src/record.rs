@@ -28,10 +28,10 @@ impl GroupRecord {
     pub(crate) fn encode(&self, group: GroupId) -> Vec<u8> {
         let mut value = vec![VERSION];
         put_hard_state(&mut value, self.hard_state);
-        for place in [self.anchor, self.last] {
-            value.extend_from_slice(&place.position.term.0.to_le_bytes());
-            value.extend_from_slice(&place.position.index.0.to_le_bytes());
-            value.extend_from_slice(place.chain.as_bytes());
+        for anchor in [self.anchor, self.last] {
+            value.extend_from_slice(&anchor.position.term.0.to_le_bytes());
+            value.extend_from_slice(&anchor.position.index.0.to_le_bytes());
+            value.extend_from_slice(anchor.chain.as_bytes());
         }
         seal(&key::group(group), value)
     }

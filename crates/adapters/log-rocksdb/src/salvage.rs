@@ -14,11 +14,11 @@ use thiserror::Error;
 use crate::audit::{AuditError, records};
 use crate::config::OPEN_FILES_MAX;
 use crate::damaged_log::{DamagedLog, IntactRun, unless_damaged};
-use crate::directory::{self, LockedDirectory, FormatRecord, LockError};
+use crate::directory::{self, FormatRecord, LockError, LockedDirectory};
 use crate::engine;
 use crate::record::GroupRecord;
 use crate::store::RocksLog;
-use crate::watermark::{self, WatermarkRecord, CreationStage, WatermarkContents};
+use crate::watermark::{self, CreationStage, WatermarkContents, WatermarkRecord};
 
 /// Why a damaged log wasn't salvaged; the log is unchanged.
 #[derive(Debug, Error)]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use blockraft_log::{
-    BatchAdmission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    Anchor, Batch, BatchAdmission, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
 use blockraft_types::{GroupId, HardState, LogIndex, PersistNumber, PersistReceipt, PersistTicket, Position};
@@ -18,11 +18,11 @@ use thiserror::Error;
 use crate::config::{OPEN_FILES_MAX, RocksLogConfig};
 use crate::engine;
 use crate::key;
-use crate::open::{self, FormatError, OpenGroup, OpenError};
+use crate::open::{self, FormatError, OpenError, OpenGroup};
 use crate::reader::SharedDatabase;
 use crate::record::{GroupRecord, encode_entry};
 use crate::table_eviction::TableEviction;
-use crate::watermark::{MARK_BYTES, WatermarkRecord, Watermark, WriteDurability};
+use crate::watermark::{MARK_BYTES, Watermark, WatermarkRecord, WriteDurability};
 
 /// A [`LogStore`] in its own directory.
 ///

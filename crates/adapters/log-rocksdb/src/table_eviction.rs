@@ -63,8 +63,8 @@ mod tests {
 
     #[test]
     fn each_table_file_is_found_once() {
-        let folder = tempfile::tempdir().unwrap();
-        let db = DB::open_default(folder.path()).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let db = DB::open_default(dir.path()).unwrap();
         let mut eviction = TableEviction::new(1_000, &db);
         for key in ["a", "b"] {
             db.put(key, "value").unwrap();

@@ -6,7 +6,7 @@ mod golden;
 mod mutated;
 mod open;
 mod salvage;
-mod test_writer;
 mod suite;
+mod test_writer;
 mod watermark;
 mod write_failure;

@@ -96,7 +96,7 @@ pub(crate) fn group_of(name: &str) -> Option<GroupId> {
 /// Reads a watermark without changing the file.
 pub(crate) fn read(directory: &Path, group: GroupId) -> io::Result<WatermarkContents> {
     let file = File::open(path(directory, group))?;
-    Ok(judge(read_slots(&file, group)?))
+    Ok(interpret_slots(read_slots(&file, group)?))
 }
 
 impl Watermark {
@@ -200,7 +200,7 @@ fn read_slots(file: &File, group: GroupId) -> io::Result<[SlotContent; 2]> {
     Ok([read(WatermarkSlot::First)?, read(WatermarkSlot::Second)?])
 }
 
-fn judge(slots: [SlotContent; 2]) -> WatermarkContents {
+fn interpret_slots(slots: [SlotContent; 2]) -> WatermarkContents {
     match slots {
         [SlotContent::Newer(version), _] | [_, SlotContent::Newer(version)] => WatermarkContents::Newer(version),
         [SlotContent::Mark(one, first), SlotContent::Mark(two, second)] => {

@@ -14,7 +14,7 @@ use futures::{StreamExt, TryStreamExt, future};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
-use crate::header::{HEADER_BYTES_MAX, AgeHeader, NAME_BYTES_MAX, HeaderError, encryptor, length_needed};
+use crate::header::{AgeHeader, HEADER_BYTES_MAX, HeaderError, NAME_BYTES_MAX, encryptor, length_needed};
 use crate::key::EncryptionKey;
 use crate::payload::{decrypt, encrypt, plain_length, stored_range};
 
@@ -58,7 +58,11 @@ impl EncryptedObjects {
     }
 
     /// `stored` is the object's length in a listing, if there was one.
-    async fn read_header(&self, name: &str, stored: Option<u64>) -> Result<Result<AgeHeader, HeaderError>, ObjectError> {
+    async fn read_header(
+        &self,
+        name: &str,
+        stored: Option<u64>,
+    ) -> Result<Result<AgeHeader, HeaderError>, ObjectError> {
         let guess = stored.unwrap_or(u64::MAX).clamp(1, HEADER_BYTES_MAX as u64);
         let mut start = self.read_stored(name, 0..guess, &|_| ()).await?.unwrap_or_default();
         // A get fails beyond the end of an object, so a short one of unknown length is read in steps.
@@ -177,9 +181,9 @@ impl ObjectStore for EncryptedObjects {
         Err(ObjectError::outage(format!("{name} was replaced each time it was read")))
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
         let store = self.clone();
-        let encrypted = self.inner.list(folder).try_filter_map(|ObjectInfo { key, len, .. }| {
+        let encrypted = self.inner.list(prefix).try_filter_map(|ObjectInfo { key, len, .. }| {
             future::ok(key.strip_suffix(SUFFIX).map(|name| (name.to_owned(), len)))
         });
         encrypted.map_ok(move |(name, len)| store.clone().listed(name, len)).try_buffer_unordered(READS_MAX).boxed()
@@ -190,12 +194,12 @@ impl ObjectStore for EncryptedObjects {
         self.inner.delete(&stored_name(name)).await
     }
 
-    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
-        self.inner.remove_unfinished(folder).await
+    async fn remove_unfinished(&self, prefix: &str) -> Result<(), ObjectError> {
+        self.inner.remove_unfinished(prefix).await
     }
 
-    async fn remove_unfinished_of(&self, folder: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
-        self.inner.remove_unfinished_of(folder, is_own).await
+    async fn remove_unfinished_of(&self, prefix: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
+        self.inner.remove_unfinished_of(prefix, is_own).await
     }
 }
 

@@ -9,11 +9,11 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, RetryConfig};
 
-use crate::connection::{Connection, RETRY_TIME_MAX, ProxyMode};
+use crate::connection::{Connection, ProxyMode, RETRY_TIME_MAX};
 use crate::failure::{ServerInfo, StoreLocation, refused};
 use crate::keys::RefreshingCredentials;
 use crate::objects::ObjectStoreAdapter;
-use crate::settings::{ResolvedSettings, CredentialSource, S3Settings};
+use crate::settings::{CredentialSource, ResolvedSettings, S3Settings};
 
 pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<ObjectStoreAdapter, ObjectError> {
     let ResolvedSettings { endpoint, identity, options, region, ca_bundle } = settings.check()?;
@@ -39,7 +39,8 @@ pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<O
         .with_disable_bulk_delete(true);
     let bucket = options.apply(builder).and_then(AmazonS3Builder::build);
     let bucket = bucket.map_err(|error| refused(format!("can't open {url}: {error}")))?;
-    let objects = ObjectStoreAdapter::new(PrefixStore::new(bucket, prefix.clone()), StoreLocation::Bucket { url, server });
+    let objects =
+        ObjectStoreAdapter::new(PrefixStore::new(bucket, prefix.clone()), StoreLocation::Bucket { url, server });
     Ok(objects.in_class(options.storage_class))
 }
 

@@ -112,9 +112,9 @@ impl HttpService for Connection {
         // The second attempt allows for a proxy that takes the whole upload at once, and passes it on slowly.
         // TCP's keep-alive and user timeout, which reqwest sets, notice a dead server sooner.
         for buffered in [length.min(BUFFERED_BYTES), length] {
-            seconds = ANSWER_SECONDS_MAX + buffered / DRAIN_RATE_MIN;
-            if let Some(answer) = self.send(request.clone(), Duration::from_secs(seconds)).await {
-                let response = with_usual_status(answer.inspect(|_| self.server.note_answer())?).await?;
+            seconds = RESPONSE_SECONDS_MAX + buffered / DRAIN_RATE_MIN;
+            if let Some(http_response) = self.send(request.clone(), Duration::from_secs(seconds)).await {
+                let response = with_usual_status(http_response.inspect(|_| self.server.note_response())?).await?;
                 let is_page = response.status().is_success() && listing::is_requested(&request);
                 return if is_page { listing::checked(response).await } else { Ok(response) };
             }
@@ -169,10 +169,10 @@ const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 /// A lookup takes five seconds for each name server that is down.
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(10);
-const ANSWER_SECONDS_MAX: u64 = 30;
+const RESPONSE_SECONDS_MAX: u64 = 30;
 
 /// Between two pieces of an answer. Longer than the wait for the answer's head, which has to end first.
-const PAUSE_MAX: Duration = Duration::from_secs(ANSWER_SECONDS_MAX + 5);
+const PAUSE_MAX: Duration = Duration::from_secs(RESPONSE_SECONDS_MAX + 5);
 
 /// What the buffers on the way are taken to hold of an upload.
 const BUFFERED_BYTES: u64 = 1 << 20;

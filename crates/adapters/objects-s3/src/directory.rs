@@ -14,7 +14,7 @@ use futures::{StreamExt, TryFutureExt, TryStreamExt};
 use object_store::local::LocalFileSystem;
 
 use crate::failure::{StoreLocation, refused};
-use crate::objects::{ObjectStoreAdapter, folder_path};
+use crate::objects::{ObjectStoreAdapter, prefix_path};
 use crate::walk::{DirectoryWalk, staged_name};
 
 /// The library's local store, plus private subfolders, synced deletes and the removal of staging files. A root that
@@ -27,7 +27,7 @@ pub(crate) struct DirectoryStore {
 
 impl DirectoryStore {
     pub(crate) fn create(root: &Path) -> Result<(), ObjectError> {
-        if root.try_exists().map_err(|error| StoreLocation::Folder(root.to_owned()).explain("create", "", &error))? {
+        if root.try_exists().map_err(|error| StoreLocation::Directory(root.to_owned()).explain("create", "", &error))? {
             return Ok(());
         }
         create_private(root).map_err(|error| match error.kind() {
@@ -35,16 +35,19 @@ impl DirectoryStore {
                 "can't create {}: its parent folder is missing; check the path, and that the disk is mounted",
                 root.display()
             )),
-            _ => StoreLocation::Folder(root.to_owned()).explain("create", "", &error),
+            _ => StoreLocation::Directory(root.to_owned()).explain("create", "", &error),
         })
     }
 
     pub(crate) fn open(root: &Path) -> Result<Self, ObjectError> {
-        let site = StoreLocation::Folder(root.to_owned());
+        let site = StoreLocation::Directory(root.to_owned());
         let root = fs::read_dir(root).and_then(|_| root.canonicalize());
         let root = root.map_err(|error| site.explain("open", "", &error))?;
         let files = LocalFileSystem::new_with_prefix(&root).map_err(|error| site.explain("open", "", &error))?;
-        Ok(Self { objects: ObjectStoreAdapter::new(files.with_fsync(true), StoreLocation::Folder(root.clone())), root })
+        Ok(Self {
+            objects: ObjectStoreAdapter::new(files.with_fsync(true), StoreLocation::Directory(root.clone())),
+            root,
+        })
     }
 
     /// Runs `work` with the root and `key` on a thread that may block.
@@ -54,9 +57,9 @@ impl DirectoryStore {
         key: &str,
         work: W,
     ) -> impl Future<Output = Result<T, ObjectError>> + use<T, W> {
-        let (site, root, key) = (StoreLocation::Folder(self.root.clone()), self.root.clone(), key.to_owned());
+        let (site, root, key) = (StoreLocation::Directory(self.root.clone()), self.root.clone(), key.to_owned());
         async move {
-            let below = String::from(folder_path(&key)?);
+            let below = String::from(prefix_path(&key)?);
             let done = tokio::task::spawn_blocking(move || fs::metadata(&root).and_then(|_| work(&root, &below))).await;
             done.unwrap_or_else(|error| Err(error.into())).map_err(|error| site.explain(verb, &key, &error))
         }
@@ -74,11 +77,11 @@ impl ObjectStore for DirectoryStore {
         self.objects.get(key, range).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let opened = self.on_disk("list", folder, DirectoryWalk::new);
+    fn list(&self, dir: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let opened = self.on_disk("list", dir, DirectoryWalk::new);
         let pages = |walk| stream::try_unfold(walk, next_page);
-        let (site, folder) = (StoreLocation::Folder(self.root.clone()), folder.to_owned());
-        let pages = opened.map_ok(move |walk| pages(walk).map_err(move |error| site.explain("list", &folder, &error)));
+        let (site, dir) = (StoreLocation::Directory(self.root.clone()), dir.to_owned());
+        let pages = opened.map_ok(move |walk| pages(walk).map_err(move |error| site.explain("list", &dir, &error)));
         pages.try_flatten_stream().map_ok(|page| stream::iter(page).map(Ok)).try_flatten().boxed()
     }
 
@@ -88,15 +91,12 @@ impl ObjectStore for DirectoryStore {
         self.on_disk("delete", key, |root, key| unless_missing(sync_parent(&root.join(key)))).await
     }
 
-    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
-        self.on_disk("clean", folder, |root, folder| unless_missing(remove_staging_files(&root.join(folder)))).await
+    async fn remove_unfinished(&self, dir: &str) -> Result<(), ObjectError> {
+        self.on_disk("clean", dir, |root, dir| unless_missing(remove_staging_files(&root.join(dir)))).await
     }
 
-    async fn remove_unfinished_of(&self, folder: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
-        self.on_disk("clean", folder, move |root, folder| {
-            unless_missing(remove_own_staging_files(root, folder, is_own))
-        })
-        .await
+    async fn remove_unfinished_of(&self, dir: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
+        self.on_disk("clean", dir, move |root, dir| unless_missing(remove_own_staging_files(root, dir, is_own))).await
     }
 }
 
@@ -105,18 +105,18 @@ async fn next_page(mut walk: DirectoryWalk) -> io::Result<Option<(Vec<ObjectInfo
 }
 
 fn create_parents(root: &Path, key: &str) -> io::Result<()> {
-    let mut folder = root.to_owned();
+    let mut dir = root.to_owned();
     Path::new(key).parent().into_iter().flatten().try_for_each(|name| {
-        folder.push(name);
-        create_private(&folder)
+        dir.push(name);
+        create_private(&dir)
     })
 }
 
-fn create_private(folder: &Path) -> io::Result<()> {
-    match DirBuilder::new().mode(0o700).create(folder) {
+fn create_private(dir: &Path) -> io::Result<()> {
+    match DirBuilder::new().mode(0o700).create(dir) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
         // The creator of an existing folder may not have synced yet.
-        _ => sync_parent(folder),
+        _ => sync_parent(dir),
     }
 }
 
@@ -124,10 +124,10 @@ fn sync_parent(path: &Path) -> io::Result<()> {
     std::path::absolute(path)?.parent().map_or(Ok(()), |parent| File::open(parent)?.sync_all())
 }
 
-fn remove_own_staging_files(root: &Path, folder: &str, is_own: fn(&str) -> bool) -> io::Result<()> {
-    for entry in fs::read_dir(root.join(folder))? {
+fn remove_own_staging_files(root: &Path, dir: &str, is_own: fn(&str) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(root.join(dir))? {
         let entry = entry?;
-        let key = entry.file_name().to_str().and_then(staged_name).map(|name| Path::new(folder).join(name));
+        let key = entry.file_name().to_str().and_then(staged_name).map(|name| Path::new(dir).join(name));
         if key.as_deref().and_then(Path::to_str).is_some_and(is_own) && entry.file_type()?.is_file() {
             unless_missing(fs::remove_file(entry.path()))?;
         }
@@ -135,8 +135,8 @@ fn remove_own_staging_files(root: &Path, folder: &str, is_own: fn(&str) -> bool)
     Ok(())
 }
 
-fn remove_staging_files(folder: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+fn remove_staging_files(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
             remove_staging_files(&entry.path())?;

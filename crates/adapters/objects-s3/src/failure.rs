@@ -15,14 +15,14 @@ use object_store::path::Error as PathError;
 /// Where a store is, for messages.
 #[derive(Clone, Debug)]
 pub(crate) enum StoreLocation {
-    Folder(PathBuf),
+    Directory(PathBuf),
     Bucket { url: String, server: ServerInfo },
 }
 
 impl StoreLocation {
     pub(crate) fn name(&self, key: &str) -> String {
         let root = match self {
-            Self::Folder(root) => root.display().to_string(),
+            Self::Directory(root) => root.display().to_string(),
             Self::Bucket { url, .. } => url.clone(),
         };
         if key.is_empty() { root } else { format!("{root}/{key}") }
@@ -33,7 +33,7 @@ impl StoreLocation {
         let (kind, text) = match (self, cause::<ObjectError>(error)) {
             (_, Some(known)) if known.is_outage() => return ObjectError::outage(say(&known.to_string())),
             (_, Some(known)) => (known.kind(), known.to_string()),
-            (Self::Folder(root), None) => of_disk(root, error),
+            (Self::Directory(root), None) => of_disk(root, error),
             (Self::Bucket { server: server @ ServerInfo { endpoint, .. }, .. }, None) => {
                 match of_server(endpoint, verb, error) {
                     // The server took the bucket's name for a key, so it had found a bucket in the URL before.
@@ -57,26 +57,27 @@ impl StoreLocation {
 #[derive(Clone, Debug)]
 pub(crate) struct ServerInfo {
     endpoint: String,
-    has_answered: Arc<AtomicBool>,
+    has_responded: Arc<AtomicBool>,
     /// Whether requests are signed with the credentials of a role.
     pub(crate) uses_role: bool,
 }
 
 impl ServerInfo {
     pub(crate) fn new(endpoint: String) -> Self {
-        Self { endpoint, has_answered: Arc::default(), uses_role: false }
+        Self { endpoint, has_responded: Arc::default(), uses_role: false }
     }
 
-    pub(crate) fn note_answer(&self) {
-        self.has_answered.store(true, Ordering::Relaxed);
+    pub(crate) fn note_response(&self) {
+        self.has_responded.store(true, Ordering::Relaxed);
     }
 
     /// Quotes only status and code of an answer, which may hold keys.
     pub(crate) fn explain_role(&self, error: &(dyn Error + 'static)) -> ObjectError {
-        let cure = "check the role, its token, and the variables for AWS_CREDENTIAL_SOURCE";
-        let say = |why: &str| format!("no keys from {} ({why}); {cure}", self.endpoint);
-        let answer = cause::<RetryError>(error).and_then(|answer| Some((answer.status()?, answer.body())));
-        let why = match (answer, cause::<HttpError>(error).map(HttpError::kind)) {
+        let advice = "check the role, its token, and the variables for AWS_CREDENTIAL_SOURCE";
+        let say = |why: &str| format!("no keys from {} ({why}); {advice}", self.endpoint);
+        let error_response = cause::<RetryError>(error)
+            .and_then(|error_response| Some((error_response.status()?, error_response.body())));
+        let why = match (error_response, cause::<HttpError>(error).map(HttpError::kind)) {
             (Some((status, body)), _) => {
                 body.and_then(|body| element(body, "Code")).map_or_else(|| format!("HTTP {status}"), str::to_owned)
             }
@@ -102,7 +103,7 @@ impl ServerInfo {
     fn is_out(&self, error: &(dyn Error + 'static)) -> bool {
         match cause::<RetryError>(error).and_then(RetryError::status) {
             Some(status) => matches!(status.as_u16(), 408 | 409 | 429 | 500 | 502..=504 | 520..),
-            None => cause::<HttpError>(error).is_some() && self.has_answered.load(Ordering::Relaxed),
+            None => cause::<HttpError>(error).is_some() && self.has_responded.load(Ordering::Relaxed),
         }
     }
 }
@@ -139,17 +140,17 @@ fn of_disk(root: &Path, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
 fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
     // The library drops the whole page of a listing with such a key. Callers may skip a refusal, and would miss the rest.
     if let Some(PathError::EmptySegment { path } | PathError::BadSegment { path, .. }) = cause(error) {
-        let cure = "rename or delete that object with another S3 client, or use a prefix without it";
-        return (Unavailable, format!("the key {path:?} has `//`, a name of dots or a control character; {cure}"));
+        let advice = "rename or delete that object with another S3 client, or use a prefix without it";
+        return (Unavailable, format!("the key {path:?} has `//`, a name of dots or a control character; {advice}"));
     }
-    if let Some(answer) = cause::<RetryError>(error)
+    if let Some(error_response) = cause::<RetryError>(error)
         && cause::<HttpError>(error).is_none()
     {
         // The library drops the status of a redirect without a location.
-        return of_answer(
+        return of_response(
             verb,
-            answer.status().map_or(301, |status| status.as_u16()),
-            answer.body().unwrap_or_default(),
+            error_response.status().map_or(301, |status| status.as_u16()),
+            error_response.body().unwrap_or_default(),
         );
     }
     let why = root_cause(error);
@@ -160,9 +161,9 @@ fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (Erro
     } else if cause::<HttpError>(error).is_none() {
         (Unavailable, format!("{endpoint} doesn't answer like an S3 server; check the endpoint and its port"))
     } else if why.contains("CaUsedAsEndEntity") {
-        let cure =
+        let advice =
             "make it with `-addext basicConstraints=critical,CA:FALSE` and a subjectAltName, or have a CA sign one";
-        (Refused, format!("the certificate of {endpoint} is marked as a CA's, as by `openssl req -x509`; {cure}"))
+        (Refused, format!("the certificate of {endpoint} is marked as a CA's, as by `openssl req -x509`; {advice}"))
     } else if why.contains("certificate") {
         (Refused, format!("{endpoint} isn't trusted ({why}); check the host name, or name its CA in AWS_CA_BUNDLE"))
     } else {
@@ -171,7 +172,7 @@ fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (Erro
 }
 
 /// Quotes only code and region: the rest of an answer may repeat keys and tokens.
-pub(crate) fn of_answer(verb: &str, status: u16, body: &str) -> (ErrorKind, String) {
+pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, String) {
     let code = element(body, "Code").unwrap_or_default();
     // Garage tells these causes apart only in the message.
     let meant = match code {

@@ -16,8 +16,8 @@
 
 mod bucket;
 mod connection;
-mod failure;
 mod directory;
+mod failure;
 mod keys;
 mod listing;
 mod objects;

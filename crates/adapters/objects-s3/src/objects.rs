@@ -51,7 +51,7 @@ impl ObjectStoreAdapter {
             Err(error) => error,
         };
         let too_short = match cause::<RetryError>(&error) {
-            Some(answer) => answer.status() == Some(reqwest::StatusCode::RANGE_NOT_SATISFIABLE),
+            Some(response) => response.status() == Some(reqwest::StatusCode::RANGE_NOT_SATISFIABLE),
             None if cause::<HttpError>(&error).is_some() || cause::<ObjectError>(&error).is_some() => false,
             // The library's own error for a range has no public type.
             None => self.inner.head(path).await.is_ok_and(|object| object.size < range.end),
@@ -93,18 +93,18 @@ impl ObjectStore for ObjectStoreAdapter {
         })
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let path = match folder_path(folder) {
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let path = match prefix_path(prefix) {
             Ok(path) => path,
             Err(error) => return stream::iter([Err(error)]).boxed(),
         };
-        let (site, folder) = (self.site.clone(), folder.to_owned());
+        let (site, prefix) = (self.site.clone(), prefix.to_owned());
         self.inner
             .list(Some(&path))
             // Web consoles mark a folder with an empty object of the folder's name.
             .try_filter(move |object| future::ready(object.location != path))
             .map_ok(|object| ObjectInfo::new(object.location, object.size))
-            .map_err(move |error| site.explain("list", &folder, &error))
+            .map_err(move |error| site.explain("list", &prefix, &error))
             .boxed()
     }
 
@@ -130,8 +130,8 @@ async fn body(found: GetResult, progress: &(dyn Fn(usize) + Send + Sync)) -> obj
     Ok(bytes.into())
 }
 
-pub(crate) fn folder_path(folder: &str) -> Result<Path, ObjectError> {
-    if folder.is_empty() { Ok(Path::default()) } else { key_path(folder) }
+pub(crate) fn prefix_path(prefix: &str) -> Result<Path, ObjectError> {
+    if prefix.is_empty() { Ok(Path::default()) } else { key_path(prefix) }
 }
 
 /// Refuses keys that leave the store, that a listing would change, or that look like a staging file.

@@ -17,7 +17,7 @@ use reqwest::Url;
 
 use crate::connection::{Connection, ProxyMode};
 use crate::failure::{ServerInfo, refused};
-use crate::variables::{URL_FORM, EnvironmentVariables, plain_url};
+use crate::variables::{EnvironmentVariables, URL_FORM, plain_url};
 
 pub(crate) struct RoleSettings<'a> {
     service: Url,

@@ -13,7 +13,7 @@ use reqwest::Url;
 use crate::failure::refused;
 use crate::options::{self, RequestOptions};
 use crate::role::{self, RoleSettings};
-use crate::variables::{URL_FORM, EnvironmentVariables, header, plain_url};
+use crate::variables::{EnvironmentVariables, URL_FORM, header, plain_url};
 
 /// How to reach an S3 server. An endpoint is required, and keys or a role. `Debug` shows no key or token.
 #[derive(Clone, Default)]

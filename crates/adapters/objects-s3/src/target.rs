@@ -10,8 +10,8 @@ use object_store::path::Path;
 use reqwest::Url;
 
 use crate::bucket;
-use crate::failure::refused;
 use crate::directory::DirectoryStore;
+use crate::failure::refused;
 use crate::settings::S3Settings;
 
 /// A folder, `file:///folder`, `s3://bucket` or `s3://bucket/prefix`.
@@ -27,7 +27,7 @@ impl Target {
     /// The folder is missing, or the settings for a bucket are incomplete or malformed.
     pub fn open(&self, settings: &S3Settings) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         Ok(match &self.0 {
-            ParsedStoreUrl::Folder(path) => Arc::new(DirectoryStore::open(path)?),
+            ParsedStoreUrl::Directory(path) => Arc::new(DirectoryStore::open(path)?),
             ParsedStoreUrl::Bucket { name, prefix } => Arc::new(bucket::open(name, prefix, settings)?),
         })
     }
@@ -37,7 +37,7 @@ impl Target {
     /// # Errors
     /// Also if the folder's parent is missing, as with a disk that isn't mounted.
     pub fn create(&self, settings: &S3Settings) -> Result<Arc<dyn ObjectStore>, ObjectError> {
-        if let ParsedStoreUrl::Folder(path) = &self.0 {
+        if let ParsedStoreUrl::Directory(path) = &self.0 {
             DirectoryStore::create(path)?;
         }
         self.open(settings)
@@ -59,29 +59,29 @@ impl FromStr for Target {
             return Err(refused("the target is empty: name a folder or s3://bucket/prefix"));
         }
         let scheme = text.split_once(':').filter(|(scheme, _)| !scheme.contains('/'));
-        let place = match scheme {
+        let parsed = match scheme {
             None if text.starts_with("s3//") => Err(S3_FORM),
-            None => Ok(ParsedStoreUrl::Folder(text.into())),
+            None => Ok(ParsedStoreUrl::Directory(text.into())),
             Some((scheme, rest)) => match scheme.to_ascii_lowercase().as_str() {
                 "s3" => in_bucket(rest),
                 "file" => Url::parse(text)
                     .ok()
                     .filter(|url| rest.starts_with("//") && rest != "//" && url.query().or(url.fragment()).is_none())
                     .and_then(|url| url.to_file_path().ok())
-                    .map(ParsedStoreUrl::Folder)
+                    .map(ParsedStoreUrl::Directory)
                     .ok_or("write a folder as a plain path, or as file:///absolute/path"),
                 "http" | "https" => Err("write s3://bucket/prefix, and put the server's URL into AWS_ENDPOINT_URL"),
                 _ => Err("a target is a folder or s3://bucket/prefix; put ./ before a folder with a colon in its name"),
             },
         };
-        place.map(Self).map_err(refused)
+        parsed.map(Self).map_err(refused)
     }
 }
 
 impl fmt::Display for Target {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            ParsedStoreUrl::Folder(path) => write!(f, "{}", path.display()),
+            ParsedStoreUrl::Directory(path) => write!(f, "{}", path.display()),
             ParsedStoreUrl::Bucket { name, prefix } => f.write_str(&bucket::url(name, prefix)),
         }
     }
@@ -89,7 +89,7 @@ impl fmt::Display for Target {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum ParsedStoreUrl {
-    Folder(PathBuf),
+    Directory(PathBuf),
     Bucket { name: String, prefix: Path },
 }
 

@@ -16,7 +16,7 @@ use std::{fs, io};
 use blockraft_objects::{ErrorKind, ObjectError, suite};
 use futures::StreamExt;
 
-use crate::failure::{ServerInfo, StoreLocation, of_answer};
+use crate::failure::{ServerInfo, StoreLocation, of_response};
 use crate::settings::{CredentialSource, S3Settings};
 use crate::target::Target;
 
@@ -37,7 +37,7 @@ fn a_target_is_shown_as_a_text_that_names_it() {
 }
 
 #[test]
-fn a_typo_is_not_taken_for_a_folder() {
+fn a_typo_is_not_taken_for_a_directory() {
     for (texts, advice) in [
         (
             &["", "s3:/x", "s3:x", "s3//x", "s3://", "s3:///p", "s3://../p", "gs://b", "host:/x"][..],
@@ -101,7 +101,7 @@ fn a_foreign_key_that_fails_a_listing_is_named() {
 }
 
 #[test]
-fn a_self_signed_certificate_of_a_ca_names_its_cure() {
+fn a_self_signed_certificate_of_a_ca_gives_advice() {
     use object_store::client::{HttpError, HttpErrorKind};
     let site = StoreLocation::Bucket { url: "s3://b".into(), server: ServerInfo::new("https://localhost".into()) };
     for (why, advice) in [("CaUsedAsEndEntity", "CA:FALSE"), ("UnknownIssuer", "AWS_CA_BUNDLE")] {
@@ -120,17 +120,17 @@ fn a_ca_bundle_needs_certificates() {
 }
 
 #[tokio::test]
-async fn a_folder_passes_the_suite_and_is_private() {
+async fn a_directory_passes_the_suite_and_is_private() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("ä %41 #1");
     suite::run(&*target(&root).create(&S3Settings::new()).unwrap()).await.unwrap();
-    for folder in [root.join("a/b"), root] {
-        assert_eq!(fs::metadata(folder).unwrap().permissions().mode() & 0o077, 0);
+    for dir in [root.join("a/b"), root] {
+        assert_eq!(fs::metadata(dir).unwrap().permissions().mode() & 0o077, 0);
     }
 }
 
 #[tokio::test]
-async fn a_missing_folder_is_not_an_empty_store() {
+async fn a_missing_directory_is_not_an_empty_store() {
     let (parent, none) = (tempfile::tempdir().unwrap(), S3Settings::new());
     let root = parent.path().join("root");
     is_refused(target(&root).open(&none), "doesn't exist");
@@ -146,7 +146,7 @@ async fn a_missing_folder_is_not_an_empty_store() {
 }
 
 #[tokio::test]
-async fn only_staging_files_below_the_folder_are_removed() {
+async fn only_staging_files_below_the_directory_are_removed() {
     let root = tempfile::tempdir().unwrap();
     let store = target(root.path()).open(&S3Settings::new()).unwrap();
     fs::create_dir_all(root.path().join("a/b")).unwrap();
@@ -166,15 +166,15 @@ async fn only_staging_files_below_the_folder_are_removed() {
 #[tokio::test]
 async fn odd_names_and_links_stop_no_listing() {
     let (root, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (store, folder) = (target(root.path()).open(&S3Settings::new()).unwrap(), root.path().join("a"));
+    let (store, dir) = (target(root.path()).open(&S3Settings::new()).unwrap(), root.path().join("a"));
     store.put("a/x", "1".into()).await.unwrap();
     for name in [&b"caf\xe9"[..], b"Icon\r", b"a\tb"] {
-        fs::write(folder.join(OsStr::from_bytes(name)), "").unwrap();
+        fs::write(dir.join(OsStr::from_bytes(name)), "").unwrap();
     }
-    symlink("..", folder.join("up")).unwrap();
-    symlink("circle", folder.join("circle")).unwrap();
-    symlink(elsewhere.path(), folder.join("moved")).unwrap();
-    symlink(&folder, elsewhere.path().join("back")).unwrap();
+    symlink("..", dir.join("up")).unwrap();
+    symlink("circle", dir.join("circle")).unwrap();
+    symlink(elsewhere.path(), dir.join("moved")).unwrap();
+    symlink(&dir, elsewhere.path().join("back")).unwrap();
     fs::write(elsewhere.path().join("y"), "").unwrap();
     for listed in ["", "a"] {
         let mut keys: Vec<_> = store.list(listed).map(|object| object.unwrap().key).collect().await;
@@ -184,7 +184,7 @@ async fn odd_names_and_links_stop_no_listing() {
 }
 
 #[tokio::test]
-async fn no_key_leaves_the_folder() {
+async fn no_key_leaves_the_directory() {
     let parent = tempfile::tempdir().unwrap();
     let store = target(&parent.path().join("root")).create(&S3Settings::new()).unwrap();
     for key in ["../x/y", parent.path().join("x/y").to_str().unwrap(), "x/", "x//y", "x#1"] {
@@ -196,7 +196,7 @@ async fn no_key_leaves_the_folder() {
 }
 
 #[test]
-fn failures_of_disks_name_their_cure() {
+fn failures_of_disks_give_advice() {
     for (kind, advice) in [
         (io::ErrorKind::StorageFull, "free space"),
         (io::ErrorKind::QuotaExceeded, "free space"),
@@ -204,7 +204,7 @@ fn failures_of_disks_name_their_cure() {
         (io::ErrorKind::PermissionDenied, "owner and mode"),
     ] {
         let error = object_store::Error::Generic { store: "", source: Box::new(io::Error::from(kind)) };
-        assert!(StoreLocation::Folder("root".into()).explain("write", "x", &error).to_string().contains(advice));
+        assert!(StoreLocation::Directory("root".into()).explain("write", "x", &error).to_string().contains(advice));
     }
 }
 
@@ -213,18 +213,18 @@ fn a_directory_that_cannot_be_examined_is_not_called_absent() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("loop");
     symlink(&root, &root).unwrap();
-    let error = StoreLocation::Folder(root).explain("read", "x", &io::Error::from(io::ErrorKind::NotFound));
+    let error = StoreLocation::Directory(root).explain("read", "x", &io::Error::from(io::ErrorKind::NotFound));
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
 }
 
 #[test]
 fn only_a_denied_read_may_mean_a_missing_object() {
-    let hints = |verb| of_answer(verb, 403, "<Code>AccessDenied</Code>").1.contains("s3:ListBucket");
+    let hints = |verb| of_response(verb, 403, "<Code>AccessDenied</Code>").1.contains("s3:ListBucket");
     assert_eq!(["read", "write"].map(hints), [true, false]);
 }
 
 #[test]
-fn answers_of_servers_name_their_cure_and_no_secret() {
+fn responses_of_servers_give_advice_and_no_secret() {
     for (status, code, kind, advice) in [
         (404, "NoSuchKey", ErrorKind::NotFound, "missing"),
         (404, "NoSuchBucket", ErrorKind::Refused, "create it"),
@@ -240,7 +240,7 @@ fn answers_of_servers_name_their_cure_and_no_secret() {
         (503, "SlowDown", ErrorKind::Unavailable, "later"),
     ] {
         let (found, text) =
-            of_answer("write", status, &format!("<Code>{code}</Code><Token>hush</Token><Region>eu-1</Region>"));
+            of_response("write", status, &format!("<Code>{code}</Code><Token>hush</Token><Region>eu-1</Region>"));
         assert!(found == kind && text.contains(advice) && !text.contains("hush"), "{found:?}: {text}");
     }
 }
@@ -273,8 +273,8 @@ fn settings(changes: &[(&str, &str)]) -> S3Settings {
     })
 }
 
-fn target(folder: &Path) -> Target {
-    folder.to_str().unwrap().parse().unwrap()
+fn target(dir: &Path) -> Target {
+    dir.to_str().unwrap().parse().unwrap()
 }
 
 #[track_caller]

@@ -25,9 +25,10 @@ pub(crate) async fn send(
         let body =
             Body::wrap_stream(pieces(HttpResponseBody::new(body).bytes().await?, moved).map(Ok::<_, Infallible>));
         let request = client.request(head.method, head.uri.to_string()).headers(head.headers).body(body);
-        let answer = request.send().await.map_err(failure)?;
-        let (status, headers) = (answer.status(), answer.headers().clone());
-        let mut response = HttpResponse::new(short_body::read(answer.bytes_stream()).await.map_err(failure)?.into());
+        let http_response = request.send().await.map_err(failure)?;
+        let (status, headers) = (http_response.status(), http_response.headers().clone());
+        let mut response =
+            HttpResponse::new(short_body::read(http_response.bytes_stream()).await.map_err(failure)?.into());
         (*response.status_mut(), *response.headers_mut()) = (status, headers);
         Ok(response)
     };

@@ -20,9 +20,9 @@ struct OpenDirectory {
 }
 
 impl DirectoryWalk {
-    pub(crate) fn new(root: &Path, folder: &str) -> io::Result<Self> {
+    pub(crate) fn new(root: &Path, dir: &str) -> io::Result<Self> {
         let mut walk = Self { open: Vec::new() };
-        match walk.enter(&root.join(folder), folder) {
+        match walk.enter(&root.join(dir), dir) {
             Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Err(error),
             _ => Ok(walk),
         }
@@ -65,10 +65,10 @@ impl DirectoryWalk {
         Ok((metadata.is_file() || metadata.is_symlink()).then(|| ObjectInfo::new(key, metadata.len())))
     }
 
-    fn enter(&mut self, path: &Path, folder: &str) -> io::Result<()> {
+    fn enter(&mut self, path: &Path, dir: &str) -> io::Result<()> {
         let path = path.canonicalize()?;
         if !self.open.iter().any(|level| level.path.starts_with(&path)) {
-            let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
+            let prefix = if dir.is_empty() { String::new() } else { format!("{dir}/") };
             self.open.push(OpenDirectory { entries: fs::read_dir(&path)?, path, prefix });
         }
         Ok(())

@@ -8,7 +8,7 @@ use std::{fmt, io};
 
 use blockraft_platform::DataPath;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{Change, KeyRange, PageLimit, TableSpace, Table, View, WriteBatch};
+use blockraft_table::{Change, KeyRange, PageLimit, Table, TableSpace, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
 use redb::backends::FileBackend;
 use redb::{
@@ -80,7 +80,9 @@ impl RedbTable {
     fn commit(&self, after: FlushState, commit: impl FnOnce(&Database) -> Result<(), redb::Error>) -> io::Result<()> {
         let mut state = self.state.lock();
         match (*state, after) {
-            (FlushState::Failed, _) => return Err(io::Error::other("an earlier write or flush failed: reopen the table")),
+            (FlushState::Failed, _) => {
+                return Err(io::Error::other("an earlier write or flush failed: reopen the table"));
+            }
             (FlushState::Flushed, FlushState::Flushed) => return Ok(()),
             (FlushState::Flushed | FlushState::Unflushed, _) => *state = FlushState::Failed,
         }

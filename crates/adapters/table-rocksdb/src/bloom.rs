@@ -22,7 +22,7 @@ impl BloomFilter {
 
     /// For one thread at a time. Without atomic updates, the cache misses of successive insertions overlap.
     pub(crate) fn insert(&self, key: &[u8]) {
-        let (word, bits) = self.place(key);
+        let (word, bits) = self.locate(key);
         let before = word.load(Ordering::Relaxed);
         if before & bits != bits {
             word.store(before | bits, Ordering::Relaxed);
@@ -32,7 +32,7 @@ impl BloomFilter {
 
     /// False only for a key that was never inserted.
     pub(crate) fn may_contain(&self, key: &[u8]) -> bool {
-        let (word, bits) = self.place(key);
+        let (word, bits) = self.locate(key);
         word.load(Ordering::Relaxed) & bits == bits
     }
 
@@ -51,7 +51,7 @@ impl BloomFilter {
     }
 
     /// The hash's upper half chooses the word, and its lower half the bits.
-    fn place(&self, key: &[u8]) -> (&AtomicU64, u64) {
+    fn locate(&self, key: &[u8]) -> (&AtomicU64, u64) {
         let hash = self.hasher.hash_one(key);
         let bits = (0..PROBES).fold(0, |bits, number| bits | 1 << (hash >> (6 * number) & 63));
         (&self.words[(hash >> 32) as usize % self.words.len()], bits)

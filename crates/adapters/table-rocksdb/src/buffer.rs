@@ -89,8 +89,8 @@ impl WriteBuffer {
             );
             let earlier = match entry {
                 Entry::Occupied(mut known) => Some(core::mem::replace(known.get_mut(), number)),
-                Entry::Vacant(place) => {
-                    place.insert(number);
+                Entry::Vacant(vacant) => {
+                    vacant.insert(number);
                     None
                 }
             };
@@ -145,7 +145,12 @@ impl WriteBuffer {
         firsts.map(|record| record.key(&self.bytes))
     }
 
-    fn changes<'a>(&self, version: usize, keys: impl IntoIterator<Item = &'a [u8]>, sets_max: usize) -> Vec<BufferedChange> {
+    fn changes<'a>(
+        &self,
+        version: usize,
+        keys: impl IntoIterator<Item = &'a [u8]>,
+        sets_max: usize,
+    ) -> Vec<BufferedChange> {
         let (mut found, mut sets) = (Vec::new(), 0);
         for key in keys {
             if sets == sets_max {

@@ -8,10 +8,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, ReadError, WriteError};
-use blockraft_table::{TableSpace, Table, View, WriteBatch};
+use blockraft_table::{Table, TableSpace, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
 
-use crate::buffer::{WriteBuffer, BufferedValue};
+use crate::buffer::{BufferedValue, WriteBuffer};
 use crate::buffered_view::BufferedView;
 use crate::table::RocksTable;
 use crate::worker::WriterThread;
@@ -79,7 +79,10 @@ impl<T: Table> BufferedTable<T> {
     }
 
     /// Runs `write` unless a write has failed.
-    fn guarded(&self, write: impl FnOnce(&mut Option<WriterThread>) -> Result<(), WriteError>) -> Result<(), WriteError> {
+    fn guarded(
+        &self,
+        write: impl FnOnce(&mut Option<WriterThread>) -> Result<(), WriteError>,
+    ) -> Result<(), WriteError> {
         let mut writing = self.writing.lock();
         if writing.has_failed {
             return Err(WriteError { source: "an earlier write to the table failed".into() });
@@ -167,7 +170,7 @@ impl<T: Table> Table for BufferedTable<T> {
         self.guarded(|worker| self.add(worker, batch))
     }
 
-    fn has_room_in_memory(&self) -> bool {
+    fn has_memory_capacity(&self) -> bool {
         let is_read = self.shared.buffers.read().filling.is_locked();
         !is_read && !self.writing.is_locked() && !self.is_full()
     }

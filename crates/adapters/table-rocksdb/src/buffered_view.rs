@@ -18,7 +18,11 @@ pub(crate) struct BufferedView<'a> {
 
 impl<'a> BufferedView<'a> {
     /// `below` with the changes of `version`.
-    pub(crate) fn over(below: Box<dyn View + 'a>, buffer: &Arc<RwLock<WriteBuffer>>, version: usize) -> Box<dyn View + 'a> {
+    pub(crate) fn over(
+        below: Box<dyn View + 'a>,
+        buffer: &Arc<RwLock<WriteBuffer>>,
+        version: usize,
+    ) -> Box<dyn View + 'a> {
         if version == 0 { below } else { Box::new(Self { below, buffer: Arc::clone(buffer), version }) }
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_platform::DataPath;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{Change, KeyRange, PageLimit, TableSpace, Table, View, WriteBatch};
+use blockraft_table::{Change, KeyRange, PageLimit, Table, TableSpace, View, WriteBatch};
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rocksdb::{DB, DEFAULT_COLUMN_FAMILY_NAME, Direction, IteratorMode, ReadOptions, Snapshot};
 use smallvec::SmallVec;
@@ -188,7 +188,8 @@ impl Table for RocksTable {
 
     /// Writes out and syncs the memtable.
     fn space(&self) -> Option<TableSpace> {
-        let volume = blockraft_platform::VolumeSpace::at(self.database.path()).ok().filter(|volume| volume.bytes != 0)?;
+        let volume =
+            blockraft_platform::VolumeSpace::at(self.database.path()).ok().filter(|volume| volume.bytes != 0)?;
         let mut space = TableSpace::default();
         space.volume_bytes = volume.bytes;
         space.free_bytes = volume.free_bytes;

@@ -20,7 +20,7 @@ impl suite::Directory for TestDirectory {
 }
 
 #[test]
-fn it_keeps_every_claim_of_the_seam() {
+fn it_keeps_every_claim_of_the_trait() {
     for prefix in [None, Some(0), Some(1), Some(u8::MAX - 1)] {
         suite::run(&|| Box::new(TestDirectory(tempfile::tempdir().unwrap(), prefix))).unwrap();
     }
@@ -59,8 +59,8 @@ fn a_filter_in_one_piece_stays_in_the_cache_too() {
 
 #[test]
 fn no_more_files_are_open_than_asked_for() {
-    let place = tempfile::tempdir().unwrap();
-    let (file, path) = (place.path().join("row"), place.path().join("table"));
+    let temp_dir = tempfile::tempdir().unwrap();
+    let (file, path) = (temp_dir.path().join("row"), temp_dir.path().join("table"));
     let options = Options { open_files_max: 20, ..Options::default() };
     let table = RocksTable::open(&path, &options, IfMissing::Made).unwrap();
     for number in 0..30 {
@@ -82,9 +82,9 @@ fn no_more_files_are_open_than_asked_for() {
 
 #[test]
 fn text_logs_and_compactions_are_bounded() {
-    let folder = tempfile::tempdir().unwrap();
-    RocksTable::open(folder.path(), &Options::default(), IfMissing::Made).unwrap();
-    let files = fs::read_dir(folder.path()).unwrap().map(Result::unwrap);
+    let dir = tempfile::tempdir().unwrap();
+    RocksTable::open(dir.path(), &Options::default(), IfMissing::Made).unwrap();
+    let files = fs::read_dir(dir.path()).unwrap().map(Result::unwrap);
     let options = files.filter(|file| file.file_name().to_string_lossy().starts_with("OPTIONS"));
     let options = fs::read_to_string(options.map(|file| file.path()).max().unwrap()).unwrap();
     assert!(options.contains("max_log_file_size=4194304\n"));
@@ -98,17 +98,17 @@ fn assert_filters_stay(table: &RocksTable) {
 }
 
 fn table_of_one_file(written_with: &rocksdb::Options) -> (TempDir, RocksTable) {
-    let place = tempfile::tempdir().unwrap();
-    let file = place.path().join("rows");
+    let temp_dir = tempfile::tempdir().unwrap();
+    let file = temp_dir.path().join("rows");
     let mut writer = SstFileWriter::create(written_with);
     writer.open(&file).unwrap();
     for number in 0..ROWS {
         writer.put(key(2 * number), [7; 20]).unwrap();
     }
     writer.finish().unwrap();
-    let table = RocksTable::open(&place.path().join("table"), &Options::default(), IfMissing::Made).unwrap();
+    let table = RocksTable::open(&temp_dir.path().join("table"), &Options::default(), IfMissing::Made).unwrap();
     table.database().ingest_external_file(vec![file]).unwrap();
-    (place, table)
+    (temp_dir, table)
 }
 
 fn bytes_read_for_absent(table: &RocksTable, looks: Range<u64>) -> u64 {

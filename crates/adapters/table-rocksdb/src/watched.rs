@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{KeyRange, PageLimit, TableSpace, Table, View, WriteBatch};
+use blockraft_table::{KeyRange, PageLimit, Table, TableSpace, View, WriteBatch};
 
 use crate::health::DatabaseHealth;
 
@@ -40,8 +40,8 @@ impl<T: Table> Table for WatchedTable<T> {
         self.table.write(batch).inspect_err(|error| self.health.note(&error.source))
     }
 
-    fn has_room_in_memory(&self) -> bool {
-        self.table.has_room_in_memory()
+    fn has_memory_capacity(&self) -> bool {
+        self.table.has_memory_capacity()
     }
 
     fn space(&self) -> Option<TableSpace> {

@@ -11,10 +11,10 @@ pub struct QuicLimits {
     pub connections: ConnectionLimits,
     /// Received bytes of a peer's transfers, until the consumer takes them; 16 MiB by default.
     ///
-    /// Later transfers wait for `bulk_patience` and are then refused.
+    /// Later transfers wait for `bulk_timeout` and are then refused.
     pub bulk_unread_bytes_max: u32,
     /// How long a transfer waits for room at the receiver; 1 s by default.
-    pub bulk_patience: Duration,
+    pub bulk_timeout: Duration,
     /// How long a transfer may make no progress before it is stopped; 30 s by default.
     pub bulk_transfer_time_max: Duration,
     /// Time limit of a handshake, and of the Hello after it; 5 s by default.
@@ -55,7 +55,7 @@ pub struct QuicLimits {
     /// How long a client may take to read 256 KiB of an answer; 60 s by default.
     ///
     /// The whole answer gets the same time, plus a second for each 32 KiB.
-    pub client_answer_time_max: Duration,
+    pub client_response_time_max: Duration,
     /// UDP receive and send buffer in bytes, as requested from the kernel; 4 MiB by default.
     pub socket_buffer_bytes: usize,
 }
@@ -65,7 +65,7 @@ impl Default for QuicLimits {
         Self {
             connections: ConnectionLimits::default(),
             bulk_unread_bytes_max: 16 << 20,
-            bulk_patience: Duration::from_secs(1),
+            bulk_timeout: Duration::from_secs(1),
             bulk_transfer_time_max: Duration::from_secs(30),
             handshake_time_max: Duration::from_secs(5),
             handshakes_max: 256,
@@ -78,7 +78,7 @@ impl Default for QuicLimits {
             client_connections_per_address_max: 64,
             client_request_bytes_max: 64 << 20,
             client_request_time_max: Duration::from_secs(60),
-            client_answer_time_max: Duration::from_secs(60),
+            client_response_time_max: Duration::from_secs(60),
             socket_buffer_bytes: 4 << 20,
         }
     }

@@ -17,7 +17,7 @@ impl Refusal {
             | Self::HelloDisagrees
             | Self::NoCommonVersion
             | Self::UnexpectedNode
-            | Self::Ourselves
+            | Self::Identity
             | Self::Settled
             | Self::Replaced
             | Self::Closing

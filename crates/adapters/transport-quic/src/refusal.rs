@@ -31,7 +31,7 @@ pub enum Refusal {
     /// The node id is known as removed.
     Removed,
     /// The node's own id.
-    Ourselves,
+    Identity,
     /// Both ends dialled at once, and the other connection stays. Not a fault.
     Settled,
     /// Another connection of the same node took over. Not a fault.
@@ -70,7 +70,7 @@ impl Refusal {
         (Self::UnexpectedNode, 6, "unexpected node"),
         (Self::OtherIncarnation, 7, "other incarnation"),
         (Self::Removed, 8, "removed"),
-        (Self::Ourselves, 9, "ourselves"),
+        (Self::Identity, 9, "ourselves"),
         (Self::Settled, 10, "settled"),
         (Self::Replaced, 11, "replaced"),
         (Self::Closing, 12, "closing"),
@@ -161,7 +161,7 @@ impl From<OpenError> for Refusal {
     fn from(error: OpenError) -> Self {
         match error {
             OpenError::Settled { .. } => Self::Settled,
-            OpenError::Ourselves { .. } => Self::Ourselves,
+            OpenError::LocalId { .. } => Self::Identity,
             OpenError::Closed => Self::Closing,
         }
     }

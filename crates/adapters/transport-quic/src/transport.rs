@@ -27,7 +27,6 @@ use crate::client::listener::{ClientAdmission, ClientListener};
 use crate::endpoint::{self, ConnectionPurpose, ResetKey};
 use crate::handshakes::{AddressValidation, HandshakeAdmission, HandshakeLimiter, HandshakePermit};
 use crate::limits::QuicLimits;
-use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
 use crate::peer::dialling::{DialConfigs, DialContext};
 use crate::peer::handshake;
 use crate::peer::handshake::LocalIdentity;
@@ -37,6 +36,7 @@ use crate::peer::pairing::{ConnectionPair, LanePairing};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::IdentityPolicy;
 use crate::refusal::{Refusal, RefusalCounter};
+use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
 use crate::socket::PortReleased;
 use crate::subject::Subject;
 use crate::tasks::Tasks;
@@ -129,20 +129,21 @@ impl QuicTransport {
 
     pub(crate) fn bind_trusting(config: QuicConfig, trust: TrustSource) -> Result<(Self, ClientListener), BindError> {
         let QuicConfig { listen, credentials, cluster, node, incarnation, boot, limits, .. } = config;
-        let TlsConfigs { server, control, bulk } = TlsConfigs::of_node(&credentials, cluster, (node, incarnation), trust, &limits)?;
+        let TlsConfigs { server, control, bulk } =
+            TlsConfigs::of_node(&credentials, cluster, (node, incarnation), trust, &limits)?;
         let (endpoint, released) = endpoint::endpoint(listen, &config.reset_key, Some(server), &limits)
             .map_err(|source| BindError::Listen { listen, source })?;
         let local = endpoint.local_addr().map_err(|source| BindError::Listen { listen, source })?;
         let peer = Peer { node, incarnation, boot };
-        let lost_keys = RevokedKeys::new();
-        let (admissions, clients) = ClientAdmission::new(cluster, &limits, lost_keys.clone());
+        let revoked_keys = RevokedKeys::new();
+        let (admissions, clients) = ClientAdmission::new(cluster, &limits, revoked_keys.clone());
         let shared = Arc::new(TransportShared {
-            ourselves: LocalIdentity {
+            identity: LocalIdentity {
                 cluster,
                 peer,
                 wire_versions: config.wire_versions,
                 policy: config.policy,
-                lost_keys,
+                revoked_keys,
             },
             endpoint: Mutex::new(Some(endpoint)),
             released,
@@ -177,8 +178,9 @@ impl QuicTransport {
     /// [`BindError::Credentials`]: the credentials are another node's, or unreadable; the old credentials stay.
     pub fn renew(&self, credentials: &Credentials) -> Result<(), BindError> {
         let shared = &self.shared;
-        let LocalIdentity { cluster, peer, .. } = &shared.ourselves;
-        let tls = TlsConfigs::of_node(credentials, *cluster, (peer.node, peer.incarnation), shared.trust, &shared.limits)?;
+        let LocalIdentity { cluster, peer, .. } = &shared.identity;
+        let tls =
+            TlsConfigs::of_node(credentials, *cluster, (peer.node, peer.incarnation), shared.trust, &shared.limits)?;
         let TlsConfigs { server, control, bulk } = tls;
         *shared.dials.lock() = DialConfigs { control, bulk };
         *shared.certificate_ends.lock() = credentials.ends();
@@ -192,7 +194,7 @@ impl QuicTransport {
     ///
     /// The list replaces the previous list. Refused ends are told [`Refusal::LostKey`].
     pub fn refuse_keys(&self, keys: BTreeSet<KeyFingerprint>) {
-        self.shared.ourselves.lost_keys.replace(keys);
+        self.shared.identity.revoked_keys.replace(keys);
     }
 
     /// The listening address, with the port that the system chose.
@@ -229,7 +231,7 @@ impl QuicTransport {
     ///
     /// Closing the transport then loses no answer. Callers need a time limit, since a client that died in silence
     /// counts until the connection's idle time is over. Cancel-safe.
-    pub async fn answers_arrived(&self) {
+    pub async fn responses_arrived(&self) {
         let under_way = &self.shared.admissions.under_way;
         // Waiting ends only for a closed tracker, which still counts new answers.
         under_way.close();
@@ -293,7 +295,7 @@ impl Transport for QuicTransport {
     }
 
     fn wire_version(&self, peer: NodeId) -> u16 {
-        let ours = self.shared.ourselves.wire_versions.end();
+        let ours = self.shared.identity.wire_versions.end();
         self.shared.connections.route(peer).map_or(1, |route| route.wire_version_max.min(*ours))
     }
 
@@ -349,7 +351,7 @@ impl Drop for QuicTransport {
 }
 
 struct TransportShared {
-    ourselves: LocalIdentity,
+    identity: LocalIdentity,
     /// `None` once closed.
     endpoint: Mutex<Option<quinn::Endpoint>>,
     /// The runtime of the endpoint's task.
@@ -383,11 +385,15 @@ impl TransportShared {
         let Some(endpoint) = self.endpoint() else { return };
         while let Some(incoming) = endpoint.accept().await {
             let remote = incoming.remote_address();
-            let address = if incoming.remote_address_validated() { AddressValidation::Proven } else { AddressValidation::Claimed };
+            let address = if incoming.remote_address_validated() {
+                AddressValidation::Proven
+            } else {
+                AddressValidation::Claimed
+            };
             match self.handshakes.admit(remote, address) {
-                HandshakeAdmission::Begin(place) => {
+                HandshakeAdmission::Begin(permit) => {
                     let greeting = Arc::clone(&self);
-                    self.tasks.spawn(async move { greeting.greet(incoming, place).await });
+                    self.tasks.spawn(async move { greeting.greet(incoming, permit).await });
                 }
                 // A retry fails only for an address already proven.
                 HandshakeAdmission::Prove => drop(incoming.retry()),
@@ -409,7 +415,7 @@ impl TransportShared {
     }
 
     /// Finishes a handshake begun by the other end, and hands the connection to its lane.
-    async fn greet(self: Arc<Self>, incoming: quinn::Incoming, place: HandshakePermit) {
+    async fn greet(self: Arc<Self>, incoming: quinn::Incoming, permit: HandshakePermit) {
         let remote = incoming.remote_address();
         let connection = match timeout(self.limits.handshake_time_max, incoming.into_future()).await {
             Ok(Ok(connection)) => connection,
@@ -422,9 +428,9 @@ impl TransportShared {
             Err(_elapsed) => return self.refusals.note(Refusal::Handshake, remote, &"timed out"),
         };
         let greeted = match protocol(&connection).as_deref() {
-            Some(tls::config::PEER_ALPN) => self.greet_peer(&connection, place).await,
+            Some(tls::config::PEER_ALPN) => self.greet_peer(&connection, permit).await,
             Some(tls::config::CLIENT_ALPN) => {
-                drop(place);
+                drop(permit);
                 self.admissions.serve(&connection).await
             }
             _ => Err(Refusal::Handshake),
@@ -432,26 +438,30 @@ impl TransportShared {
         if let Err(refusal) = greeted {
             refusal.close(&connection);
             // An endpoint with the id 0 holds the address of a member, whose peers keep dialling. That is no fault.
-            if self.ourselves.peer.node != NodeId(0) {
+            if self.identity.peer.node != NodeId(0) {
                 self.refusals.note(refusal, remote, &handshake::subject(&connection).ok());
             }
         }
     }
 
-    async fn greet_peer(self: &Arc<Self>, connection: &quinn::Connection, place: HandshakePermit) -> Result<(), Refusal> {
-        let patience = self.limits.handshake_time_max;
-        let half = timeout(patience, self.ourselves.accept(connection.clone()));
+    async fn greet_peer(
+        self: &Arc<Self>,
+        connection: &quinn::Connection,
+        permit: HandshakePermit,
+    ) -> Result<(), Refusal> {
+        let time_limit = self.limits.handshake_time_max;
+        let half = timeout(time_limit, self.identity.accept(connection.clone()));
         let half = half.await.map_err(|_elapsed| Refusal::MalformedHello)??;
-        let Some(mut pair) = self.pairing.meet(half, patience).await? else { return Ok(()) };
+        let Some(mut pair) = self.pairing.meet(half, time_limit).await? else { return Ok(()) };
         let peer = pair.control.hello.peer();
         self.refuse_copy(peer, connection.remote_address()).await.inspect_err(|refusal| pair.close(*refusal))?;
-        drop(place);
+        drop(permit);
         let opened = self.connections.open(peer, peer.node, pair.route()).map_err(Refusal::from);
-        let answered = match opened {
-            Ok(link) => self.answer(&mut pair).await.map(|()| link),
+        let hellos_sent = match opened {
+            Ok(link) => self.send_hellos(&mut pair).await.map(|()| link),
             Err(refusal) => Err(refusal),
         };
-        match answered {
+        match hellos_sent {
             Ok(link) => self.carry(link, pair),
             Err(refusal) => {
                 pair.close(refusal);
@@ -473,7 +483,7 @@ impl TransportShared {
             && !self.handshakes.is_address_of(node, remote)
             && responds(&route.control).await
         {
-            let policy = &self.ourselves.policy;
+            let policy = &self.identity.policy;
             let Err(reason) = policy.admit_beside(newcomer, running) else { return Ok(()) };
             // Only one of the two may exit. Their order and addresses prove nothing, since other nodes may see others.
             let is_proved = policy.admit(newcomer).is_err();
@@ -482,16 +492,16 @@ impl TransportShared {
         Ok(())
     }
 
-    async fn answer(&self, pair: &mut ConnectionPair) -> Result<(), Refusal> {
+    async fn send_hellos(&self, pair: &mut ConnectionPair) -> Result<(), Refusal> {
         for half in [&mut pair.control, &mut pair.bulk] {
-            self.ourselves.say(&mut half.send, half.hello.lane, half.hello.dial).await?;
+            self.identity.say(&mut half.send, half.hello.lane, half.hello.dial).await?;
         }
         Ok(())
     }
 
     fn dialling(&self) -> DialContext<'_> {
         DialContext {
-            ourselves: &self.ourselves,
+            identity: &self.identity,
             endpoint: &self.endpoint,
             local: self.local,
             configs: &self.dials,
@@ -510,9 +520,9 @@ impl TransportShared {
         let remote = pair.control.connection.remote_address();
         tracing::info!(node = %peer.node, boot = %peer.boot, %remote, "peer_connected");
         let budget = self.bulks.budget(peer);
-        let (limits, lost_keys) = (self.limits, self.ourselves.lost_keys.clone());
+        let (limits, revoked_keys) = (self.limits, self.identity.revoked_keys.clone());
         self.tasks.spawn(async move {
-            let why = link::carry(link, pair, budget, &limits, &lost_keys).await;
+            let why = link::carry(link, pair, budget, &limits, &revoked_keys).await;
             tracing::info!(node = %peer.node, boot = %peer.boot, %remote, why, "peer_disconnected");
         });
     }
@@ -520,7 +530,7 @@ impl TransportShared {
 
 impl fmt::Debug for TransportShared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shared").field("ourselves", &self.ourselves).field("local", &self.local).finish_non_exhaustive()
+        f.debug_struct("Shared").field("ourselves", &self.identity).field("local", &self.local).finish_non_exhaustive()
     }
 }
 
@@ -553,7 +563,12 @@ impl TlsConfigs {
         })
     }
 
-    fn new(credentials: &Credentials, subject: Subject, trust: TrustSource, limits: &QuicLimits) -> Result<Self, TlsError> {
+    fn new(
+        credentials: &Credentials,
+        subject: Subject,
+        trust: TrustSource,
+        limits: &QuicLimits,
+    ) -> Result<Self, TlsError> {
         let cluster = subject.cluster();
         credentials.check_subject(subject)?;
         let client = tls::config::client(credentials, cluster, tls::config::PEER_ALPN)?;

@@ -60,7 +60,8 @@ impl Block {
     /// Makes blocks of `bodies`, in order, in much less time than one after the other.
     #[must_use]
     pub fn hash_many(hash: HashCode, bodies: impl IntoIterator<Item = impl Into<Bytes>>) -> Vec<Self> {
-        let bodies: Vec<ChecksummedBytes> = bodies.into_iter().map(|bytes| ChecksummedBytes::of(bytes.into())).collect();
+        let bodies: Vec<ChecksummedBytes> =
+            bodies.into_iter().map(|bytes| ChecksummedBytes::of(bytes.into())).collect();
         let names = Multihash::of_many(hash, &bodies.iter().map(|body| body.bytes.as_ref()).collect::<Vec<_>>());
         let named = |(multihash, ChecksummedBytes { bytes, checksum })| Self { multihash, bytes, checksum };
         names.into_iter().zip(bodies).map(named).collect()

@@ -58,7 +58,7 @@ pub enum SyncBehavior {
 
 #[derive(Debug)]
 struct FaultState {
-    chance: SplitMix64,
+    rng: SplitMix64,
     poisoned_by: Option<&'static str>,
     unsynced: BTreeMap<Multihash, Option<Block>>,
 }
@@ -70,7 +70,7 @@ impl FaultyStore {
     #[must_use]
     pub fn new(inner: Arc<dyn BlockStore>, faults: FaultConfig) -> Self {
         let state =
-            FaultState { chance: SplitMix64::seed_from_u64(faults.seed), poisoned_by: None, unsynced: BTreeMap::new() };
+            FaultState { rng: SplitMix64::seed_from_u64(faults.seed), poisoned_by: None, unsynced: BTreeMap::new() };
         Self { inner, faults, state: Mutex::new(state) }
     }
 
@@ -121,11 +121,11 @@ impl WriteOutcome {
 #[async_trait]
 impl BlockStore for FaultyStore {
     async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
-        let fate = self.next_write(PUT)?;
+        let outcome = self.next_write(PUT)?;
         if self.state.lock().happens(self.faults.full_puts) {
             return Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 });
         }
-        if matches!(fate, WriteOutcome::Fails) {
+        if matches!(outcome, WriteOutcome::Fails) {
             return Err(failed(PUT));
         }
         let outcomes = match self.faults.syncs {
@@ -143,7 +143,7 @@ impl BlockStore for FaultyStore {
                 outcomes
             }
         };
-        fate.conclude(PUT, outcomes)
+        outcome.conclude(PUT, outcomes)
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
@@ -172,8 +172,8 @@ impl BlockStore for FaultyStore {
     }
 
     async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
-        let fate = self.next_write(DELETE)?;
-        if matches!(fate, WriteOutcome::Fails) {
+        let outcome = self.next_write(DELETE)?;
+        if matches!(outcome, WriteOutcome::Fails) {
             return Err(failed(DELETE));
         }
         let outcomes = match self.faults.syncs {
@@ -188,7 +188,7 @@ impl BlockStore for FaultyStore {
                 outcomes
             }
         };
-        fate.conclude(DELETE, outcomes)
+        outcome.conclude(DELETE, outcomes)
     }
 
     async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
@@ -231,10 +231,10 @@ impl BlockStore for FaultyStore {
     }
 
     async fn flush(&self) -> Result<(), WriteError> {
-        let fate = self.next_write(FLUSH)?;
+        let outcome = self.next_write(FLUSH)?;
         self.write_through().await?;
         self.inner.flush().await?;
-        fate.conclude(FLUSH, ())
+        outcome.conclude(FLUSH, ())
     }
 
     async fn close(&self) -> Result<(), WriteError> {
@@ -246,7 +246,7 @@ impl BlockStore for FaultyStore {
 impl FaultState {
     /// Whether a fault with the given probability happens now.
     fn happens(&mut self, per_mille: u16) -> bool {
-        self.chance.next_u64() % 1_000 < u64::from(per_mille)
+        self.rng.next_u64() % 1_000 < u64::from(per_mille)
     }
 }
 

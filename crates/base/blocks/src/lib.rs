@@ -54,6 +54,7 @@ pub mod convert;
 pub mod error_kind;
 pub mod fault;
 pub mod hash;
+pub mod identity_placeholder;
 #[doc(hidden)]
 pub mod internal;
 pub mod known_answers;
@@ -62,7 +63,6 @@ pub mod kubo_layout;
 pub mod limits;
 pub mod memory;
 pub mod multihash;
-pub mod identity_placeholder;
 pub mod store;
 pub mod suite;
 pub mod vouched;
@@ -78,7 +78,9 @@ pub use hash::HashCode;
 pub use limits::BlockLimits;
 pub use memory::MemoryStore;
 pub use multihash::Multihash;
-pub use store::{BlockStore, DeleteOutcome, ListedBlock, Lookup, Page, PutOutcome, ReadError, VouchedStore, WriteError};
+pub use store::{
+    BlockStore, DeleteOutcome, ListedBlock, Lookup, Page, PutOutcome, ReadError, VouchedStore, WriteError,
+};
 pub use vouched::VouchedBlock;
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use crate::store::{BlockStore, DeleteOutcome, ListedBlock, Lookup, Page, PutOutc
 /// "Durable" only means "until the store is dropped". Each read is verified, as in any store.
 #[derive(Debug)]
 pub struct MemoryStore {
-    shelf: Mutex<MemoryContents>,
+    contents: Mutex<MemoryContents>,
     bytes_max: u64,
 }
 
@@ -43,22 +43,22 @@ impl MemoryStore {
     /// An empty store that answers [`WriteError::Full`] rather than keep more than `bytes_max`.
     #[must_use]
     pub fn with_bytes_max(bytes_max: u64) -> Self {
-        Self { shelf: Mutex::default(), bytes_max }
+        Self { contents: Mutex::default(), bytes_max }
     }
 
     /// Flips a bit of a block's copy, as a bad disk would, and returns whether the store has the block.
     ///
     /// Afterwards reads answer [`Lookup::Damaged`], and a put repairs the block.
     pub fn damage(&self, multihash: &Multihash) -> bool {
-        let mut guard = self.shelf.lock();
-        let shelf = &mut *guard;
-        let Some(bytes) = shelf.blocks.get_mut(multihash) else { return false };
+        let mut guard = self.contents.lock();
+        let contents = &mut *guard;
+        let Some(bytes) = contents.blocks.get_mut(multihash) else { return false };
         let mut damaged = bytes.to_vec();
         match damaged.first_mut() {
             Some(first) => *first ^= 1,
             None => {
                 damaged.push(0);
-                shelf.bytes += 1;
+                contents.bytes += 1;
             }
         }
         *bytes = damaged.into();
@@ -67,15 +67,15 @@ impl MemoryStore {
 
     /// Opens a closed store again, with all its blocks, for tests of persistence without files.
     pub fn reopen(&self) {
-        self.shelf.lock().closed = false;
+        self.contents.lock().closed = false;
     }
 
     fn open_for_write(&self) -> Result<MutexGuard<'_, MemoryContents>, WriteError> {
-        Some(self.shelf.lock()).filter(|shelf| !shelf.closed).ok_or(WriteError::Closed)
+        Some(self.contents.lock()).filter(|contents| !contents.closed).ok_or(WriteError::Closed)
     }
 
     fn open_for_read(&self) -> Result<MutexGuard<'_, MemoryContents>, ReadError> {
-        Some(self.shelf.lock()).filter(|shelf| !shelf.closed).ok_or(ReadError::Closed)
+        Some(self.contents.lock()).filter(|contents| !contents.closed).ok_or(ReadError::Closed)
     }
 }
 
@@ -89,14 +89,14 @@ impl Default for MemoryStore {
 impl BlockStore for MemoryStore {
     async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
         let mut guard = self.open_for_write()?;
-        let shelf = &mut *guard;
-        blocks.iter().map(|block| shelf.put(block, self.bytes_max)).collect()
+        let contents = &mut *guard;
+        blocks.iter().map(|block| contents.put(block, self.bytes_max)).collect()
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         let found: Vec<Option<Bytes>> = {
-            let shelf = self.open_for_read()?;
-            multihashes.iter().map(|multihash| shelf.blocks.get(multihash).cloned()).collect()
+            let contents = self.open_for_read()?;
+            multihashes.iter().map(|multihash| contents.blocks.get(multihash).cloned()).collect()
         };
         let lookup = |(multihash, bytes): (&Multihash, Option<Bytes>)| match bytes {
             None => Lookup::Absent,
@@ -106,21 +106,23 @@ impl BlockStore for MemoryStore {
     }
 
     async fn stat_many(&self, multihashes: &[Multihash]) -> Result<Vec<Option<u32>>, ReadError> {
-        let shelf = self.open_for_read()?;
-        Ok(multihashes.iter().map(|multihash| shelf.blocks.get(multihash).map(|bytes| bytes.len() as u32)).collect())
+        let contents = self.open_for_read()?;
+        Ok(multihashes.iter().map(|multihash| contents.blocks.get(multihash).map(|bytes| bytes.len() as u32)).collect())
     }
 
     async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
-        let mut shelf = self.open_for_write()?;
-        Ok(multihashes.iter().map(|multihash| shelf.delete(multihash)).collect())
+        let mut contents = self.open_for_write()?;
+        Ok(multihashes.iter().map(|multihash| contents.delete(multihash)).collect())
     }
 
     async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
-        let shelf = self.open_for_read()?;
+        let contents = self.open_for_read()?;
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let listed =
-            |(multihash, bytes): (&Multihash, &Bytes)| ListedBlock { multihash: *multihash, length: bytes.len() as u32 };
-        Ok(Page::cut(shelf.blocks.range((from, Bound::Unbounded)).map(listed), limit))
+        let listed = |(multihash, bytes): (&Multihash, &Bytes)| ListedBlock {
+            multihash: *multihash,
+            length: bytes.len() as u32,
+        };
+        Ok(Page::cut(contents.blocks.range((from, Bound::Unbounded)).map(listed), limit))
     }
 
     async fn count(&self) -> Result<u64, ReadError> {
@@ -132,7 +134,7 @@ impl BlockStore for MemoryStore {
     }
 
     async fn close(&self) -> Result<(), WriteError> {
-        self.shelf.lock().closed = true;
+        self.contents.lock().closed = true;
         Ok(())
     }
 }
@@ -152,8 +154,8 @@ impl MemoryContents {
             Entry::Vacant(_) if length > bytes_max.saturating_sub(self.bytes) => {
                 Err(WriteError::Full { free_bytes: bytes_max.saturating_sub(self.bytes), reserve_bytes: 0 })
             }
-            Entry::Vacant(place) => {
-                place.insert(block.bytes().clone());
+            Entry::Vacant(vacant) => {
+                vacant.insert(block.bytes().clone());
                 self.bytes += length;
                 Ok(PutOutcome::Created)
             }

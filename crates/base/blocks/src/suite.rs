@@ -125,7 +125,7 @@ pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), Violation> {
     blocks_of_every_hash_come_back(factory).await.map_err(name("blocks of every hash come back"))?;
     nothing_is_there_before_it_was_put(factory).await.map_err(name("nothing is there before it was put"))?;
     a_deleted_block_is_gone(factory).await.map_err(name("a deleted block is gone"))?;
-    answers_come_in_the_order_asked(factory).await.map_err(name("answers come in the order asked"))?;
+    results_come_in_request_order(factory).await.map_err(name("answers come in the order asked"))?;
     pages_hold_each_block_once_in_order(factory).await.map_err(name("pages hold each block once, in order"))?;
     a_listing_outlives_deletes(factory).await.map_err(name("a listing outlives deletes"))?;
     puts_at_the_same_time_store_once(factory).await.map_err(name("puts at the same time store once"))?;
@@ -200,7 +200,7 @@ async fn a_deleted_block_is_gone<F: StoreFactory>(factory: &F) -> CheckResult {
     Ok(())
 }
 
-async fn answers_come_in_the_order_asked<F: StoreFactory>(factory: &F) -> CheckResult {
+async fn results_come_in_request_order<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     let (a, b, absent) = (numbered(1), numbered(2), *numbered(3).multihash());
     let put = store.put_many(&[b.clone(), a.clone(), b.clone()]).await?;
@@ -347,10 +347,10 @@ async fn any_history_matches_a_map<F: StoreFactory>(factory: &F) -> CheckResult 
     let mut model: BTreeMap<Multihash, Block> = BTreeMap::new();
     let mut generator = SplitMix64::seed_from_u64(7);
     for _ in 0..400 {
-        let chance = generator.next_u64();
-        let block = numbered((chance >> 33) % 24);
+        let random = generator.next_u64();
+        let block = numbered((random >> 33) % 24);
         let multihash = *block.multihash();
-        match (chance >> 59) % 8 {
+        match (random >> 59) % 8 {
             0..=3 => {
                 let expected = match model.insert(multihash, block.clone()) {
                     Some(_) => PutOutcome::AlreadyPresent,
@@ -372,7 +372,7 @@ async fn any_history_matches_a_map<F: StoreFactory>(factory: &F) -> CheckResult 
             _ => {
                 same("list", store.list(None, 100).await?.entries, model.values().map(listed).collect())?;
                 same("count", store.count().await?, model.len() as u64)?;
-                if factory.persistence() == Persistence::Persistent && (chance >> 40).is_multiple_of(4) {
+                if factory.persistence() == Persistence::Persistent && (random >> 40).is_multiple_of(4) {
                     end(store, ShutdownMode::Dropped).await?;
                     store = factory.open(&place).await?;
                 }
@@ -453,7 +453,7 @@ async fn a_full_place_refuses_puts_alone<F: StoreFactory>(factory: &F) -> CheckR
     same("put once there is room", store.put(bulky(0)).await?, PutOutcome::Created)
 }
 
-async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, ending: ShutdownMode) -> CheckResult {
+async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, shutdown_mode: ShutdownMode) -> CheckResult {
     let place = factory.place();
     for round in 0..4 {
         let store = factory.open(&place).await?;
@@ -465,7 +465,7 @@ async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, ending: Sh
         same("count", store.count().await?, round)?;
         store.put_many(&[numbered(2 * round), numbered(2 * round + 1)]).await?;
         store.delete(*numbered(2 * round + 1).multihash()).await?;
-        end(store, ending).await?;
+        end(store, shutdown_mode).await?;
     }
     Ok(())
 }
@@ -477,8 +477,8 @@ enum ShutdownMode {
     Dropped,
 }
 
-async fn end(store: Arc<dyn BlockStore>, ending: ShutdownMode) -> CheckResult {
-    if let ShutdownMode::Closed = ending {
+async fn end(store: Arc<dyn BlockStore>, shutdown_mode: ShutdownMode) -> CheckResult {
+    if let ShutdownMode::Closed = shutdown_mode {
         store.close().await?;
     }
     drop(store);

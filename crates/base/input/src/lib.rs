@@ -8,8 +8,8 @@
 pub mod date;
 pub mod duration;
 mod error;
-pub mod shell;
 pub mod escape;
+pub mod shell;
 pub mod size;
 pub mod text;
 pub mod value;

@@ -25,8 +25,8 @@ pub fn read(source: impl Read, bytes_max: u64) -> io::Result<String> {
 /// [`ErrorKind::InvalidData`] for invalid bytes, and for NUL, which UTF-16 without a mark is full of.
 pub fn decode(bytes: &[u8]) -> io::Result<Cow<'_, str>> {
     let (text, _, has_errors) = UTF_8.decode(bytes);
-    let Some(place) = text.find(if has_errors { char::REPLACEMENT_CHARACTER } else { '\0' }) else { return Ok(text) };
-    Err(undecodable(text.bytes().take(place).filter(|byte| *byte == b'\n').count() as u64 + 1))
+    let Some(offset) = text.find(if has_errors { char::REPLACEMENT_CHARACTER } else { '\0' }) else { return Ok(text) };
+    Err(undecodable(text.bytes().take(offset).filter(|byte| *byte == b'\n').count() as u64 + 1))
 }
 
 /// The error for a line with invalid bytes.

@@ -3,7 +3,7 @@
 use blockraft_types::LogIndex;
 
 use crate::batch::Batch;
-use crate::state::{Anchor, LogState, InvalidChange};
+use crate::state::{Anchor, InvalidChange, LogState};
 
 /// The state of a group's log after the admitted batches are written.
 ///
@@ -41,7 +41,7 @@ impl BatchAdmission {
         let truncation = match batch.truncate_from.map(|from| self.state.last_index_before(from)) {
             None | Some(Ok(None)) => None,
             Some(Ok(Some(index))) => Some(index),
-            Some(Err(misfit)) => return Ok(Err(misfit)),
+            Some(Err(invalid_change)) => return Ok(Err(invalid_change)),
         };
         if let Some(index) = truncation {
             self.fresh.retain(|entry| entry.position.index <= index);

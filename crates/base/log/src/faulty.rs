@@ -9,8 +9,8 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::batch::Batch;
 use crate::cause::Cause;
-use crate::rng::SeededRng;
 use crate::reader::{LogReader, ReadError};
+use crate::rng::SeededRng;
 use crate::state::{Anchor, LogState};
 use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
 
@@ -117,9 +117,9 @@ impl LogFaults {
     /// One failing write among the next `writes_max`, drawn from `seed`: the same seed, the same failure.
     #[must_use]
     pub fn from_seed(seed: u64, writes_max: u64) -> Self {
-        let mut chance = SeededRng::new(seed);
-        let nth = 1 + chance.below(writes_max.max(1));
-        let reached = if chance.one_in(2) { PersistedPart::Nothing } else { PersistedPart::Everything };
+        let mut rng = SeededRng::new(seed);
+        let nth = 1 + rng.below(writes_max.max(1));
+        let reached = if rng.one_in(2) { PersistedPart::Nothing } else { PersistedPart::Everything };
         let faults = Self::default();
         faults.fail(FailingWrite { nth, reached });
         faults

@@ -62,12 +62,12 @@
 pub mod admission;
 pub mod batch;
 pub mod cause;
-mod rng;
 #[doc(hidden)]
 pub mod directory;
 pub mod faulty;
 pub mod memory;
 pub mod reader;
+mod rng;
 pub mod state;
 pub mod store;
 pub mod suite;
@@ -78,7 +78,7 @@ pub use cause::{Cause, Damage};
 pub use faulty::{FailingWrite, FaultyLog, LogFaults, PersistedPart, StallGuard};
 pub use memory::{MemoryDisk, MemoryLog, SyncBehavior};
 pub use reader::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
-pub use state::{Anchor, LogState, InvalidChange};
+pub use state::{Anchor, InvalidChange, LogState};
 pub use store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistE
 /// Clones are handles of the same disk.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDisk {
-    platter: Arc<Mutex<DiskContents>>,
+    contents: Arc<Mutex<DiskContents>>,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
@@ -47,7 +47,7 @@ pub struct MemoryLog {
 /// A handle to a [`MemoryDisk`], valid for a single opening.
 #[derive(Clone, Debug)]
 struct DiskHandle {
-    platter: Arc<Mutex<DiskContents>>,
+    contents: Arc<Mutex<DiskContents>>,
     opening: u64,
 }
 
@@ -90,47 +90,47 @@ impl MemoryDisk {
     /// A log opened earlier is fenced off: it can neither read nor write any more.
     #[must_use]
     pub fn open(&self) -> MemoryLog {
-        let mut platter = self.platter.lock();
-        platter.opening += 1;
-        let view = DiskHandle { platter: Arc::clone(&self.platter), opening: platter.opening };
+        let mut contents = self.contents.lock();
+        contents.opening += 1;
+        let view = DiskHandle { contents: Arc::clone(&self.contents), opening: contents.opening };
         MemoryLog { view, totals: WriteTotals::default() }
     }
 
     /// A new disk with a copy of the durable data.
     #[must_use]
     pub fn copy(&self) -> Self {
-        let platter = self.platter.lock();
-        let groups = platter.durable.as_ref().unwrap_or(&platter.groups).clone();
-        Self { platter: Arc::new(Mutex::new(DiskContents { groups, ..DiskContents::default() })) }
+        let contents = self.contents.lock();
+        let groups = contents.durable.as_ref().unwrap_or(&contents.groups).clone();
+        Self { contents: Arc::new(Mutex::new(DiskContents { groups, ..DiskContents::default() })) }
     }
 
     /// Cuts the power: data that isn't durable is lost, and the open log is fenced off.
     pub fn cut_power(&self) {
-        let mut platter = self.platter.lock();
-        platter.opening += 1;
-        if let Some(durable) = platter.durable.take() {
-            platter.groups = durable;
+        let mut contents = self.contents.lock();
+        contents.opening += 1;
+        if let Some(durable) = contents.durable.take() {
+            contents.groups = durable;
         }
-        if platter.syncs == SyncBehavior::Swallowed {
-            platter.durable = Some(platter.groups.clone());
+        if contents.syncs == SyncBehavior::Swallowed {
+            contents.durable = Some(contents.groups.clone());
         }
     }
 
     /// Remembers the present data of the disk, for [`lose_tail`](Self::lose_tail).
     pub fn remember(&self) {
-        let mut platter = self.platter.lock();
-        platter.remembered = platter.groups.clone();
+        let mut contents = self.contents.lock();
+        contents.remembered = contents.groups.clone();
     }
 
     /// Cuts the power, and returns to the data remembered last although all later writes were synced.
     ///
     /// Terms and votes survive, as if stored elsewhere, and the log knows of the lost end.
     pub fn lose_tail(&self) {
-        let mut platter = self.platter.lock();
-        platter.opening += 1;
-        platter.durable = None;
-        for (group, older) in core::mem::take(&mut platter.remembered) {
-            if let Some(log) = platter.groups.get_mut(&group) {
+        let mut contents = self.contents.lock();
+        contents.opening += 1;
+        contents.durable = None;
+        for (group, older) in core::mem::take(&mut contents.remembered) {
+            if let Some(log) = contents.groups.get_mut(&group) {
                 log.go_back_to(older);
             }
         }
@@ -140,7 +140,7 @@ impl MemoryDisk {
     ///
     /// As in a log on a real disk, a compaction can't end at that entry either.
     pub fn damage(&self, index: LogIndex) {
-        for log in self.platter.lock().groups.values_mut() {
+        for log in self.contents.lock().groups.values_mut() {
             if index > log.state.anchor.position.index && index <= log.state.last.position.index {
                 log.damaged.insert(index);
             }
@@ -150,22 +150,22 @@ impl MemoryDisk {
     /// Whether a log still has a [damaged](Self::damage) entry.
     #[must_use]
     pub fn is_damaged(&self) -> bool {
-        self.platter.lock().groups.values().any(|log| !log.damaged.is_empty())
+        self.contents.lock().groups.values().any(|log| !log.damaged.is_empty())
     }
 
     /// Makes all [damaged](Self::damage) entries readable again.
     pub fn repair(&self) {
-        self.platter.lock().groups.values_mut().for_each(|log| log.damaged.clear());
+        self.contents.lock().groups.values_mut().for_each(|log| log.damaged.clear());
     }
 
     /// Sets how the disk treats syncs from now on.
     ///
     /// Once syncs are honoured again, the next write makes all data durable.
     pub fn set_syncs(&self, syncs: SyncBehavior) {
-        let mut platter = self.platter.lock();
-        platter.syncs = syncs;
-        if syncs == SyncBehavior::Swallowed && platter.durable.is_none() {
-            platter.durable = Some(platter.groups.clone());
+        let mut contents = self.contents.lock();
+        contents.syncs = syncs;
+        if syncs == SyncBehavior::Swallowed && contents.durable.is_none() {
+            contents.durable = Some(contents.groups.clone());
         }
     }
 }
@@ -173,58 +173,58 @@ impl MemoryDisk {
 #[cfg(test)]
 impl MemoryLog {
     pub(crate) fn forget_group(&mut self, group: GroupId) {
-        self.view.platter.lock().groups.remove(&group);
+        self.view.contents.lock().groups.remove(&group);
     }
 }
 
 impl LogStore for MemoryLog {
     fn groups(&self) -> Vec<GroupId> {
-        self.view.live().map(|platter| platter.groups.keys().copied().collect()).unwrap_or_default()
+        self.view.live().map(|contents| contents.groups.keys().copied().collect()).unwrap_or_default()
     }
 
     fn create_group(&mut self, group: GroupId, anchor: Anchor) -> Result<(), CreateGroupError> {
-        let mut platter = self.view.live().map_err(|DiskDetached| CreateGroupError::Poisoned)?;
-        if platter.groups.contains_key(&group) {
+        let mut contents = self.view.live().map_err(|DiskDetached| CreateGroupError::Poisoned)?;
+        if contents.groups.contains_key(&group) {
             return Err(CreateGroupError::Exists { group });
         }
         let state = LogState::empty(Default::default(), anchor);
-        platter.groups.insert(group, GroupLog { state, entries: VecDeque::new(), damaged: BTreeSet::new() });
-        platter.sync();
+        contents.groups.insert(group, GroupLog { state, entries: VecDeque::new(), damaged: BTreeSet::new() });
+        contents.sync();
         self.totals.syncs += 1;
         Ok(())
     }
 
     fn load(&self, group: GroupId) -> Result<Option<LogState>, LoadError> {
-        let platter = self.view.live().map_err(|DiskDetached| LoadError::Poisoned)?;
-        Ok(platter.groups.get(&group).map(|log| log.state.clone()))
+        let contents = self.view.live().map_err(|DiskDetached| LoadError::Poisoned)?;
+        Ok(contents.groups.get(&group).map(|log| log.state.clone()))
     }
 
     fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
-        let mut platter = self.view.live().map_err(|DiskDetached| PersistError::Poisoned)?;
+        let mut contents = self.view.live().map_err(|DiskDetached| PersistError::Poisoned)?;
         if batches.is_empty() {
             return Ok(Vec::new());
         }
-        for (group, state) in admitted(&platter.groups, &batches)? {
-            if let Some(log) = platter.groups.get_mut(&group) {
+        for (group, state) in admitted(&contents.groups, &batches)? {
+            if let Some(log) = contents.groups.get_mut(&group) {
                 log.state = state;
             }
         }
         let mut receipts = Vec::with_capacity(batches.len());
         for batch in batches {
             self.totals.bytes_written += bytes(&batch.entries);
-            if let Some(log) = platter.groups.get_mut(&batch.group()) {
+            if let Some(log) = contents.groups.get_mut(&batch.group()) {
                 log.write(batch.truncate_from, batch.entries);
             }
             receipts.push(batch.ticket);
         }
-        platter.sync();
+        contents.sync();
         self.totals.syncs += 1;
         Ok(receipts.into_iter().map(|ticket| ticket.redeem()).collect())
     }
 
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
-        let mut platter = self.view.live().map_err(|DiskDetached| CompactError::Poisoned)?;
-        let log = platter.groups.get_mut(&group).ok_or(CompactError::UnknownGroup { group })?;
+        let mut contents = self.view.live().map_err(|DiskDetached| CompactError::Poisoned)?;
+        let log = contents.groups.get_mut(&group).ok_or(CompactError::UnknownGroup { group })?;
         let (anchor, last) = (log.state.anchor, log.state.last.position);
         if last.index < through {
             return Err(CompactError::BeyondEnd { group, through, last });
@@ -239,18 +239,18 @@ impl LogStore for MemoryLog {
         log.damaged.retain(|index| *index > through);
         log.entries.drain(..log.offset(through.next()));
         log.state.compact(anchor);
-        platter.sync();
+        contents.sync();
         self.totals.syncs += 1;
         Ok(anchor)
     }
 
     fn reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), ResetError> {
-        let mut platter = self.view.live().map_err(|DiskDetached| ResetError::Poisoned)?;
-        let log = platter.groups.get_mut(&group).ok_or(ResetError::UnknownGroup { group })?;
+        let mut contents = self.view.live().map_err(|DiskDetached| ResetError::Poisoned)?;
+        let log = contents.groups.get_mut(&group).ok_or(ResetError::UnknownGroup { group })?;
         log.entries.clear();
         log.damaged.clear();
         log.state.reset(anchor);
-        platter.sync();
+        contents.sync();
         self.totals.syncs += 1;
         Ok(())
     }
@@ -272,8 +272,8 @@ impl LogReader for DiskHandle {
         last: LogIndex,
         bytes_max: u64,
     ) -> Result<Vec<Entry>, ReadError> {
-        let platter = self.live().map_err(|DiskDetached| ReadError::Poisoned)?;
-        let log = platter.groups.get(&group).ok_or(ReadError::UnknownGroup { group })?;
+        let contents = self.live().map_err(|DiskDetached| ReadError::Poisoned)?;
+        let log = contents.groups.get(&group).ok_or(ReadError::UnknownGroup { group })?;
         let anchor = log.state.anchor.position;
         if first <= anchor.index {
             return Err(ReadError::Compacted { group, first, anchor });
@@ -299,8 +299,8 @@ impl LogReader for DiskHandle {
 
 impl DiskHandle {
     fn live(&self) -> Result<MutexGuard<'_, DiskContents>, DiskDetached> {
-        let platter = self.platter.lock();
-        if platter.opening == self.opening { Ok(platter) } else { Err(DiskDetached) }
+        let contents = self.contents.lock();
+        if contents.opening == self.opening { Ok(contents) } else { Err(DiskDetached) }
     }
 }
 

@@ -9,7 +9,7 @@ use thiserror::Error;
 use crate::batch::Batch;
 use crate::cause::Cause;
 use crate::reader::LogReader;
-use crate::state::{Anchor, LogState, InvalidChange};
+use crate::state::{Anchor, InvalidChange, LogState};
 
 /// The durable log of all Raft groups of one node.
 ///

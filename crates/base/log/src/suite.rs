@@ -23,9 +23,9 @@
 //! suite can't prove that a store survives a real power cut, a damaged file or a killed process; the store needs its
 //! own tests for such cases.
 
-mod model_log;
 mod claims;
 mod directory;
+mod model_log;
 mod random;
 
 use core::ops::Range;

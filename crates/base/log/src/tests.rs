@@ -43,38 +43,42 @@ fn fresh(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> impl 
     }
 }
 
-fn judge(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> Result<(), Violation> {
+fn run_suite(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> Result<(), Violation> {
     suite::run(&fresh(syncs, wrap))
 }
 
-fn judge_at_random(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>, seeds: u64) -> Result<(), Violation> {
+fn run_random_suite(
+    syncs: SyncBehavior,
+    wrap: fn(MemoryLog) -> Box<dyn LogStore>,
+    seeds: u64,
+) -> Result<(), Violation> {
     suite::run_random(&fresh(syncs, wrap), 0..seeds)
 }
 
 /// The claim that catches a store with the bug.
 fn caught_by(wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> &'static str {
-    judge(SyncBehavior::Honoured, wrap).map_or_else(|violation| violation.claim, |()| "nothing")
+    run_suite(SyncBehavior::Honoured, wrap).map_or_else(|violation| violation.claim, |()| "nothing")
 }
 
 #[test]
 fn the_log_in_memory_keeps_every_claim() {
-    assert_eq!(judge(SyncBehavior::Honoured, |log| Box::new(log)), Ok(()));
+    assert_eq!(run_suite(SyncBehavior::Honoured, |log| Box::new(log)), Ok(()));
 }
 
 #[test]
 fn a_faulty_log_without_faults_keeps_every_claim() {
-    assert_eq!(judge(SyncBehavior::Honoured, |log| Box::new(FaultyLog::new(log, LogFaults::none()))), Ok(()));
+    assert_eq!(run_suite(SyncBehavior::Honoured, |log| Box::new(FaultyLog::new(log, LogFaults::none()))), Ok(()));
 }
 
 #[test]
 fn a_disk_that_swallows_syncs_is_found_out() {
-    let violation = judge(SyncBehavior::Swallowed, |log| Box::new(log)).expect_err("tickets are redeemed early");
+    let violation = run_suite(SyncBehavior::Swallowed, |log| Box::new(log)).expect_err("tickets are redeemed early");
     assert_eq!(violation.claim, "what_has_a_receipt_survives_a_power_cut");
 }
 
 #[test]
 fn the_log_in_memory_holds_what_a_plain_list_holds_for_many_seeds() {
-    assert_eq!(judge_at_random(SyncBehavior::Honoured, |log| Box::new(log), 300), Ok(()));
+    assert_eq!(run_random_suite(SyncBehavior::Honoured, |log| Box::new(log), 300), Ok(()));
 }
 
 #[test]
@@ -88,9 +92,9 @@ fn random_operations_alone_find_wrong_stores_out() {
         |log| Box::new(Broken::new(log, Bug::IgnoresByteBound)),
     ];
     for (nth, wrap) in wrong.into_iter().enumerate() {
-        assert!(judge_at_random(SyncBehavior::Honoured, wrap, 10).is_err(), "wrong store {nth}");
+        assert!(run_random_suite(SyncBehavior::Honoured, wrap, 10).is_err(), "wrong store {nth}");
     }
-    assert!(judge_at_random(SyncBehavior::Swallowed, |log| Box::new(log), 10).is_err());
+    assert!(run_random_suite(SyncBehavior::Swallowed, |log| Box::new(log), 10).is_err());
 }
 
 macro_rules! found_out {

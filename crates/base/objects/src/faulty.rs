@@ -40,14 +40,14 @@ impl FaultyObjects {
         self.state.lock().cut = Some((request, lands));
     }
 
-    fn next_fate(&self) -> RequestOutcome {
+    fn next_outcome(&self) -> RequestOutcome {
         let mut state = self.state.lock();
         let request = state.requests;
         state.requests += 1;
         match state.cut {
-            Some((at, true)) if request == at => RequestOutcome::AnswerLost,
+            Some((at, true)) if request == at => RequestOutcome::ResponseLost,
             Some((at, _)) if request >= at => RequestOutcome::RequestLost,
-            _ => RequestOutcome::Answered,
+            _ => RequestOutcome::Responded,
         }
     }
 
@@ -56,9 +56,9 @@ impl FaultyObjects {
         key: &str,
         request: impl Future<Output = Result<T, ObjectError>>,
     ) -> Result<T, ObjectError> {
-        match self.next_fate() {
-            RequestOutcome::Answered => request.await,
-            RequestOutcome::AnswerLost => {
+        match self.next_outcome() {
+            RequestOutcome::Responded => request.await,
+            RequestOutcome::ResponseLost => {
                 let _lost = request.await;
                 Err(cut(key))
             }
@@ -78,10 +78,10 @@ impl ObjectStore for FaultyObjects {
         self.pass(key, self.inner.get(key, range)).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        match self.next_fate() {
-            RequestOutcome::Answered => self.inner.list(folder),
-            RequestOutcome::AnswerLost | RequestOutcome::RequestLost => stream::iter([Err(cut(folder))]).boxed(),
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        match self.next_outcome() {
+            RequestOutcome::Responded => self.inner.list(prefix),
+            RequestOutcome::ResponseLost | RequestOutcome::RequestLost => stream::iter([Err(cut(prefix))]).boxed(),
         }
     }
 
@@ -89,12 +89,12 @@ impl ObjectStore for FaultyObjects {
         self.pass(key, self.inner.delete(key)).await
     }
 
-    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
-        self.pass(folder, self.inner.remove_unfinished(folder)).await
+    async fn remove_unfinished(&self, prefix: &str) -> Result<(), ObjectError> {
+        self.pass(prefix, self.inner.remove_unfinished(prefix)).await
     }
 
-    async fn remove_unfinished_of(&self, folder: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
-        self.pass(folder, self.inner.remove_unfinished_of(folder, is_own)).await
+    async fn remove_unfinished_of(&self, prefix: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
+        self.pass(prefix, self.inner.remove_unfinished_of(prefix, is_own)).await
     }
 }
 
@@ -106,8 +106,8 @@ struct FaultState {
 }
 
 enum RequestOutcome {
-    Answered,
-    AnswerLost,
+    Responded,
+    ResponseLost,
     RequestLost,
 }
 

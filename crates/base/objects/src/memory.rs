@@ -49,8 +49,8 @@ impl ObjectStore for MemoryObjects {
         }
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
+    fn list(&self, key_prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let prefix = if key_prefix.is_empty() { String::new() } else { format!("{key_prefix}/") };
         let objects = self.objects.lock();
         // Descending, so that tests notice a caller who relies on sorted listings.
         let below = objects.iter().rev().filter(|(key, _)| key.starts_with(&prefix));

@@ -49,26 +49,26 @@ pub trait ObjectStore: Debug + Send + Sync + 'static {
         self.get(key, range).await
     }
 
-    /// All objects below `folder`, in any order. The folder has no slash at its end; the empty folder is the whole store.
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>>;
+    /// All objects below `prefix`, in any order. The folder has no slash at its end; the empty folder is the whole store.
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>>;
 
     /// Removes an object. An absent object is no error.
     async fn delete(&self, key: &str) -> Result<(), ObjectError>;
 
     /// Frees what interrupted puts left below `folder` and listings don't show. No put there may be under way.
-    async fn remove_unfinished(&self, _folder: &str) -> Result<(), ObjectError> {
+    async fn remove_unfinished(&self, _prefix: &str) -> Result<(), ObjectError> {
         Ok(())
     }
 
     /// Like [`remove_unfinished`](Self::remove_unfinished), for a folder that may hold the files of others.
     ///
-    /// A store that knows leftovers only by their names must free just those directly in `folder` whose key `is_own`
+    /// A store that knows leftovers only by their names must free just those directly in `prefix` whose key `is_own`
     /// accepts. A store that wraps another must pass the call on.
     async fn remove_unfinished_of(
         &self,
-        folder: &str,
+        prefix: &str,
         _is_own: for<'k> fn(&'k str) -> bool,
     ) -> Result<(), ObjectError> {
-        self.remove_unfinished(folder).await
+        self.remove_unfinished(prefix).await
     }
 }

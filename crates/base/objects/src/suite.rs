@@ -93,8 +93,8 @@ async fn deletes(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
 
 async fn cleaning(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
     store.put("clean/x", "1".into()).await?;
-    for folder in ["clean", "absent", ""] {
-        store.remove_unfinished(folder).await?;
+    for prefix in ["clean", "absent", ""] {
+        store.remove_unfinished(prefix).await?;
     }
     listed(store, "clean", &[("clean/x", 1)]).await
 }
@@ -105,8 +105,8 @@ async fn pages(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
     same(store.list("pages").try_collect::<Vec<_>>().await?.len(), PAGE + 1)
 }
 
-async fn listed(store: &dyn ObjectStore, folder: &str, expected: &[(&str, u64)]) -> Result<(), CheckFailure> {
-    let mut found: Vec<_> = store.list(folder).try_collect().await?;
+async fn listed(store: &dyn ObjectStore, prefix: &str, expected: &[(&str, u64)]) -> Result<(), CheckFailure> {
+    let mut found: Vec<_> = store.list(prefix).try_collect().await?;
     found.sort();
     same(found, expected.iter().map(|&(key, len)| ObjectInfo::new(key, len)).collect())
 }

@@ -14,7 +14,7 @@ use crate::store::{ObjectInfo, ObjectStore};
 use crate::suite;
 
 #[tokio::test]
-async fn sound_stores_pass_the_suite_if_empty() {
+async fn correct_stores_pass_the_suite_if_empty() {
     suite::run(&MemoryObjects::new()).await.unwrap();
     let faulty = FaultyObjects::new(Arc::new(MemoryObjects::new()));
     suite::run(&faulty).await.unwrap();
@@ -42,7 +42,7 @@ async fn a_cut_fails_its_request_and_all_later_requests() {
 #[tokio::test]
 async fn the_suite_finds_each_flaw() {
     for (flaw, claim) in [
-        (Flaw::IgnoresFolder, "a_listing_shows_exactly_its_folder"),
+        (Flaw::IgnoresPrefix, "a_listing_shows_exactly_its_folder"),
         (Flaw::ShortensRange, "a_get_returns_exactly_its_range"),
         (Flaw::WritesInPlace, "a_put_replaces_atomically"),
         (Flaw::KeepsDeleted, "a_deleted_object_is_absent"),
@@ -55,7 +55,7 @@ async fn the_suite_finds_each_flaw() {
 
 #[derive(Debug, PartialEq)]
 enum Flaw {
-    IgnoresFolder,
+    IgnoresPrefix,
     ShortensRange,
     WritesInPlace,
     KeepsDeleted,
@@ -80,8 +80,8 @@ impl ObjectStore for Broken {
         self.0.get(key, if self.1 == Flaw::ShortensRange { range.start..range.end.min(10) } else { range }).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let all = self.0.list(if self.1 == Flaw::IgnoresFolder { "" } else { folder });
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let all = self.0.list(if self.1 == Flaw::IgnoresPrefix { "" } else { prefix });
         if self.1 == Flaw::ListsOnePage { all.take(1000).boxed() } else { all }
     }
 
@@ -89,7 +89,7 @@ impl ObjectStore for Broken {
         if self.1 == Flaw::KeepsDeleted { Ok(()) } else { self.0.delete(key).await }
     }
 
-    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
-        if self.1 == Flaw::CleansTooMuch { self.0.delete(&format!("{folder}/x")).await } else { Ok(()) }
+    async fn remove_unfinished(&self, prefix: &str) -> Result<(), ObjectError> {
+        if self.1 == Flaw::CleansTooMuch { self.0.delete(&format!("{prefix}/x")).await } else { Ok(()) }
     }
 }

@@ -46,7 +46,7 @@ pub fn replace_with<'a>(
 fn create_like(path: &Path, unfinished: &Path) -> io::Result<File> {
     let file = File::options().write(true).create_new(true).mode(0o600).open(unfinished)?;
     let replaced = fs::metadata(path).ok();
-    if let Some(owner) = replaced.clone().or_else(|| path.parent().and_then(|folder| fs::metadata(folder).ok())) {
+    if let Some(owner) = replaced.clone().or_else(|| path.parent().and_then(|dir| fs::metadata(dir).ok())) {
         let made = file.metadata()?;
         if made.uid() != owner.uid() {
             match fchown(&file, Some(owner.uid()), Some(owner.gid())) {
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_user_writes_into_a_folder_of_root() {
+    fn a_user_writes_into_a_directory_of_root() {
         let as_user = thread::spawn(|| {
             if geteuid().is_root() {
                 set_thread_uid(Uid::from_raw(65_534)).unwrap();
@@ -145,15 +145,15 @@ mod tests {
     }
 
     #[test]
-    fn a_new_file_belongs_to_the_owner_of_its_folder() {
-        let folder = tempfile::tempdir().unwrap();
+    fn a_new_file_belongs_to_the_owner_of_its_directory() {
+        let dir = tempfile::tempdir().unwrap();
         // Only root may give a folder away; for other users, the owner stays the same.
-        let _unless_root = chown(folder.path(), Some(65_534), Some(65_534));
-        let file = folder.path().join("addresses.toml");
+        let _unless_root = chown(dir.path(), Some(65_534), Some(65_534));
+        let file = dir.path().join("addresses.toml");
         replace(&file, b"first").unwrap();
         replace(&file, b"second").unwrap();
-        let (made, folder) = (fs::metadata(&file).unwrap(), fs::metadata(folder.path()).unwrap());
-        assert_eq!((made.uid(), made.mode() & 0o777), (folder.uid(), 0o600));
+        let (made, dir) = (fs::metadata(&file).unwrap(), fs::metadata(dir.path()).unwrap());
+        assert_eq!((made.uid(), made.mode() & 0o777), (dir.uid(), 0o600));
         assert_eq!(fs::read(&file).unwrap(), b"second");
     }
 }

@@ -154,10 +154,10 @@ impl View for MemoryView {
 
 impl TableContents {
     fn fail(&mut self, kind: Fault) -> Result<(), InjectedFault> {
-        let Some(place) = self.faults.iter().position(|&fault| fault == kind) else {
+        let Some(index) = self.faults.iter().position(|&fault| fault == kind) else {
             return Ok(());
         };
-        self.faults.remove(place);
+        self.faults.remove(index);
         Err(InjectedFault)
     }
 }

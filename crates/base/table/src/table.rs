@@ -56,7 +56,7 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
 
     /// Whether a small batch would now be written to memory alone, without a wait for the disk or for a view. By default
     /// never. The call itself must not wait for the disk. Another thread may make the answer wrong before the write.
-    fn has_room_in_memory(&self) -> bool {
+    fn has_memory_capacity(&self) -> bool {
         false
     }
 
@@ -201,8 +201,8 @@ impl<T: Table + ?Sized> Table for Arc<T> {
         (**self).write(batch)
     }
 
-    fn has_room_in_memory(&self) -> bool {
-        (**self).has_room_in_memory()
+    fn has_memory_capacity(&self) -> bool {
+        (**self).has_memory_capacity()
     }
 
     fn space(&self) -> Option<TableSpace> {
@@ -231,8 +231,8 @@ impl<T: Table + ?Sized> Table for Box<T> {
         (**self).write(batch)
     }
 
-    fn has_room_in_memory(&self) -> bool {
-        (**self).has_room_in_memory()
+    fn has_memory_capacity(&self) -> bool {
+        (**self).has_memory_capacity()
     }
 
     fn space(&self) -> Option<TableSpace> {

@@ -140,13 +140,13 @@ impl View for FlawedView<'_> {
     }
 }
 
-fn judge(flaw: Flaw) -> Result<(), Violation> {
+fn check_flaw(flaw: Flaw) -> Result<(), Violation> {
     suite::run(&|| Box::new(Flawed::of(flaw)))
 }
 
 #[test]
 fn the_table_in_memory_keeps_every_claim() {
-    judge(Flaw::None).unwrap();
+    check_flaw(Flaw::None).unwrap();
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn every_flaw_breaks_a_claim() {
         (Flaw::ValuesComeByKey, &["a table does what an ordered map does"][..]),
         (Flaw::RemovedKeysComeBack, &["a batch is visible once it was written"][..]),
     ] {
-        let violation = judge(flaw).expect_err(&format!("{flaw:?} went unnoticed"));
+        let violation = check_flaw(flaw).expect_err(&format!("{flaw:?} went unnoticed"));
         assert!(claims.contains(&violation.claim), "{flaw:?}: {violation}");
     }
 }

@@ -28,7 +28,7 @@ pub struct BulkInbox {
 pub struct BulkBudget {
     inbox: Arc<BulkInboxShared>,
     peer: Peer,
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
 }
 
 /// Room for a transfer, held until the consumer has taken it.
@@ -36,14 +36,14 @@ pub struct BulkBudget {
 pub struct BulkSlot {
     inbox: Arc<BulkInboxShared>,
     peer: Peer,
-    room: OwnedSemaphorePermit,
+    budget: OwnedSemaphorePermit,
 }
 
 impl BulkInbox {
     /// An empty inbox for up to `peer_bytes_max` bytes of transfers per peer; a single transfer always fits.
     #[must_use]
     pub fn new(peer_bytes_max: u32) -> Self {
-        let state = BulkInboxState { queue: VecDeque::new(), rooms: BTreeMap::new(), closed: false };
+        let state = BulkInboxState { queue: VecDeque::new(), budgets: BTreeMap::new(), closed: false };
         let peer_bytes_max = peer_bytes_max.max(1);
         Self { shared: Arc::new(BulkInboxShared { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
     }
@@ -52,10 +52,10 @@ impl BulkInbox {
     #[must_use]
     pub fn budget(&self, peer: Peer) -> BulkBudget {
         let bytes_max = self.shared.peer_bytes_max as usize;
-        let room = Arc::clone(
-            self.shared.state.lock().rooms.entry(peer.node).or_insert_with(|| Arc::new(Semaphore::new(bytes_max))),
+        let budget = Arc::clone(
+            self.shared.state.lock().budgets.entry(peer.node).or_insert_with(|| Arc::new(Semaphore::new(bytes_max))),
         );
-        BulkBudget { inbox: Arc::clone(&self.shared), peer, room }
+        BulkBudget { inbox: Arc::clone(&self.shared), peer, budget }
     }
 
     /// The next transfer; `None` once the inbox is closed. Cancel-safe.
@@ -95,22 +95,22 @@ impl BulkBudget {
     /// A transfer larger than the whole budget waits until no other transfer has room. Cancel-safe; a transport stops
     /// waiting when the connection ends.
     pub async fn admit(&self, bytes: usize) -> BulkSlot {
-        let room = Arc::clone(&self.room).acquire_many_owned(self.charge(bytes)).await;
-        self.slot(room.expect("nobody closes a budget's semaphore"))
+        let budget = Arc::clone(&self.budget).acquire_many_owned(self.charge(bytes)).await;
+        self.slot(budget.expect("nobody closes a budget's semaphore"))
     }
 
     /// As [`admit`](Self::admit), but returns `None` instead of waiting.
     #[must_use]
     pub fn try_admit(&self, bytes: usize) -> Option<BulkSlot> {
-        Arc::clone(&self.room).try_acquire_many_owned(self.charge(bytes)).ok().map(|room| self.slot(room))
+        Arc::clone(&self.budget).try_acquire_many_owned(self.charge(bytes)).ok().map(|budget| self.slot(budget))
     }
 
     fn charge(&self, bytes: usize) -> u32 {
         u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, self.inbox.peer_bytes_max)
     }
 
-    fn slot(&self, room: OwnedSemaphorePermit) -> BulkSlot {
-        BulkSlot { inbox: Arc::clone(&self.inbox), peer: self.peer, room }
+    fn slot(&self, budget: OwnedSemaphorePermit) -> BulkSlot {
+        BulkSlot { inbox: Arc::clone(&self.inbox), peer: self.peer, budget }
     }
 }
 
@@ -121,7 +121,7 @@ impl BulkSlot {
         if state.closed {
             return;
         }
-        state.queue.push_back(QueuedBulk { peer: self.peer, bulk, _room: self.room });
+        state.queue.push_back(QueuedBulk { peer: self.peer, bulk, _permit: self.budget });
         drop(state);
         self.inbox.arrived.notify_one();
     }
@@ -140,7 +140,7 @@ impl RefUnwindSafe for BulkInboxShared {}
 #[derive(Debug)]
 struct BulkInboxState {
     queue: VecDeque<QueuedBulk>,
-    rooms: BTreeMap<NodeId, Arc<Semaphore>>,
+    budgets: BTreeMap<NodeId, Arc<Semaphore>>,
     closed: bool,
 }
 
@@ -148,5 +148,5 @@ struct BulkInboxState {
 struct QueuedBulk {
     peer: Peer,
     bulk: Bulk,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }

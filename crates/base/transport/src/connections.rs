@@ -76,7 +76,7 @@ pub enum OpenError {
     },
     /// The peer has our own id.
     #[error("node {node} is the local node")]
-    Ourselves {
+    LocalId {
         /// The id.
         node: NodeId,
     },
@@ -86,12 +86,12 @@ pub enum OpenError {
 }
 
 impl<R: Clone> Connections<R> {
-    /// The connections of node `ourselves`; none yet.
+    /// The connections of node `local_id`; none yet.
     #[must_use]
-    pub fn new(ourselves: NodeId, limits: ConnectionLimits) -> Self {
+    pub fn new(local_id: NodeId, limits: ConnectionLimits) -> Self {
         let inbox = Inbox::new(limits.incoming_bytes_max);
         let state = ConnectionTable { peers: BTreeMap::new(), opened: 0, closed: false };
-        let shared = ConnectionsShared { ourselves, limits, inbox, state: Mutex::new(state), changed: Notify::new() };
+        let shared = ConnectionsShared { local_id, limits, inbox, state: Mutex::new(state), changed: Notify::new() };
         Self { shared: Arc::new(shared) }
     }
 
@@ -108,8 +108,8 @@ impl<R: Clone> Connections<R> {
         if state.closed {
             return Err(OpenError::Closed);
         }
-        if peer.node == self.shared.ourselves {
-            return Err(OpenError::Ourselves { node: peer.node });
+        if peer.node == self.shared.local_id {
+            return Err(OpenError::LocalId { node: peer.node });
         }
         state.opened += 1;
         let number = state.opened;
@@ -128,7 +128,7 @@ impl<R: Clone> Connections<R> {
             dialler,
             route,
             frames,
-            room: Arc::new(Semaphore::new(outgoing_bytes_max as usize)),
+            budget: Arc::new(Semaphore::new(outgoing_bytes_max as usize)),
             credit: Arc::new(Semaphore::new(bulk_bytes_in_flight_max as usize)),
             ended: CancellationToken::new(),
         };
@@ -394,7 +394,7 @@ impl<R> Drop for InFlightTransfer<R> {
 
 #[derive(Debug)]
 struct ConnectionsShared<R> {
-    ourselves: NodeId,
+    local_id: NodeId,
     limits: ConnectionLimits,
     inbox: Inbox,
     state: Mutex<ConnectionTable<R>>,
@@ -424,7 +424,7 @@ struct LiveConnection<R> {
     dialler: NodeId,
     route: R,
     frames: mpsc::UnboundedSender<OutgoingFrame>,
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
     credit: Arc<Semaphore>,
     ended: CancellationToken,
 }
@@ -432,7 +432,7 @@ struct LiveConnection<R> {
 #[derive(Debug)]
 struct OutgoingFrame {
     frame: Bytes,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl<R> ConnectionTable<R> {
@@ -458,9 +458,9 @@ impl<R> PeerEntry<R> {
     fn queue(&self, to: NodeId, frame: Bytes, bytes_max: u32) -> Result<(), SendError> {
         let live = self.live.as_ref().ok_or(SendError::NotConnected { peer: to })?;
         let charge = u32::try_from(frame.len()).unwrap_or(u32::MAX).saturating_add(FRAME_OVERHEAD_BYTES).min(bytes_max);
-        let room = Arc::clone(&live.room).try_acquire_many_owned(charge);
-        let room = room.map_err(|_| SendError::QueueFull { peer: to })?;
-        live.frames.send(OutgoingFrame { frame, _room: room }).map_err(|_| SendError::NotConnected { peer: to })
+        let budget = Arc::clone(&live.budget).try_acquire_many_owned(charge);
+        let budget = budget.map_err(|_| SendError::QueueFull { peer: to })?;
+        live.frames.send(OutgoingFrame { frame, _permit: budget }).map_err(|_| SendError::NotConnected { peer: to })
     }
 
     fn end(&mut self) {

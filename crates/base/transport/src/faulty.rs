@@ -47,7 +47,7 @@ impl Faulty {
     /// Wraps `inner`; the same seed and the same calls give the same faults.
     #[must_use]
     pub fn new(inner: Arc<dyn Transport>, faults: Faults, seed: u64) -> Self {
-        let state = FaultState { faults, chance: ChaCha8Rng::seed_from_u64(seed), held: BTreeMap::new() };
+        let state = FaultState { faults, rng: ChaCha8Rng::seed_from_u64(seed), held: BTreeMap::new() };
         Self { inner, state: Mutex::new(state) }
     }
 
@@ -75,15 +75,15 @@ impl Transport for Faulty {
         SendError::check_size(&frame)?;
         let mut state = self.state.lock();
         let overtaken = state.overtaken(to);
-        let fate = state.fate_of_frame();
-        if let FrameOutcome::Held(overtakers) = fate {
+        let outcome = state.frame_outcome();
+        if let FrameOutcome::Held(overtakers) = outcome {
             let held = state.held.entry(to).or_default();
             if held.len() < HELD_FRAMES_MAX {
                 held.push_back(DelayedFrame { frame: frame.clone(), overtakers });
             }
         }
         drop(state);
-        let sent = match fate {
+        let sent = match outcome {
             FrameOutcome::Dropped | FrameOutcome::Held(_) => Ok(()),
             FrameOutcome::Sent => self.inner.send(to, frame),
             FrameOutcome::Duplicated => self.inner.send(to, frame.clone()).and_then(|()| self.inner.send(to, frame)),
@@ -96,8 +96,8 @@ impl Transport for Faulty {
 
     async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
         transfer.check_size()?;
-        let fate = self.state.lock().fate_of_bulk();
-        match fate {
+        let outcome = self.state.lock().bulk_outcome();
+        match outcome {
             BulkOutcome::Sent => self.inner.bulk(to, transfer).await,
             BulkOutcome::Refused => Err(BulkError::Refused { peer: to }),
             BulkOutcome::Lost => Err(BulkError::Lost { peer: to }),
@@ -157,7 +157,7 @@ impl Transport for Faulty {
 #[derive(Debug)]
 struct FaultState {
     faults: Faults,
-    chance: ChaCha8Rng,
+    rng: ChaCha8Rng,
     held: BTreeMap<NodeId, VecDeque<DelayedFrame>>,
 }
 
@@ -184,7 +184,7 @@ enum BulkOutcome {
 }
 
 impl FaultState {
-    fn fate_of_frame(&mut self) -> FrameOutcome {
+    fn frame_outcome(&mut self) -> FrameOutcome {
         let Faults { frames_dropped_per_mille, frames_duplicated_per_mille, frames_delayed_per_mille, .. } =
             self.faults;
         if self.strikes(frames_dropped_per_mille) {
@@ -194,23 +194,23 @@ impl FaultState {
             return FrameOutcome::Duplicated;
         }
         if self.strikes(frames_delayed_per_mille) {
-            return FrameOutcome::Held(1 + self.chance.next_u32() % 8);
+            return FrameOutcome::Held(1 + self.rng.next_u32() % 8);
         }
         FrameOutcome::Sent
     }
 
-    fn fate_of_bulk(&mut self) -> BulkOutcome {
+    fn bulk_outcome(&mut self) -> BulkOutcome {
         if self.strikes(self.faults.bulks_refused_per_mille) {
             return BulkOutcome::Refused;
         }
         if self.strikes(self.faults.bulks_lost_per_mille) {
-            return if self.chance.next_u32().is_multiple_of(2) { BulkOutcome::Lost } else { BulkOutcome::SentAndLost };
+            return if self.rng.next_u32().is_multiple_of(2) { BulkOutcome::Lost } else { BulkOutcome::SentAndLost };
         }
         BulkOutcome::Sent
     }
 
     fn strikes(&mut self, per_mille: u16) -> bool {
-        self.chance.next_u32() % 1_000 < u32::from(per_mille)
+        self.rng.next_u32() % 1_000 < u32::from(per_mille)
     }
 
     /// Counts another overtaker for every held frame to `to`, and removes frames that have waited enough.

@@ -30,7 +30,7 @@ pub struct FrameSender {
     inbox: Arc<InboxShared>,
     peer: Peer,
     number: u64,
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
 }
 
 /// Why [`FrameSender::offer`] dropped a frame.
@@ -65,20 +65,20 @@ impl Inbox {
     /// Announces `peer` as connected, after ending a live connection of the same node.
     #[must_use]
     pub fn open(&self, peer: Peer) -> FrameSender {
-        let room = Arc::new(Semaphore::new(self.shared.peer_bytes_max as usize));
+        let budget = Arc::new(Semaphore::new(self.shared.peer_bytes_max as usize));
         let mut state = self.shared.state.lock();
         state.connections_opened += 1;
         let number = state.connections_opened;
         if state.closed {
-            room.close();
+            budget.close();
         } else {
             state.end(peer.node);
-            state.connections.insert(peer.node, LiveConnection { number, room: Arc::clone(&room) });
-            state.queue.push_back(InboxItem { connection: number, incoming: Incoming::Connected(peer), _room: None });
+            state.connections.insert(peer.node, LiveConnection { number, budget: Arc::clone(&budget) });
+            state.queue.push_back(InboxItem { connection: number, incoming: Incoming::Connected(peer), _permit: None });
         }
         drop(state);
         self.shared.arrived.notify_one();
-        FrameSender { inbox: Arc::clone(&self.shared), peer, number, room }
+        FrameSender { inbox: Arc::clone(&self.shared), peer, number, budget }
     }
 
     /// The next event or frame; `None` once the inbox is closed. Cancel-safe.
@@ -108,7 +108,7 @@ impl Inbox {
         state.closed = true;
         state.queue.clear();
         for live in core::mem::take(&mut state.connections).into_values() {
-            live.room.close();
+            live.budget.close();
         }
         drop(state);
         self.shared.arrived.notify_waiters();
@@ -130,8 +130,9 @@ impl FrameSender {
     ///
     /// [`ConnectionEnded`]: the connection was replaced or the inbox closed, so the connection should close.
     pub async fn deliver(&self, frame: Bytes) -> Result<(), ConnectionEnded> {
-        let room = Arc::clone(&self.room).acquire_many_owned(self.charge(&frame)).await.map_err(|_| ConnectionEnded)?;
-        self.queue(frame, room)
+        let budget =
+            Arc::clone(&self.budget).acquire_many_owned(self.charge(&frame)).await.map_err(|_| ConnectionEnded)?;
+        self.queue(frame, budget)
     }
 
     /// Queues a frame, or drops it for lack of room.
@@ -140,20 +141,21 @@ impl FrameSender {
     ///
     /// [`OfferError`] gives the reason for a drop.
     pub fn offer(&self, frame: Bytes) -> Result<(), OfferError> {
-        let room = Arc::clone(&self.room).try_acquire_many_owned(self.charge(&frame)).map_err(|error| match error {
-            TryAcquireError::NoPermits => OfferError::Full,
-            TryAcquireError::Closed => OfferError::Ended(ConnectionEnded),
-        })?;
-        Ok(self.queue(frame, room)?)
+        let budget =
+            Arc::clone(&self.budget).try_acquire_many_owned(self.charge(&frame)).map_err(|error| match error {
+                TryAcquireError::NoPermits => OfferError::Full,
+                TryAcquireError::Closed => OfferError::Ended(ConnectionEnded),
+            })?;
+        Ok(self.queue(frame, budget)?)
     }
 
-    fn queue(&self, frame: Bytes, room: OwnedSemaphorePermit) -> Result<(), ConnectionEnded> {
+    fn queue(&self, frame: Bytes, budget: OwnedSemaphorePermit) -> Result<(), ConnectionEnded> {
         let mut state = self.inbox.state.lock();
         if state.connections.get(&self.peer.node).is_none_or(|live| live.number != self.number) {
             return Err(ConnectionEnded);
         }
         let incoming = Incoming::Message { from: self.peer, frame };
-        state.queue.push_back(InboxItem { connection: self.number, incoming, _room: Some(room) });
+        state.queue.push_back(InboxItem { connection: self.number, incoming, _permit: Some(budget) });
         drop(state);
         self.inbox.arrived.notify_one();
         Ok(())
@@ -199,14 +201,14 @@ struct InboxState {
 #[derive(Debug)]
 struct LiveConnection {
     number: u64,
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
 struct InboxItem {
     connection: u64,
     incoming: Incoming,
-    _room: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl InboxState {
@@ -214,7 +216,7 @@ impl InboxState {
     /// a flapping peer has at most one `Disconnected` and one `Connected` in the queue, however slow the consumer is.
     fn end(&mut self, node: NodeId) {
         let Some(live) = self.connections.remove(&node) else { return };
-        live.room.close();
+        live.budget.close();
         let unseen = self
             .queue
             .iter()
@@ -223,7 +225,11 @@ impl InboxState {
             self.queue.retain(|item| item.connection != live.number);
             return;
         }
-        self.queue.push_back(InboxItem { connection: live.number, incoming: Incoming::Disconnected(node), _room: None });
+        self.queue.push_back(InboxItem {
+            connection: live.number,
+            incoming: Incoming::Disconnected(node),
+            _permit: None,
+        });
     }
 }
 

@@ -53,9 +53,9 @@ pub mod membership_change;
 pub mod message;
 pub mod persist;
 pub mod position;
+pub mod request_sequencer;
 pub mod role;
 pub mod session;
-pub mod request_sequencer;
 
 pub use chain::ChainDigest;
 pub use digest::BodyDigest;
@@ -70,9 +70,9 @@ pub use membership_change::{ChangeRefusal, MembershipChange};
 pub use message::Message;
 pub use persist::{PersistNumber, PersistReceipt, PersistTicket};
 pub use position::{LogIndex, Position, Term};
-pub use role::Role;
-pub use session::{Sequence, SessionId, RequestId};
 pub use request_sequencer::RequestSequencer;
+pub use role::Role;
+pub use session::{RequestId, Sequence, SessionId};
 
 #[cfg(test)]
 mod tests;

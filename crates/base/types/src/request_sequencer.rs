@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::session::{Sequence, SessionId, RequestId, UNANSWERED_MAX};
+use crate::session::{PENDING_COMMANDS_MAX, RequestId, Sequence, SessionId};
 
 /// Numbers the commands of a session and tracks the unanswered commands.
 ///
@@ -13,10 +13,10 @@ use crate::session::{Sequence, SessionId, RequestId, UNANSWERED_MAX};
 /// let mut turns = RequestSequencer::new(SessionId { opened: LogIndex(7), number: 0 });
 /// let (first, second) = (turns.begin(1).unwrap(), turns.begin(1).unwrap());
 /// turns.end(second);
-/// assert_eq!(turns.turn(first).first_unanswered, first);
+/// assert_eq!(turns.request_id(first).first_unanswered, first);
 /// turns.end(first);
 /// let third = turns.begin(1).unwrap();
-/// assert_eq!(turns.turn(third).first_unanswered, third);
+/// assert_eq!(turns.request_id(third).first_unanswered, third);
 /// ```
 #[derive(Clone, Debug)]
 pub struct RequestSequencer {
@@ -41,12 +41,12 @@ impl RequestSequencer {
 
     /// Begins a batch of `commands`, at least one, and returns the number of the first.
     ///
-    /// Returns `None` if more than [`UNANSWERED_MAX`] numbers would lie between the first unanswered command and the
+    /// Returns `None` if more than [`PENDING_COMMANDS_MAX`] numbers would lie between the first unanswered command and the
     /// end of the batch; so no longer batch ever begins.
     #[must_use]
     pub fn begin(&mut self, commands: u64) -> Option<Sequence> {
         let end = self.next.plus(commands.max(1));
-        if UNANSWERED_MAX < end.since(self.first_unanswered()) {
+        if PENDING_COMMANDS_MAX < end.since(self.first_pending()) {
             return None;
         }
         let first = core::mem::replace(&mut self.next, end);
@@ -58,8 +58,8 @@ impl RequestSequencer {
     ///
     /// The batch may be sent repeatedly; call this function each time to report the latest answers.
     #[must_use]
-    pub fn turn(&self, first: Sequence) -> RequestId {
-        RequestId { session: self.session, sequence: first, first_unanswered: self.first_unanswered().min(first) }
+    pub fn request_id(&self, first: Sequence) -> RequestId {
+        RequestId { session: self.session, sequence: first, first_unanswered: self.first_pending().min(first) }
     }
 
     /// Ends a batch: the outcomes are known or not wanted any more.
@@ -69,7 +69,7 @@ impl RequestSequencer {
         self.open.remove(&first);
     }
 
-    fn first_unanswered(&self) -> Sequence {
+    fn first_pending(&self) -> Sequence {
         self.open.first().copied().unwrap_or(self.next)
     }
 }

@@ -88,4 +88,4 @@ impl fmt::Debug for Sequence {
 
 /// The most commands from the first unanswered command of a session to the latest; a replica keeps no more outcomes per
 /// session.
-pub const UNANSWERED_MAX: u64 = 4_096;
+pub const PENDING_COMMANDS_MAX: u64 = 4_096;

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use crate::{
     BodyDigest, ChainDigest, ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, NodeId,
-    PersistNumber, PersistTicket, Position, Sequence, SessionId, Term, RequestSequencer, session,
+    PersistNumber, PersistTicket, Position, RequestSequencer, Sequence, SessionId, Term, session,
 };
 
 fn membership(voters: u64) -> Membership {
@@ -144,16 +144,19 @@ proptest! {
 }
 
 #[test]
-fn a_session_has_so_many_unanswered_commands_and_no_more() {
-    let mut turns = RequestSequencer::new(SessionId { opened: LogIndex(5), number: 2 });
-    assert_eq!(turns.begin(session::UNANSWERED_MAX + 1), None);
-    let first = turns.begin(1).unwrap();
-    let rest = turns.begin(session::UNANSWERED_MAX - 1).unwrap();
-    assert_eq!((first, rest, turns.begin(1)), (Sequence(1), Sequence(2), None));
-    turns.end(rest);
-    assert_eq!(turns.begin(1), None, "the first one is unanswered");
-    turns.end(first);
-    let next = turns.begin(1).unwrap();
-    assert_eq!(next, Sequence(session::UNANSWERED_MAX + 1));
-    assert_eq!((turns.turn(next).first_unanswered, turns.turn(next).plus(3).sequence), (next, next.plus(3)));
+fn a_session_has_so_many_pending_commands_and_no_more() {
+    let mut sequencer = RequestSequencer::new(SessionId { opened: LogIndex(5), number: 2 });
+    assert_eq!(sequencer.begin(session::PENDING_COMMANDS_MAX + 1), None);
+    let first = sequencer.begin(1).unwrap();
+    let rest = sequencer.begin(session::PENDING_COMMANDS_MAX - 1).unwrap();
+    assert_eq!((first, rest, sequencer.begin(1)), (Sequence(1), Sequence(2), None));
+    sequencer.end(rest);
+    assert_eq!(sequencer.begin(1), None, "the first one is unanswered");
+    sequencer.end(first);
+    let next = sequencer.begin(1).unwrap();
+    assert_eq!(next, Sequence(session::PENDING_COMMANDS_MAX + 1));
+    assert_eq!(
+        (sequencer.request_id(next).first_unanswered, sequencer.request_id(next).plus(3).sequence),
+        (next, next.plus(3))
+    );
 }

@@ -25,10 +25,10 @@ use crate::commands::pin::expiry::{self, Expiry};
 use crate::commands::reference::parse_name;
 use crate::commands::status::responses::has_lost_blocks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::file_failure::file_failure;
 use crate::import_session::ImportSession;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::progress::TransferProgress;
 use crate::{size, value_parsers, versions};
 
@@ -116,7 +116,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Co
         cache = None;
     }
     let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
-    let keeping = match &client {
+    let session = match &client {
         Some(client) if arguments.pin_name.is_some() || arguments.expires.is_some() => {
             let expires = arguments.expires.unwrap_or(Expiry::Never).resolve(client).await?;
             Some(ImportSession::begin_with(client, arguments.pin_name.clone().unwrap_or_default(), expires).await?)
@@ -140,16 +140,16 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Co
     let (AddedTree { entries, roots, .. }, written) = match written.and_then(|(added, written)| Ok((added?, written))) {
         Ok(done) => done,
         Err(failure) => {
-            if let Some(keeping) = keeping {
-                keeping.abandon().await;
+            if let Some(session) = session {
+                session.abandon().await;
             }
             save_cache(cache, output).await;
             return Err(failure);
         }
     };
     // The pins come first: whoever reads the output may close the pipe after a line.
-    let exit = match keeping {
-        Some(keeping) => keeping.pin(&roots, output).await,
+    let exit = match session {
+        Some(session) => session.pin(&roots, output).await,
         None => Exit::Done,
     };
     if let (Some(client), Some(_), Exit::Done) = (&client, &arguments.reference, exit) {
@@ -181,24 +181,27 @@ async fn open_cache(
     output: &Output,
 ) -> Result<FileCache, CommandError> {
     if cache == Path::new("-") || paths.iter().all(|path| path == Path::new("-")) {
-        return Err(CommandError::usage("--cache doesn't work with standard input").hint("write --cache FILE DIRECTORY"));
+        return Err(
+            CommandError::usage("--cache doesn't work with standard input").hint("write --cache FILE DIRECTORY")
+        );
     }
-    let place = || Some(absolute(cache).ok()?.parent()?.canonicalize().ok()?.join(cache.file_name()?));
-    let place = cache.canonicalize().ok().or_else(place).unwrap_or_default();
+    let location = || Some(absolute(cache).ok()?.parent()?.canonicalize().ok()?.join(cache.file_name()?));
+    let location = cache.canonicalize().ok().or_else(location).unwrap_or_default();
     let is_added =
         |below: &Path| arguments.hidden || below.iter().all(|name| !name.as_encoded_bytes().starts_with(b"."));
-    let is_in_tree = |place: &Path| {
-        paths.iter().flat_map(|path| path.canonicalize()).any(|path| place.strip_prefix(path).is_ok_and(is_added))
+    let is_in_tree = |location: &Path| {
+        paths.iter().flat_map(|path| path.canonicalize()).any(|path| location.strip_prefix(path).is_ok_and(is_added))
     };
     let hint = "put it in another directory";
-    if is_in_tree(&place) {
+    if is_in_tree(&location) {
         return Err(CommandError::usage("the cache would be added too, and change the CID").hint(hint));
     }
-    if arguments.shape.preserve_mtime && place.parent().is_some_and(is_in_tree) {
+    if arguments.shape.preserve_mtime && location.parent().is_some_and(is_in_tree) {
         output.warn(format_args!("the cache changes its directory's time, and so the CID, in every run; {hint}"));
     }
     FileCache::open(cache).await.map_err(|error| {
-        CommandError::failed(format_args!("opening {}", escaped(cache.display())), &error).hint("give --cache a new file")
+        CommandError::failed(format_args!("opening {}", escaped(cache.display())), &error)
+            .hint("give --cache a new file")
     })
 }
 
@@ -232,7 +235,7 @@ async fn add(
     for path in paths {
         let name = if path == Path::new("-") {
             let metadata = options.stored_metadata(Metadata::NONE);
-            let file = add_file_with(&sink, tokio::io::stdin(), options.recipe(), metadata).await;
+            let file = add_file_with(&sink, tokio::io::stdin(), options.unixfs_options(), metadata).await;
             let file = file.map_err(|error| CommandError::failed("reading standard input", &error))?;
             // The CID is the name, as in Kubo.
             let name = Bytes::from(file.cid.to_string());
@@ -259,7 +262,7 @@ async fn add(
 fn failure(error: impl Into<AddPathError>) -> CommandError {
     match error.into() {
         AddPathError::Read(error) => unreadable(error),
-        AddPathError::Tree(TreeError::Duplicate { path } | TreeError::FileAndFolder { path }) => named_twice(&path),
+        AddPathError::Tree(TreeError::Duplicate { path } | TreeError::FileAndDirectory { path }) => named_twice(&path),
         error => file_failure("adding", &error),
     }
 }
@@ -284,7 +287,7 @@ fn print(added: &[AddedEntry], arguments: &AddArguments, output: &mut Output) ->
         let name = String::from_utf8_lossy(path);
         let kind = match kind {
             EntryKind::File => "file",
-            EntryKind::Folder => "folder",
+            EntryKind::Directory => "folder",
             EntryKind::Link => "link",
         };
         let text = if is_short { cid.to_string() } else { format!("added {cid} {}", escaped(&name)) };

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::commands::copying;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, of_unavailable};
+use crate::exit::{CommandError, Exit, of_unavailable};
 use crate::output::Output;
 
 #[derive(Debug, Args)]

@@ -12,10 +12,10 @@ use futures::future::join_all;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::output::Output;
-use crate::value_parsers;
 use crate::validity;
+use crate::value_parsers;
 
 /// Replace the authority that signs the certificates of members and clients, while the cluster runs.
 #[derive(Debug, Subcommand)]
@@ -53,10 +53,10 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
     let failed = |error: CertificateError| CommandError::certificate(&error);
     let (AuthorityCommand::Renew(RenewArguments { authority })
     | AuthorityCommand::Retire(RetireArguments { authority, .. })) = &command;
-    let mut folder = CaDirectory::open(&authority.ca).map_err(failed)?;
+    let mut dir = CaDirectory::open(&authority.ca).map_err(failed)?;
     match command {
         AuthorityCommand::Renew(_) => {
-            let days = folder.renew_authority().map_err(failed)?.days_left();
+            let days = dir.renew_authority().map_err(failed)?.days_left();
             output.line(
                 format_args!("the new authority: {}", validity::in_words(days)),
                 || json!({ "authority_days": days }),
@@ -69,13 +69,13 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
             output.remark(WITH_A_SECRET);
         }
         AuthorityCommand::Retire(RetireArguments { connection, .. }) => {
-            let outcome = match folder.check_unused() {
+            let outcome = match dir.check_unused() {
                 Err(CertificateError::NoPredecessor) => "already so",
                 unused => {
                     unused.map_err(failed)?;
-                    check_client(&folder, &connection)?;
-                    check_members(&folder, &connection).await?;
-                    folder.drop_predecessor().map_err(failed)?;
+                    check_client(&dir, &connection)?;
+                    check_members(&dir, &connection).await?;
+                    dir.drop_predecessor().map_err(failed)?;
                     "changed"
                 }
             };
@@ -92,8 +92,8 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
 }
 
 /// Checks that the user's own client certificate doesn't need the old authority.
-fn check_client(folder: &CaDirectory, connection: &ConnectionArguments) -> Result<(), CommandError> {
-    if folder.authority().has_issued(&connection.credentials()?) {
+fn check_client(dir: &CaDirectory, connection: &ConnectionArguments) -> Result<(), CommandError> {
+    if dir.authority().has_issued(&connection.credentials()?) {
         return Ok(());
     }
     let message = "this client's certificate was signed by the old authority (CA)".to_owned();
@@ -102,8 +102,8 @@ fn check_client(folder: &CaDirectory, connection: &ConnectionArguments) -> Resul
 }
 
 /// Checks that every member can do without the old authority.
-async fn check_members(folder: &CaDirectory, connection: &ConnectionArguments) -> Result<(), CommandError> {
-    let shown = folder.authority().without_predecessor(&connection.credentials()?);
+async fn check_members(dir: &CaDirectory, connection: &ConnectionArguments) -> Result<(), CommandError> {
+    let shown = dir.authority().without_predecessor(&connection.credentials()?);
     let client = connection.connect().await?;
     let members = client.status_all().await;
     client.close().await;
@@ -111,7 +111,7 @@ async fn check_members(folder: &CaDirectory, connection: &ConnectionArguments) -
     let named = newest.iter().flat_map(|group| &group.members).map(|member| member.node);
     let unknown = named.filter(|node| members.iter().all(|(member, _)| member.node != *node));
     let unknown = unknown.map(|node| format!("node {node}: its address is unknown"));
-    let meeting = members.iter().map(|(member, _)| meet(member, &shown, folder.birth.cluster));
+    let meeting = members.iter().map(|(member, _)| meet(member, &shown, dir.bootstrap_record.cluster));
     let failed: Vec<String> = join_all(meeting).await.into_iter().filter_map(Result::err).chain(unknown).collect();
     if failed.is_empty() {
         return Ok(());

@@ -13,7 +13,7 @@ mod verify;
 
 use clap::Subcommand;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 
 /// Make, check and restore backups in a folder or an S3 bucket.

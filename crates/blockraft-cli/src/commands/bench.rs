@@ -17,14 +17,14 @@ use futures::future::join_all;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size;
 use crate::stage_times::{self, ms};
 use crate::value_parsers;
 
 use self::bottleneck::{NodeTimes, bottleneck};
-use self::load::{BenchLoad, BenchResult, BenchOperation};
+use self::load::{BenchLoad, BenchOperation, BenchResult};
 
 /// Measure how fast the cluster puts and gets blocks, and name the bottleneck.
 ///
@@ -112,8 +112,8 @@ async fn leader(clients: &[Client]) -> Option<NodeId> {
 async fn put_times(clients: &[Client], nodes: &[NodeId]) -> BTreeMap<NodeId, PutTimes> {
     let Some(client) = clients.first() else { return BTreeMap::new() };
     let asking = nodes.iter().map(|node| async { (*node, client.put_times_of(*node).await) });
-    let answers = join_all(asking).await.into_iter();
-    answers.filter_map(|(node, times)| Some((node, times.ok()??))).collect()
+    let responses = join_all(asking).await.into_iter();
+    responses.filter_map(|(node, times)| Some((node, times.ok()??))).collect()
 }
 
 /// The stage times between two reports, for nodes in both reports.

@@ -7,7 +7,7 @@ use clap::Subcommand;
 
 use crate::commands::get::{RequestedBlocks, get_blocks};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::{output_file, value_parsers};
 

@@ -15,7 +15,7 @@ use serde_json::json;
 use crate::commands::stat::{self, StatResult};
 use crate::commands::status::responses::{buckets, newest_bucket};
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -183,21 +183,22 @@ async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output)
 }
 
 /// Warns of the bucket's troubles, after a failure whose answer has no room for such a cause.
-pub(crate) async fn warn_of_troubles(client: &Client, output: &Output) {
+pub(crate) async fn warn_of_problems(client: &Client, output: &Output) {
     let nodes = client.status_all().await;
     let buckets = buckets(client, &nodes).await;
-    newest_bucket(&nodes, &buckets).into_iter().flat_map(report::troubles).for_each(|trouble| output.warn(trouble));
+    newest_bucket(&nodes, &buckets).into_iter().flat_map(report::problems).for_each(|problem| output.warn(problem));
 }
 
 async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Result<(), CommandError> {
     let mut is_any_present = false;
-    let looked = stat::look(client, cids, Consistency::Linearizable, output, |StatResult { cid, length, .. }, output| {
-        if length.is_some() {
-            is_any_present = true;
-            output.complain(format_args!("{cid} is still present"));
-        }
-        Ok(())
-    });
+    let looked =
+        stat::look(client, cids, Consistency::Linearizable, output, |StatResult { cid, length, .. }, output| {
+            if length.is_some() {
+                is_any_present = true;
+                output.complain(format_args!("{cid} is still present"));
+            }
+            Ok(())
+        });
     let (exit, hint) = match looked.await? {
         Exit::Done | Exit::Absent if !is_any_present => return Ok(()),
         Exit::Done | Exit::Absent => (Exit::Failed, "remove the pins of these blocks, then use `blockraft rm CID`"),
@@ -311,7 +312,7 @@ mod tests {
     use super::parse_target;
 
     #[test]
-    fn a_target_has_one_spelling_and_is_the_same_for_every_node() {
+    fn a_target_has_one_notation_and_is_the_same_for_every_node() {
         for (text, address) in [
             ("S3://bucket/prefix/\r\n", "s3://bucket/prefix"),
             ("/mnt//cold/./", "/mnt/cold"),
@@ -319,8 +320,8 @@ mod tests {
         ] {
             assert_eq!(parse_target(text).as_deref(), Ok(address));
         }
-        for (text, cure) in [("cold", "absolute"), ("./cold", "absolute"), ("https://a/b", "AWS_ENDPOINT_URL")] {
-            assert!(parse_target(text).unwrap_err().contains(cure), "{text}");
+        for (text, advice) in [("cold", "absolute"), ("./cold", "absolute"), ("https://a/b", "AWS_ENDPOINT_URL")] {
+            assert!(parse_target(text).unwrap_err().contains(advice), "{text}");
         }
     }
 }

@@ -9,7 +9,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::value_parsers;

@@ -7,9 +7,9 @@ use clap::Args;
 use futures::StreamExt;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::file_failure::file_failure;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::size;
 
 /// Write a file, or a part of it, to standard output.

@@ -1,7 +1,7 @@
 //! `blockraft files chroot`.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::FOLDERS_REFERENCE;
+use blockraft_catalog::MFS_REFERENCE;
 use blockraft_client::{Client, Consistency};
 use blockraft_files::mfs::checked_root;
 use clap::Args;
@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::commands::pin::{failure, open_import};
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::file_failure::file_failure;
 use crate::migration::mfs::{ATTEMPTS_MAX, publish};
 use crate::output::Output;
@@ -51,7 +51,7 @@ pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Resu
 async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid), CommandError> {
     let root = checked_root(client, root).await.map_err(|error| file_failure("preparing the new root", &error))?;
     for _ in 0..ATTEMPTS_MAX {
-        let found = client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await;
+        let found = client.reference(MFS_REFERENCE, Consistency::Linearizable).await;
         let before = found.map_err(|error| failure(&error))?.map(|reference| reference.current.target);
         if publish(client, before.clone(), root.clone()).await.map_err(|error| failure(&error))? {
             return Ok((before, root));

@@ -9,10 +9,10 @@ use blockraft_transport_quic::ClientName;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
-use crate::value_parsers;
 use crate::validity;
+use crate::value_parsers;
 
 /// Make certificates for clients, and see when they end. Only the authority's key is needed, and no running cluster.
 #[derive(Debug, Subcommand)]
@@ -65,14 +65,14 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
     let (ClientCommand::Issue(IssueArguments { authority, .. })
     | ClientCommand::Renew(RenewArguments { authority, .. })
     | ClientCommand::List(ListArguments { authority })) = command;
-    let folder = CaDirectory::open(&authority.ca).map_err(|error| CommandError::certificate(&error))?;
+    let directory = CaDirectory::open(&authority.ca).map_err(|error| CommandError::certificate(&error))?;
     let clients = match command {
-        ClientCommand::Issue(IssueArguments { name, out, .. }) => folder.issue_client(name, out).map(|it| vec![it]),
-        ClientCommand::Renew(RenewArguments { dir, .. }) => folder.renew_client(dir).map(|it| vec![it]),
-        ClientCommand::List(_) => folder.clients(),
+        ClientCommand::Issue(IssueArguments { name, out, .. }) => directory.issue_client(name, out).map(|it| vec![it]),
+        ClientCommand::Renew(RenewArguments { dir, .. }) => directory.renew_client(dir).map(|it| vec![it]),
+        ClientCommand::List(_) => directory.clients(),
     };
     let is_list = matches!(command, ClientCommand::List(_));
-    let revoked = if is_list { folder.revoked_clients() } else { Ok(BTreeSet::new()) };
+    let revoked = if is_list { directory.revoked_clients() } else { Ok(BTreeSet::new()) };
     let revoked = revoked.map_err(|error| CommandError::certificate(&error))?;
     for IssuedClient { name, validity, signer } in clients.map_err(|error| CommandError::certificate(&error))? {
         let days = validity.days_left();
@@ -89,7 +89,7 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
             }
             client
         })?;
-        if !is_list && !await_replication(&folder, &name) {
+        if !is_list && !await_replication(&directory, &name) {
             output.warn(
                 "only this volume has a record of the new key so far; its member replicates the record once it \
                  reaches a quorum",

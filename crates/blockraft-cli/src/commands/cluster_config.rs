@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 
 use crate::commands::pin;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
-use crate::output::{OutputFormat, Output};
+use crate::exit::{CommandError, Exit};
+use crate::output::{Output, OutputFormat};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {

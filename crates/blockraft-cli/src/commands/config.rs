@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::commands::cluster_config::{self, ClusterCommand};
 use crate::commands::serve::{ServeArguments, StartOptions};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 
 #[derive(Debug, Subcommand)]

@@ -16,7 +16,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::file_failure::file_failure;
 use crate::output::{Output, visible_json};
 use crate::value_parsers;
@@ -137,7 +137,8 @@ async fn read(access: &ClientAccess, cid: &Cid, attempt: &str) -> Result<Value, 
 
 async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let attempt = format!("putting {}", escaped(arguments.file.display()));
-    let bytes = input(&arguments.file, arguments.input_codec).map_err(|error| CommandError::failed(&attempt, &error))?;
+    let bytes =
+        input(&arguments.file, arguments.input_codec).map_err(|error| CommandError::failed(&attempt, &error))?;
     let value = codec::decode(arguments.input_codec, &bytes).map_err(|error| CommandError::failed(&attempt, &error))?;
     let body = codec::encode(arguments.store_codec, &value).map_err(|error| CommandError::failed(&attempt, &error))?;
     let block = Block::hash(HashCode::Sha2_256, body);

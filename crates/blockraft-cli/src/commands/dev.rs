@@ -15,7 +15,7 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::commands::dev::process::{NodeProcess, ServingNode};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::interrupt::terminate_at_hang_up;
 use crate::local_http::PortArguments;
 use crate::output::Output;
@@ -70,7 +70,8 @@ async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -
             started => serving.push(started?),
         }
     }
-    let client_dir = absolute(dir.join("client")).map_err(|error| CommandError::failed("finding the cluster", &error))?;
+    let client_dir =
+        absolute(dir.join("client")).map_err(|error| CommandError::failed("finding the cluster", &error))?;
     await_leader(&client_dir).await?;
     output.line(summary(dir, &client_dir, &serving), || json!({ "client_dir": client_dir, "members": serving }))?;
     output.flush()?;

@@ -10,9 +10,9 @@ use clap::Args;
 use tokio::io::BufWriter;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::file_failure::file_failure;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::progress::TransferProgress;
 use crate::size;
 
@@ -33,7 +33,9 @@ pub(crate) struct ExportArguments {
 
 pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Result<Exit, CommandError> {
     if output.format() == OutputFormat::Json {
-        return Err(CommandError::usage("--json can't be used here, because the CAR file is written to standard output"));
+        return Err(CommandError::usage(
+            "--json can't be used here, because the CAR file is written to standard output",
+        ));
     }
     if io::stdout().is_terminal() {
         return Err(CommandError::usage("refusing to write a binary CAR file to a terminal")

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::commands::chroot::{self, ChrootArguments};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::file_failure::file_failure;
 use crate::output::Output;
 

@@ -3,11 +3,11 @@
 //! A refusal doesn't tell whose disk is full, and a batch that fitted in part has an unknown outcome.
 
 use blockraft_client::Unavailable;
-use blockraft_protocol::health::{ProblemKind, HealthVerdict};
+use blockraft_protocol::health::{HealthVerdict, ProblemKind};
 
 use crate::commands::status::responses::reports;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size::human;
 
@@ -26,8 +26,10 @@ pub(crate) async fn explain(
     let Ok(client) = connection.connect().await else { return ended };
     let seen = reports(&client, &client.status_all().await).await;
     client.close().await;
-    let full =
-        HealthVerdict::of(&seen).problems.into_iter().filter(|problem| matches!(problem.kind, ProblemKind::DiskFull(_)));
+    let full = HealthVerdict::of(&seen)
+        .problems
+        .into_iter()
+        .filter(|problem| matches!(problem.kind, ProblemKind::DiskFull(_)));
     let message = full.map(|problem| problem.to_string()).collect::<Vec<_>>().join("; ");
     if message.is_empty() {
         return ended;

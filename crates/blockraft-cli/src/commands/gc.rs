@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use blockraft_client::{Client, GcMode, DagError, GarbageSurvey, GcSweep};
+use blockraft_client::{Client, DagError, GarbageSurvey, GcMode, GcSweep};
 use blockraft_protocol::health::catalog_fault;
 use clap::Args;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
+use crate::block_counter::BlockCounter;
 use crate::commands::pin::failure;
 use crate::commands::status::responses::{has_lost_blocks, reports};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size;
-use crate::block_counter::BlockCounter;
 use crate::value_parsers;
 
 /// Count the blocks that no pin covers, or remove them.
@@ -114,8 +114,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
             continue;
         }
         waited_seconds = 0;
-        let advice =
-            if matches!(page, Err(DagError::HeldByImport)) { Some(how_to_go_on(client).await) } else { None };
+        let advice = if matches!(page, Err(DagError::HeldByImport)) { Some(how_to_go_on(client).await) } else { None };
         let page = page.map_err(|error| CommandError { hint: removed.or(advice), ..failure(&error) })?;
         all.blocks += page.blocks;
         all.bytes += page.bytes;

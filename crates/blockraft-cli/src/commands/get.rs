@@ -17,9 +17,9 @@ use futures::StreamExt;
 use serde_json::{Value, json};
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, CommandError, causes, of_unavailable};
+use crate::exit::{CommandError, Exit, causes, of_unavailable};
 use crate::interrupt::interruptible;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::output_file::{self, OutputStream};
 use crate::reachability::Reachability;
 use crate::value_parsers;
@@ -194,8 +194,9 @@ async fn write_file(
 ) -> Result<Exit, CommandError> {
     let failed = |error: io::Error| output_file::unwritten(path, &error);
     let refused = |error: RestoreError| match error {
-        RestoreError::FolderExists => {
-            CommandError::usage(format!("writing {}: it is a directory", escaped(path.display()))).hint("name a file in it")
+        RestoreError::DirectoryExists => {
+            CommandError::usage(format!("writing {}: it is a directory", escaped(path.display())))
+                .hint("name a file in it")
         }
         error => content::failure(path, path, &error),
     };
@@ -215,8 +216,8 @@ async fn write_all(
     sink: &mut OutputCallback<'_>,
 ) -> Result<Exit, CommandError> {
     let RequestedBlocks { cids, consistency } = *blocks;
-    let reach = Reachability::default();
-    let getting = reach.while_there(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
+    let reachability = Reachability::default();
+    let getting = reachability.while_there(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
     let mut getting = std::pin::pin!(getting.buffered(BLOCKS_AHEAD));
     let mut exit = Exit::Done;
     while let Some((cid, got)) = getting.next().await {
@@ -236,12 +237,12 @@ async fn write_all(
             }
             Err(error) => (Exit::Failed, causes(&error)),
         };
-        reach.heard(ended);
+        reachability.heard(ended);
         output.complain(format_args!("getting {cid}: {error}"));
         print(output, cid, None, (ended != Exit::Absent).then_some(error))?;
         exit = exit.max(ended);
     }
-    reach.report(cids.len(), output);
+    reachability.report(cids.len(), output);
     Ok(exit)
 }
 

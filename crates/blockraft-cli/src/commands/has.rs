@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::commands::stat::{self, StatResult};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 
 /// Say whether blocks are present.

@@ -19,7 +19,7 @@ use crate::commands::full_disks;
 use crate::commands::reference::{parse_name, warn_of_redirects};
 use crate::commands::status::responses::has_lost_blocks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::file_failure::file_failure;
 use crate::import_session::ImportSession;
 use crate::kubo_keys::KuboKeys;
@@ -84,19 +84,19 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
         client.close().await;
         return moved;
     }
-    let keeping = if arguments.no_pin {
+    let session = if arguments.no_pin {
         None
     } else {
         Some(ImportSession::begin(&client, arguments.reference.clone(), arguments.keep).await?)
     };
     let mut whole = Vec::new();
     let mut imported = import_all(&client, &arguments, &mut whole, output).await;
-    if let Some(mut keeping) = keeping {
+    if let Some(mut session) = session {
         if !matches!(imported, Ok(Exit::Done)) {
-            keeping.leave_reference(output);
+            session.leave_reference(output);
         }
         // A failed file doesn't take the pins from the files before.
-        let pinned = keeping.pin(&whole, output).await;
+        let pinned = session.pin(&whole, output).await;
         imported = imported.map(|exit| exit.max(pinned));
     }
     if let (Some(_), [root], Ok(Exit::Done)) = (&arguments.reference, &whole[..], &imported) {
@@ -121,9 +121,10 @@ async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Ou
         return Ok(exit);
     }
     let block_max = usize::try_from(arguments.block_max).unwrap_or(usize::MAX);
-    let carrier = BlockCopier::new(client, effect, block_max, output.format());
-    let keys = if keys.repository().is_some() && from.len() == 1 { KeyReporting::Reported } else { KeyReporting::Unreported };
-    let exit = exit.max(migration::run(&carrier, from, pinset.as_deref(), keys, output).await?);
+    let copier = BlockCopier::new(client, effect, block_max, output.format());
+    let keys =
+        if keys.repository().is_some() && from.len() == 1 { KeyReporting::Reported } else { KeyReporting::Unreported };
+    let exit = exit.max(migration::run(&copier, from, pinset.as_deref(), keys, output).await?);
     if has_lost_blocks(client).await {
         output.warn("a member has blocks without a good copy: keep the source, and run `blockraft scrub`");
     }
@@ -185,7 +186,12 @@ fn keep_distinct(roots: &mut Vec<Cid>) {
     roots.retain(|root| !(has_real && is_placeholder(root)) && seen.insert(root.clone()));
 }
 
-async fn put<'a>(client: &Client, path: &'a Path, options: CarOptions, output: &Output) -> Result<ImportedFile<'a>, CommandError> {
+async fn put<'a>(
+    client: &Client,
+    path: &'a Path,
+    options: CarOptions,
+    output: &Output,
+) -> Result<ImportedFile<'a>, CommandError> {
     let attempt = format!("importing {}", escaped(path.display()));
     let failed = |error| CommandError::failed(&attempt, &error);
     let (mut file, bytes): (Box<dyn AsyncRead + Send + Unpin>, _) = if path == Path::new("-") {

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 
 /// Each upload of files opens an import. `gc` spares all blocks that were put, found or unpinned since then.
@@ -76,7 +76,8 @@ async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<Exit
             }
             Err(error) => {
                 let failure = failure(&error);
-                exit = exit.max(output.skip(CommandError { message: format!("{id}: {}", failure.message), ..failure })?);
+                exit =
+                    exit.max(output.skip(CommandError { message: format!("{id}: {}", failure.message), ..failure })?);
                 continue;
             }
         };

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use blockraft_input::shell::{ShellCommand, word};
 use blockraft_server::address;
 use blockraft_server::data_dir::DataDirError;
-use blockraft_server::init::{self, InitializedCluster, InitError};
+use blockraft_server::init::{self, InitError, InitializedCluster};
 use blockraft_transport::PeerAddress;
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::local_http::{HttpPorts, PortArguments, successive};
 use crate::output::Output;
 use crate::value_parsers;
@@ -78,7 +78,7 @@ fn failure(arguments: &InitArguments, error: &InitError) -> CommandError {
         InitError::NotOneHost { .. } => usage.hint(
             "name the address at which members and clients reach the node; `serve --listen 0.0.0.0:PORT` listens on all",
         ),
-        InitError::Folder(DataDirError::Exists { .. }) => CommandError { exit: Exit::Failed, ..usage }.hint(EXISTS),
+        InitError::Directory(DataDirError::Exists { .. }) => CommandError { exit: Exit::Failed, ..usage }.hint(EXISTS),
         _ => CommandError { exit: Exit::Failed, ..usage },
     }
 }

@@ -9,7 +9,7 @@ use blockraft_server::token::JoinToken;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::value_parsers;
 

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::commands::key::from_backup::BackupArguments;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
@@ -116,7 +116,10 @@ pub(crate) struct KeysArguments {
 
 impl KeysArguments {
     /// Runs `work` with the keys of all members.
-    pub(crate) async fn with<T>(&self, work: impl AsyncFnOnce(KeySet) -> Result<T, CommandError>) -> Result<T, CommandError> {
+    pub(crate) async fn with<T>(
+        &self,
+        work: impl AsyncFnOnce(KeySet) -> Result<T, CommandError>,
+    ) -> Result<T, CommandError> {
         let of = self.connection.id_if_given(self.of.as_ref()).await?;
         with_keys(&self.connection, async |keys| work(of.into_iter().fold(keys, KeySet::of_member)).await).await
     }
@@ -281,10 +284,10 @@ fn report(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) ->
 
 fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<(), CommandError> {
     let KeyChange { id, changed, left, .. } = change;
-    let place = if changed.is_empty() { "unchanged".to_owned() } else { format!("{outcome} at {}", nodes(changed)) };
+    let location = if changed.is_empty() { "unchanged".to_owned() } else { format!("{outcome} at {}", nodes(changed)) };
     let left: Vec<NodeId> = left.keys().copied().collect();
     output.line(
-        format_args!("{id}  {}  {place}", escaped(name)),
+        format_args!("{id}  {}  {location}", escaped(name)),
         || json!({ "name": name, "id": id, "nodes": ids(changed), "left": ids(&left) }),
     )?;
     output.flush()

@@ -16,7 +16,7 @@ use serde_json::json;
 
 use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -88,11 +88,11 @@ pub(crate) async fn run(command: LostKeyCommand, output: &mut Output) -> Result<
 }
 
 async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
-    let AddArguments { whose, certificate, ca, force, connection } = arguments;
+    let AddArguments { whose: selector, certificate, ca, force, connection } = arguments;
     let own = connection.credentials()?.key_fingerprint();
     let own = own.map_err(|error| CommandError::failed("reading this client's certificate", &error))?;
     let mut connected = None;
-    let keys = match (whose, certificate) {
+    let keys = match (selector, certificate) {
         (Some(KeySelector::Key(key)), _) => vec![(key, String::new())],
         (Some(KeySelector::Client(name)), _) => {
             let client = connected.insert(connection.connect().await?);
@@ -152,7 +152,7 @@ fn keys_of_client(
     force: bool,
     output: &Output,
 ) -> Result<Vec<(KeyFingerprint, String)>, CommandError> {
-    let mut keys = match CaDirectory::open(ca).and_then(|folder| folder.keys_of(name)) {
+    let mut keys = match CaDirectory::open(ca).and_then(|dir| dir.keys_of(name)) {
         Ok(keys) => keys,
         // A directory that can't be read may hold keys that the cluster lacks.
         Err(error) if recorded.is_empty() || !matches!(ca.try_exists(), Ok(false)) => {
@@ -238,9 +238,9 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Comma
 }
 
 async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, CommandError> {
-    let RmArguments { whose, connection } = arguments;
+    let RmArguments { whose: selector, connection } = arguments;
     let client = connection.connect().await?;
-    let is_meant = |listed: &RevokedKeyEntry| match &whose {
+    let is_meant = |listed: &RevokedKeyEntry| match &selector {
         KeySelector::Key(key) => listed.key == *key,
         KeySelector::Client(name) => listed.record.holder == format!("client {name}"),
     };
@@ -300,7 +300,9 @@ fn named(text: &str) -> Result<KeySelector, String> {
     if let Ok(key) = value_parsers::name(text) {
         return Ok(KeySelector::Key(key));
     }
-    value_parsers::name(text).map(KeySelector::Client).map_err(|_| "expected a client's name or 64 hexadecimal digits".to_owned())
+    value_parsers::name(text)
+        .map(KeySelector::Client)
+        .map_err(|_| "expected a client's name or 64 hexadecimal digits".to_owned())
 }
 
 const AFTER_HELP: &str = "\

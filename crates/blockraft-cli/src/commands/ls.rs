@@ -7,7 +7,7 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument};
-use crate::exit::{Exit, CommandError, causes, of_unavailable};
+use crate::exit::{CommandError, Exit, causes, of_unavailable};
 use crate::output::Output;
 use crate::value_parsers;
 

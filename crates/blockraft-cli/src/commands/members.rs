@@ -10,16 +10,16 @@ use std::time::Duration;
 
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, MemberAddress};
-use blockraft_input::shell::ShellCommand;
 use blockraft_input::escape::escaped;
+use blockraft_input::shell::ShellCommand;
 use blockraft_protocol::client::{MemberKind, NodeStatus};
 use blockraft_protocol::health::member_problems;
 use blockraft_server::address::{self, ip_of, is_dialable, listening_for};
+use blockraft_server::address_file::{self, MemberAddresses};
 use blockraft_server::certificates::CaDirectory;
 use blockraft_server::data_dir::NodeFile;
 use blockraft_server::internal::recorded_names;
 use blockraft_server::token::JoinToken;
-use blockraft_server::address_file::{self, MemberAddresses};
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
@@ -37,7 +37,7 @@ use crate::commands::status::responses::{buckets, newest_bucket, of_leader, repo
 use crate::commands::transfer::{self, TransferArguments};
 use crate::commands::{copying, listen_setting, only_keys};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes, of_unavailable};
+use crate::exit::{CommandError, Exit, causes, of_unavailable};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::size;
@@ -188,8 +188,14 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         MembersCommand::Add(AddArguments { id, incarnation, address, connection }) => {
             check_dialable(&address)?;
             let change = add(NodeId(id), incarnation, &address);
-            change_members(&connection, change, DataLoss::REFUSE, Some(MemberAddress { node: NodeId(id), address }), output)
-                .await
+            change_members(
+                &connection,
+                change,
+                DataLoss::REFUSE,
+                Some(MemberAddress { node: NodeId(id), address }),
+                output,
+            )
+            .await
         }
         MembersCommand::Move(arguments) => move_member(&arguments, output).await,
         MembersCommand::Relocate(arguments) => relocate::run(&arguments, output),
@@ -374,13 +380,13 @@ async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Optio
 async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let InviteArguments { address, ca, out, valid, connection } = arguments;
     check_dialable(address)?;
-    let folder = CaDirectory::open(ca).map_err(|error| CommandError::certificate(&error))?;
+    let dir = CaDirectory::open(ca).map_err(|error| CommandError::certificate(&error))?;
     let client = connection.connect().await?;
     let members = newest_status(&client).await?.groups.into_iter().flat_map(|group| group.members);
     let mut node = NodeId(members.map(|member| member.node.0).max().unwrap_or(0) + 1);
     let lifetime = Duration::from_secs(valid * 3_600);
     loop {
-        let token = JoinToken::issue(folder.authority(), &folder.birth, node, listening_for(address), lifetime);
+        let token = JoinToken::issue(dir.authority(), &dir.bootstrap_record, node, listening_for(address), lifetime);
         let token = token.map_err(|error| CommandError::failed("making an identity", &error))?;
         // The token is on disk before its id is assigned, so that an interrupted command leaves no learner without a
         // token.
@@ -388,7 +394,8 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
             .map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
         let outcome = ask(&client, connection, add(node, token.incarnation, address), DataLoss::REFUSE).await?;
         if let ChangeMembersOutcome::Refused { refusal: ChangeRefusal::IdUsed { next, .. } } = outcome {
-            fs::remove_file(out).map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
+            fs::remove_file(out)
+                .map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
             node = next;
             continue;
         }
@@ -442,7 +449,7 @@ async fn change_members(
     let outcome = if promotes { copying::report_during(asking, connection, output).await } else { asking.await };
     // With a short time limit, the client gives up before the leader says "not yet".
     if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(CommandError { exit: Exit::Unknown, .. })) {
-        warn_of_troubles(&client, &change, output).await;
+        warn_of_problems(&client, &change, output).await;
     }
     let exit = told(&outcome?, None, output)?;
     // An earlier command may have made the change, and ended before it knew.
@@ -454,7 +461,7 @@ async fn change_members(
 }
 
 /// Names what may hold up a change.
-async fn warn_of_troubles(client: &Client, change: &MembershipChange, output: &Output) {
+async fn warn_of_problems(client: &Client, change: &MembershipChange, output: &Output) {
     let nodes = client.status_all().await;
     let seen = reports(client, &nodes).await;
     seen.members.iter().flat_map(|member| member_problems(&seen, member.node)).for_each(|problem| output.warn(problem));
@@ -470,7 +477,7 @@ async fn warn_of_troubles(client: &Client, change: &MembershipChange, output: &O
                 member.node
             ));
         }
-        report::troubles(bucket).iter().for_each(|trouble| output.warn(trouble));
+        report::problems(bucket).iter().for_each(|warning| output.warn(warning));
     }
 }
 
@@ -502,7 +509,9 @@ async fn ask(
                     _ => Exit::Failed,
                 };
                 let message = format!("changing the members: {}", causes(&error));
-                return Err(CommandError::new(exit, message).caused_by(&error).hint("it is safe to run the command again"));
+                return Err(CommandError::new(exit, message)
+                    .caused_by(&error)
+                    .hint("it is safe to run the command again"));
             }
         }
     }

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::commands::key::KeysArguments;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::output::Output;
 use crate::swarm_failure::{nodes, swarm_failure};
 use crate::value_parsers;
@@ -105,8 +105,8 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
             lacking.retain(|node| !copied.changed.contains(node));
         }
         let unasked = keys.list().unasked.values().map(|error| format!("a member may lack the key: {}", causes(error)));
-        let lack = (!lacking.is_empty()).then(|| format!("the key is missing at {}", nodes(&lacking)));
-        for warning in lack.into_iter().chain(unasked) {
+        let missing = (!lacking.is_empty()).then(|| format!("the key is missing at {}", nodes(&lacking)));
+        for warning in missing.into_iter().chain(unasked) {
             output.warn(escaped(format_args!("{warning}; it gets the key by itself")));
         }
     }

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::commands::owner_lookup::find_owner;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size;
 use crate::value_parsers;

@@ -23,18 +23,18 @@ use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::{Value, json};
 
+use crate::block_counter::BlockCounter;
 use crate::commands::bucket;
 use crate::commands::owner_lookup::find_owner;
 use crate::commands::pin::expiry::Expiry;
 use crate::commands::pin::outcome::{extent_name, print_outcome, word_of};
 use crate::connection::{ConnectionArguments, parse_path};
-use crate::exit::{Exit, CommandError, causes, of_graph};
+use crate::exit::{CommandError, Exit, causes, of_dag};
 use crate::file_failure::file_failure;
 use crate::interrupt::{await_imports_of, interruptible};
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::reachability::Reachability;
 use crate::removals::{PinRemovals, is_same_root};
-use crate::block_counter::BlockCounter;
 use crate::value_parsers;
 use crate::versions::remark_on_keeper;
 
@@ -249,8 +249,9 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
         PinOperation::Edit(..) | PinOperation::Remove(_) => None,
     };
     let (mut exit, mut is_incomplete) = (Exit::Done, false);
-    let (pins, reach) = (arguments.pin_set(&client).expiring(deadline.map(|it| it.time)), Reachability::default());
-    let mut cids = core::pin::pin!(reach.while_there(&roots));
+    let (pins, reachability) =
+        (arguments.pin_set(&client).expiring(deadline.map(|it| it.time)), Reachability::default());
+    let mut cids = core::pin::pin!(reachability.while_there(&roots));
     while let Some(cid) = cids.next().await {
         let mut extent = arguments.extent();
         let changed = match &change {
@@ -281,10 +282,10 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
         };
         is_incomplete |= matches!(changed, Err(DagError::Incomplete { .. }));
         let ended = print_outcome(cid, extent, changed.map_err(|error| failure(&error)), output)?;
-        reach.heard(ended);
+        reachability.heard(ended);
         exit = exit.max(ended);
     }
-    reach.report(roots.len(), output);
+    reachability.report(roots.len(), output);
     if let (PinOperation::Remove(_), OutputFormat::Text, Exit::Done | Exit::Failed) = (&change, output.format(), exit) {
         for cid in &roots {
             remark_on_keeper(&client, cid, output).await;
@@ -299,7 +300,7 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
     }
     // A pin reads the links of its blocks, perhaps from the bucket.
     if exit == Exit::Unknown && matches!(change, PinOperation::Add(..)) {
-        bucket::warn_of_troubles(&client, output).await;
+        bucket::warn_of_problems(&client, output).await;
     }
     client.close().await;
     Ok(exit.max(skipped))
@@ -412,11 +413,11 @@ fn print(pin: &NamedPin, quiet: bool, output: &mut Output) -> Result<(), Command
         let name = Some(name).filter(|name| !name.is_empty());
         json!({ "cid": root.to_string(), "type": word, "name": name, "complete": is_complete })
     };
-    let lack = if *is_complete { "" } else { "  incomplete" };
+    let incomplete_note = if *is_complete { "" } else { "  incomplete" };
     match name.as_str() {
         _ if quiet => output.line(root, object),
-        "" => output.line(format_args!("{root}  {word}{lack}"), object),
-        name => output.line(format_args!("{root}  {word}  {}{lack}", escaped(name)), object),
+        "" => output.line(format_args!("{root}  {word}{incomplete_note}"), object),
+        name => output.line(format_args!("{root}  {word}  {}{incomplete_note}", escaped(name)), object),
     }
 }
 
@@ -537,7 +538,7 @@ pub(crate) async fn open_import(client: &Client) -> Result<PinningImport<PinSet>
 
 /// A failed request about pins that ends the command.
 pub(crate) fn failure(error: &DagError) -> CommandError {
-    CommandError::new(of_graph(error), causes(error)).caused_by(error)
+    CommandError::new(of_dag(error), causes(error)).caused_by(error)
 }
 
 /// The longest name of a pin or a reference, in bytes.

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::commands::full_disks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes, of_unavailable};
+use crate::exit::{CommandError, Exit, causes, of_unavailable};
 use crate::output::Output;
 use crate::progress::TransferProgress;
 use crate::size;
@@ -127,9 +127,12 @@ async fn put(client: &Client, batch: PieceBatch, progress: &TransferProgress) ->
     let blocks = batch.iter().filter_map(|piece| piece.as_ref().ok()).map(|piece| piece.block.clone()).collect();
     let mut outcomes = client.put_many(blocks, OnUnknownOutcome::Resolve).await.into_iter();
     let mut put = |piece: Result<FilePiece, PieceError>| match piece {
-        Err(error) => {
-            PieceOutcome { source: error.source_name().to_owned(), offset: 0, block: None, outcome: Err(NotPut::Unread(error)) }
-        }
+        Err(error) => PieceOutcome {
+            source: error.source_name().to_owned(),
+            offset: 0,
+            block: None,
+            outcome: Err(NotPut::Unread(error)),
+        },
         Ok(FilePiece { source, offset, block }) => {
             let outcome = outcomes.next().expect("there is an outcome for each block");
             progress.advance(block.bytes().len() as u64);

@@ -7,7 +7,7 @@ use blockraft_server::recover::data_dir_in;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -21,9 +21,9 @@ pub(crate) struct RebuildCatalogArguments {
 
 pub(crate) fn run(arguments: &RebuildCatalogArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let data = &arguments.data;
-    data_dir_in(data)
-        .and_then(|path| request_rebuild(&path))
-        .map_err(|error| CommandError::failed(format_args!("requesting a rebuild in {}", data.display()), error.as_ref()))?;
+    data_dir_in(data).and_then(|path| request_rebuild(&path)).map_err(|error| {
+        CommandError::failed(format_args!("requesting a rebuild in {}", data.display()), error.as_ref())
+    })?;
     output.line("requested", || json!({ "outcome": "requested" }))?;
     output.flush()?;
     output.remark("Start the node, wait for `catalog_rebuilt` in its log, then run `blockraft scrub`.");

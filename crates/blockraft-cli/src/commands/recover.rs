@@ -7,14 +7,14 @@ use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryRefusal};
 use blockraft_input::shell::ShellCommand;
 use blockraft_server::data_dir::NodeFile;
 use blockraft_server::internal::{MemberNames, bucket_prefix, fenced_by, is_rehearsal, starts_with_secret};
-use blockraft_server::recover::{RecoveryOutcome, DataDirSurvey, further_checkpoint, is_rolled_back, recover, survey};
+use blockraft_server::recover::{DataDirSurvey, RecoveryOutcome, further_checkpoint, is_rolled_back, recover, survey};
 use blockraft_server::recover::{data_dir_in, lift_fence, mark_as_rehearsal};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::pin::expiry;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::member_name::{IdOrName, legend};
 use crate::output::Output;
 use crate::value_parsers;
@@ -93,17 +93,17 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, C
     // The state that a recovery would keep, compared as in an election (Raft paper, section 5.4.1).
     let furthest = surveys.iter().map(|(_, survey, _)| survey.remnant.reach()).max();
     for (path, DataDirSurvey { cluster, remnant }, rolled_back) in &surveys {
-        let reach = remnant.reach();
-        let is_furthest = Some(reach) == furthest;
+        let reachability = remnant.reach();
+        let is_furthest = Some(reachability) == furthest;
         let (node, term, last) = (remnant.node, remnant.hard_state.term, remnant.last);
         let Membership { voters, outgoing, learners, .. } = remnant.membership();
         let mark = if is_furthest { "  furthest" } else { "" };
         let loss =
             remnant.lost_tail.map_or_else(String::new, |lost| format!("  lost its end: it reached {}", lost.index));
-        let catalog = if reach == last {
+        let catalog = if reachability == last {
             String::new()
         } else {
-            format!("  catalog at entry {} of term {}", reach.index, reach.term)
+            format!("  catalog at entry {} of term {}", reachability.index, reachability.term)
         };
         let past = if *rolled_back { "  behind its own past" } else { "" };
         output.line(
@@ -123,8 +123,8 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, C
                     "term": term.0,
                     "last_index": last.index.0,
                     "last_term": last.term.0,
-                    "reach_index": reach.index.0,
-                    "reach_term": reach.term.0,
+                    "reach_index": reachability.index.0,
+                    "reach_term": reachability.term.0,
                     "committed": remnant.committed.0,
                     "lost_tail": remnant.lost_tail.map(|lost| lost.index.0),
                     "rolled_back": rolled_back,
@@ -149,7 +149,8 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, C
 
 /// Returns false if the node was recovered before.
 async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut Output) -> Result<bool, CommandError> {
-    let failed = |error: anyhow::Error| CommandError::failed(format_args!("recovering {}", path.display()), error.as_ref());
+    let failed =
+        |error: anyhow::Error| CommandError::failed(format_args!("recovering {}", path.display()), error.as_ref());
     let mut names = MemberNames::default();
     if lost.iter().any(|member| matches!(member, IdOrName::Name(_))) {
         let DataDirSurvey { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
@@ -282,16 +283,16 @@ fn unreadable(path: &Path, error: &anyhow::Error) -> CommandError {
     CommandError::failed(format_args!("looking into {}", path.display()), error.as_ref())
 }
 
-async fn name_later_state(path: &Path, reach: Position, output: &Output) {
-    match further_checkpoint(path, reach).await {
+async fn name_later_state(path: &Path, reachability: Position, output: &Output) {
+    match further_checkpoint(path, reachability).await {
         Ok(None) => {}
-        Ok(Some((state, folder))) => output.warn(format_args!(
+        Ok(Some((state, dir))) => output.warn(format_args!(
             "the bucket has a later state: it reaches entry {}, and {} only entry {}. To keep the later writes, use \
              `{}` instead of this node",
             state.position.index,
             path.display(),
-            reach.index,
-            ShellCommand::new("blockraft backup restore").operand(folder).option("--id", &state.id).option("--data", "NEW").flag("--take-over").flag("--with-tokens")
+            reachability.index,
+            ShellCommand::new("blockraft backup restore").operand(dir).option("--id", &state.id).option("--data", "NEW").flag("--take-over").flag("--with-tokens")
         )),
         Err(error) => output.warn(format_args!(
             "if the cluster has a bucket, look for a later state with `blockraft backup ls TARGET --points`; the search \

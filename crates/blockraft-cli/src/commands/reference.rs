@@ -5,22 +5,22 @@ mod rollback;
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, ReferenceTarget, Reserved};
 use blockraft_client::{Client, Consistency, DagError, Import, Reference, ReferenceChange, ReferenceVersion};
 use blockraft_files::dag::path::ContentPath;
 use blockraft_http::{is_symbolic_link, redirects_warnings};
-use blockraft_input::shell::ShellCommand;
 use blockraft_input::escape::escaped;
+use blockraft_input::shell::ShellCommand;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use crate::block_counter::BlockCounter;
 use crate::commands::pin::{NAME_BYTES_MAX, failure, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
-use crate::exit::{Exit, CommandError, causes, of_graph};
-use crate::output::{OutputFormat, Output};
+use crate::exit::{CommandError, Exit, causes, of_dag};
+use crate::output::{Output, OutputFormat};
 use crate::removals::PinRemovals;
 use crate::span::utc;
-use crate::block_counter::BlockCounter;
 use crate::value_parsers;
 use crate::versions::{self, StagingPin};
 
@@ -243,7 +243,12 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Co
 }
 
 /// Moves a reference back to a tenant's version, and returns the CID before. `None` if `cid` is no such version.
-async fn roll_back(client: &Client, name: &str, expected: &ExpectedCid, cid: &Cid) -> Result<Option<Cid>, CommandError> {
+async fn roll_back(
+    client: &Client,
+    name: &str,
+    expected: &ExpectedCid,
+    cid: &Cid,
+) -> Result<Option<Cid>, CommandError> {
     let expected = match expected {
         ExpectedCid::Anything => None,
         ExpectedCid::Exactly(Some(expected)) => Some(expected),
@@ -268,7 +273,7 @@ async fn pin_and_move(
     let pin = pins.add(cid, &options);
     BlockCounter::new(output.format()).of_pin(client, cid, pin).await.map_err(|error| CommandError {
         message: format!("{} wasn't set: pinning {cid}: {}", escaped(name), causes(&error)),
-        hint: (of_graph(&error) == Exit::Absent)
+        hint: (of_dag(&error) == Exit::Absent)
             .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),
         ..failure(&error)
     })?;
@@ -458,7 +463,7 @@ async fn differs(client: &Client, name: &str) -> Result<CommandError, CommandErr
 }
 
 fn failed(name: &str, error: &DagError) -> CommandError {
-    let hint = (of_graph(error) == Exit::Unknown)
+    let hint = (of_dag(error) == Exit::Unknown)
         .then(|| format!("`{}` shows whether it changed", ShellCommand::new("blockraft ref get").operand(name)));
     CommandError { message: format!("{}: {}", escaped(name), causes(error)), hint, ..failure(error) }
 }

@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 use blockraft_client::{ClientConfig, MemberAddress};
 use blockraft_input::value;
 use blockraft_server::address;
+use blockraft_server::address_file::{self, MemberAddresses};
 use blockraft_server::data_dir::{DataDir, DataDirError};
 use blockraft_server::recover::survey;
-use blockraft_server::address_file::{self, MemberAddresses};
 use blockraft_transport::PeerAddress;
 use blockraft_types::NodeId;
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::listen_setting;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -55,7 +55,8 @@ pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<
         }
     }
     for (path, config) in client.iter().zip(clients) {
-        let mut members: MemberAddresses = config.members.iter().map(|known| (known.node, known.address.clone())).collect();
+        let mut members: MemberAddresses =
+            config.members.iter().map(|known| (known.node, known.address.clone())).collect();
         members.extend(moved.clone());
         let members: Vec<_> = members.into_iter().map(|(node, address)| MemberAddress { node, address }).collect();
         config
@@ -100,10 +101,12 @@ fn check(path: &Path, moved: &MemberAddresses) -> Result<DataDir, CommandError> 
     let identity = open()?.identity.clone();
     // Without a readable log, or before the node's first run, only the cluster's first members are known.
     let members = survey(path).map_or(identity.genesis(), |survey| survey.remnant.membership().clone());
-    if let Some(stranger) = moved.keys().find(|node| **node != identity.node && members.incarnation(**node).is_none()) {
+    if let Some(unknown_node) =
+        moved.keys().find(|node| **node != identity.node && members.incarnation(**node).is_none())
+    {
         let known: Vec<_> = members.members().map(|(node, _)| node.to_string()).collect();
         let message = format!(
-            "nothing was changed: node {stranger} is no member that {} knows; it knows {}",
+            "nothing was changed: node {unknown_node} is no member that {} knows; it knows {}",
             path.display(),
             known.join(", ")
         );

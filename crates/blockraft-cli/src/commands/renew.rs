@@ -13,11 +13,11 @@ use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::member_name::IdOrName;
 use crate::output::Output;
-use crate::value_parsers;
 use crate::validity;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
@@ -52,7 +52,7 @@ pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Resu
     let named = arguments.connection.id_if_given(arguments.member.as_ref()).await?;
     let (node, validity) = match (named, &arguments.out, &arguments.data, &arguments.token) {
         (None, None, Some(data), None) => CaDirectory::open(&arguments.ca)
-            .and_then(|folder| folder.renew_node(data))
+            .and_then(|dir| dir.renew_node(data))
             .map_err(|error| CommandError::certificate(&error))?,
         (None, None, Some(data), Some(path)) => RenewalToken::read(path)
             .and_then(|token| token.renew(data))
@@ -76,15 +76,16 @@ pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Resu
 }
 
 async fn write_token(arguments: &RenewArguments, node: NodeId, out: &Path) -> Result<Validity, CommandError> {
-    let folder = CaDirectory::open(&arguments.ca).map_err(|error| CommandError::certificate(&error))?;
-    let at_birth = folder.birth.members.iter().find(|member| member.node == node).map(|member| member.incarnation);
+    let dir = CaDirectory::open(&arguments.ca).map_err(|error| CommandError::certificate(&error))?;
+    let at_birth =
+        dir.bootstrap_record.members.iter().find(|member| member.node == node).map(|member| member.incarnation);
     let incarnation = match arguments.incarnation.or(at_birth) {
         Some(incarnation) => incarnation,
-        None => ask_incarnation(&arguments.connection, &folder, node).await.map_err(|failure| {
+        None => ask_incarnation(&arguments.connection, &dir, node).await.map_err(|failure| {
             failure.hint(format!("use --incarnation to name the first incarnation in node.toml of node {node}"))
         })?,
     };
-    let issued = RenewalToken::issue(&folder, node, incarnation, Duration::from_secs(arguments.valid * 3_600));
+    let issued = RenewalToken::issue(&dir, node, incarnation, Duration::from_secs(arguments.valid * 3_600));
     let (token, validity) = issued.map_err(|error| CommandError::certificate(&error))?;
     write_secret(out, token.to_text().as_bytes())
         .map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
@@ -94,14 +95,14 @@ async fn write_token(arguments: &RenewArguments, node: NodeId, out: &Path) -> Re
 /// Asks the member itself, since the authority's folder knows only the first members.
 async fn ask_incarnation(
     connection: &ConnectionArguments,
-    folder: &CaDirectory,
+    dir: &CaDirectory,
     node: NodeId,
 ) -> Result<Incarnation, CommandError> {
     let client = connection.connect().await?;
-    let answers = client.status_all().await;
+    let responses = client.status_all().await;
     client.close().await;
-    let mut statuses = answers.into_iter().filter_map(|(_, status)| status.ok());
-    let found = statuses.find(|status| status.node == node && status.cluster == folder.birth.cluster);
+    let mut statuses = responses.into_iter().filter_map(|(_, status)| status.ok());
+    let found = statuses.find(|status| status.node == node && status.cluster == dir.bootstrap_record.cluster);
     let message = format!("node {node} doesn't answer, or is no member of the authority's cluster");
     found.map(|status| status.incarnation).ok_or(CommandError::new(Exit::Failed, message))
 }

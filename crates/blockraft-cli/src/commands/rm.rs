@@ -9,8 +9,8 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{Exit, CommandError, causes, of_unavailable};
-use crate::output::{OutputFormat, Output};
+use crate::exit::{CommandError, Exit, causes, of_unavailable};
+use crate::output::{Output, OutputFormat};
 use crate::reachability::Reachability;
 use crate::versions::remark_on_keeper;
 
@@ -30,8 +30,8 @@ pub(crate) struct RmArguments {
 pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let asked = &client;
-    let reach = Reachability::default();
-    let deleting = reach.while_there(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
+    let reachability = Reachability::default();
+    let deleting = reachability.while_there(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
     let mut deleting = std::pin::pin!(deleting.buffered(DELETES_AHEAD));
     let (mut exit, mut held) = (Exit::Done, None);
     let mut was_postponed = false;
@@ -42,7 +42,7 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
             Err(error) => {
                 output.note_cause(&error);
                 if let DeleteError::Unavailable(unavailable) = &error {
-                    was_postponed |= unavailable.members.iter().any(|member| may_wait_for_pin(&member.trouble));
+                    was_postponed |= unavailable.members.iter().any(|member| may_wait_for_pin(&member.failure));
                 }
                 let ended = match &error {
                     DeleteError::Unknown { .. } => Exit::Unknown,
@@ -58,7 +58,7 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
             }
         };
         held = held.or((word == "held").then_some(cid));
-        reach.heard(ended);
+        reachability.heard(ended);
         exit = exit.max(ended);
         if let Some(error) = &error {
             output.complain(format_args!("deleting {cid}: {error}"));
@@ -84,14 +84,14 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
              state of each pin",
         );
     }
-    reach.report(arguments.cids.len(), output);
+    reachability.report(arguments.cids.len(), output);
     client.close().await;
     Ok(exit)
 }
 
 /// A node reports the wait for an incomplete pin as an overload, since the protocol has no refusal for it.
-const fn may_wait_for_pin(trouble: &MemberFailureKind) -> bool {
-    matches!(trouble, MemberFailureKind::Refused(Refusal::RetryLater { reason: RetryLaterReason::Overloaded }))
+const fn may_wait_for_pin(failure_kind: &MemberFailureKind) -> bool {
+    matches!(failure_kind, MemberFailureKind::Refused(Refusal::RetryLater { reason: RetryLaterReason::Overloaded }))
 }
 
 /// How many deletes run at once.

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, InspectError};
-use blockraft_input::shell::ShellCommand;
 use blockraft_input::escape::escaped;
+use blockraft_input::shell::ShellCommand;
 use blockraft_types::NodeId;
 use clap::Args;
 use futures::future::join_all;
@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use crate::commands::bucket::report;
 use crate::commands::status::responses::of_node;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::progress::TransferProgress;
 
@@ -70,8 +70,12 @@ pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Resul
         print_losses(&losses, members.len(), output)?;
     }
     client.close().await;
-    let is_sound = passes.iter().all(|pass| pass.unrepairable == 0 && pass.error.is_none());
-    Ok(if is_sound && catalogs.as_ref().is_none_or(CatalogComparisonResult::is_sound) { Exit::Done } else { Exit::Failed })
+    let is_intact = passes.iter().all(|pass| pass.unrepairable == 0 && pass.error.is_none());
+    Ok(if is_intact && catalogs.as_ref().is_none_or(CatalogComparisonResult::is_intact) {
+        Exit::Done
+    } else {
+        Exit::Failed
+    })
 }
 
 /// The sums of one member.
@@ -110,7 +114,12 @@ async fn pass(client: &Client, node: NodeId, progress: &TransferProgress, losses
     }
 }
 
-fn print_pass(node: NodeId, pass: &ScrubTotals, catalogs: Option<&CatalogComparisonResult>, output: &mut Output) -> Result<(), CommandError> {
+fn print_pass(
+    node: NodeId,
+    pass: &ScrubTotals,
+    catalogs: Option<&CatalogComparisonResult>,
+    output: &mut Output,
+) -> Result<(), CommandError> {
     let ScrubTotals { checked, repaired, unrepairable, error } = pass;
     let error = error.as_ref().map(ToString::to_string);
     let end = error.as_ref().map_or_else(String::new, |error| format!("; not finished: {}", escaped(error)));
@@ -136,15 +145,15 @@ async fn remark_on_bucket(client: &Client, node: NodeId, output: &mut Output) {
             ShellCommand::new("blockraft backup verify").operand(&bucket.folder)
         ));
     }
-    report::troubles(&bucket).iter().for_each(|trouble| output.remark(trouble));
+    report::problems(&bucket).iter().for_each(|problem| output.remark(problem));
 }
 
 fn print_losses(losses: &LostBlocks, members: usize, output: &mut Output) -> Result<(), CommandError> {
     for (name, loss) in &losses.blocks {
         let (cid, is_lost) = (Cid::v1(Codec::RAW, *name).to_string(), loss.nodes.len() == members);
         let nodes: Vec<_> = loss.nodes.iter().map(|node| format!("node {node}")).collect();
-        let place = if is_lost { "any member".to_owned() } else { nodes.join(", ") };
-        let mut lines = vec![format!("{cid}  no good copy at {place}")];
+        let location = if is_lost { "any member".to_owned() } else { nodes.join(", ") };
+        let mut lines = vec![format!("{cid}  no good copy at {location}")];
         let pin = |(root, name): &(String, String)| format!("  pin {root}  {}", escaped(name)).trim_end().to_owned();
         lines.extend(loss.pins.iter().map(pin));
         lines.extend(loss.references.iter().map(|name| format!("  reference {}", escaped(name))));
@@ -164,13 +173,13 @@ fn print_losses(losses: &LostBlocks, members: usize, output: &mut Output) -> Res
         output.warn(format_args!("only the first {LISTED_MAX} blocks are listed; repair these, and scrub again"));
     }
     if losses.blocks.values().any(|loss| loss.denylist.is_none()) {
-        output.remark(CURE);
+        output.remark(ADVICE);
     }
     if losses.blocks.values().any(|loss| loss.denylist.is_some()) {
         output.remark(DENYLIST_ADVICE);
     }
-    if losses.affect_folders() {
-        output.remark(FOLDERS_CURE);
+    if losses.affect_mfs() {
+        output.remark(MFS_ADVICE);
     }
     Ok(())
 }
@@ -179,7 +188,7 @@ fn print_losses(losses: &LostBlocks, members: usize, output: &mut Output) -> Res
 const RETRIES_MAX: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-const CURE: &str = "Start the members that are down, and free up space on full disks: repairs then continue automatically. If no \
+const ADVICE: &str = "Start the members that are down, and free up space on full disks: repairs then continue automatically. If no \
     member has a good copy, store the data again with `blockraft add`, `import` or `put`. To abandon a block, \
     remove its pins and references, then use `blockraft rm CID`. That also unpins the intact files of those pins, so pin \
     them first with `blockraft pin add ROOT/PATH`.";
@@ -188,7 +197,7 @@ const DENYLIST_ADVICE: &str = "A denylist is affected. If no member has a good c
     `blockraft config set KEY FILE`. Members keep its text in their data directory, in `cluster-denylist` or \
     `cluster-denylist-NAME`. Add the appended rules that `blockraft config get KEY` shows.";
 
-const FOLDERS_CURE: &str = "MFS is affected. Remove the file with `ipfs files rm`. If that fails, replace the MFS root with \
+const MFS_ADVICE: &str = "MFS is affected. Remove the file with `ipfs files rm`. If that fails, replace the MFS root with \
     `blockraft files chroot --confirm [CID]`; without a CID, MFS is reset to an empty directory.";
 
 const AFTER_HELP: &str = "\

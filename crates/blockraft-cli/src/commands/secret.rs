@@ -8,7 +8,7 @@ use blockraft_transport_quic::pki::files::write_secret;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::{key_file, value_parsers};
 

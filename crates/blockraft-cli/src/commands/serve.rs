@@ -9,8 +9,8 @@ use blockraft_cli::serve::{self, Removed, ServeOptions, StartedNode, WhenMissing
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::size;
 use blockraft_server::address;
-use blockraft_server::data_dir::{DataDir, is_empty_folder};
-use blockraft_server::internal::cure_for;
+use blockraft_server::data_dir::{DataDir, is_empty_directory};
+use blockraft_server::internal::advice_for;
 use blockraft_server::node::swarm::SwarmStatus;
 use blockraft_server::recover::data_dir_in;
 use blockraft_server::{ClusterPlan, ClusterSecret, ErrorKind, Server, ServerBuilder};
@@ -18,7 +18,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::interrupt::{terminate_at_end_of_input, terminate_at_hang_up};
 use crate::output::Output;
 use crate::panics;
@@ -89,15 +89,17 @@ impl StartOptions {
         let plan = plan(arguments)?;
         let (data_dir, missing) = match arguments.data_dir.clone() {
             // A second start with --new must not hide that the first directory is gone, so --new never serves an old one.
-            Some(data_dir) if arguments.new && data_dir.symlink_metadata().is_ok() && !is_empty_folder(&data_dir) => {
+            Some(data_dir)
+                if arguments.new && data_dir.symlink_metadata().is_ok() && !is_empty_directory(&data_dir) =>
+            {
                 let message = format!("{} exists already; nothing was changed", data_dir.display());
                 return Err(CommandError::new(Exit::Failed, message).hint(SERVE_AGAIN));
             }
-            Some(data_dir) if arguments.new => (data_dir, WhenMissing::FormLoneNode),
+            Some(data_dir) if arguments.new => (data_dir, WhenMissing::InitSingleNode),
             Some(data_dir) => (data_dir, WhenMissing::Refuse),
             // An empty folder may be a mount point without its disk.
-            None if is_empty_folder(DEFAULT_DIR.as_ref()) => (DEFAULT_DIR.into(), WhenMissing::Refuse),
-            None => (DEFAULT_DIR.into(), WhenMissing::FormLoneNode),
+            None if is_empty_directory(DEFAULT_DIR.as_ref()) => (DEFAULT_DIR.into(), WhenMissing::Refuse),
+            None => (DEFAULT_DIR.into(), WhenMissing::InitSingleNode),
         };
         let options = ServeOptions {
             data_dir,
@@ -144,7 +146,11 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
     let failed = |error: anyhow::Error| {
         let failure = CommandError::failed(attempt, error.as_ref());
         if error.is::<Removed>() {
-            return CommandError { exit: Exit::Removed, hint: has_plan.then(|| EMPTY_THE_VOLUME.to_owned()), ..failure };
+            return CommandError {
+                exit: Exit::Removed,
+                hint: has_plan.then(|| EMPTY_THE_VOLUME.to_owned()),
+                ..failure
+            };
         }
         if serve::is_rolled_back(&error) {
             return CommandError { exit: Exit::RolledBack, ..failure }.hint(if has_plan {
@@ -153,15 +159,15 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
                 REPLACE
             });
         }
-        let cure = cure_for(&error).map(|cure| fitted(cure, has_plan));
+        let advice = advice_for(&error).map(|advice| fitted(advice, has_plan));
         if serve::is_missing(&error) {
-            return failure.hint(cure.or_else(|| node_on_volume(&data_dir)).unwrap_or_else(|| FORM.to_owned()));
+            return failure.hint(advice.or_else(|| node_on_volume(&data_dir)).unwrap_or_else(|| FORM.to_owned()));
         }
         if serve::is_irrecoverable(&error) {
             return failure.hint(FORCED_RECOVERY);
         }
-        match cure {
-            Some(cure) => failure.hint(cure),
+        match advice {
+            Some(advice) => failure.hint(advice),
             None => failure,
         }
     };
@@ -183,9 +189,9 @@ fn node_on_volume(data_dir: &Path) -> Option<String> {
 }
 
 /// The advice for this kind of member: one that starts with a secret is replaced by an admission.
-fn fitted(cure: &str, has_plan: bool) -> String {
+fn fitted(advice: &str, has_plan: bool) -> String {
     let admit = "empty the volume except for your settings files, start the member and run `blockraft members admit`";
-    if has_plan { cure.replace("use `blockraft members replace`", admit) } else { cure.to_owned() }
+    if has_plan { advice.replace("use `blockraft members replace`", admit) } else { advice.to_owned() }
 }
 
 /// Runs the node, and starts it again after it has stopped for a rebuild of its catalog.

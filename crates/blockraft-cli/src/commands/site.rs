@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::commands::cluster_config::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 
 #[derive(Debug, Subcommand)]

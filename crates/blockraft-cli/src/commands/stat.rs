@@ -7,8 +7,8 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{Exit, CommandError, causes, of_unavailable};
-use crate::output::{OutputFormat, Output};
+use crate::exit::{CommandError, Exit, causes, of_unavailable};
+use crate::output::{Output, OutputFormat};
 use crate::reachability::Reachability;
 
 /// Say how long blocks are.
@@ -33,8 +33,8 @@ pub(super) struct StatResult<'a> {
 
 pub(crate) async fn run(arguments: StatArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
-    let exit = look(&client, &arguments.cids, arguments.consistency.get(), output, |looked, output| {
-        let StatResult { cid, length, error } = looked;
+    let exit = look(&client, &arguments.cids, arguments.consistency.get(), output, |stat_result, output| {
+        let StatResult { cid, length, error } = stat_result;
         let text = length.map_or("absent".to_owned(), |length| length.to_string());
         output.line(format_args!("{cid}  {text}"), || {
             let present = error.is_none().then_some(length.is_some());
@@ -54,8 +54,8 @@ pub(super) async fn look(
     output: &mut Output,
     mut print: impl FnMut(StatResult<'_>, &mut Output) -> Result<(), CommandError>,
 ) -> Result<Exit, CommandError> {
-    let reach = Reachability::default();
-    let looking = reach.while_there(cids).map(|cid| async move { (cid, client.stat(cid, consistency).await) });
+    let reachability = Reachability::default();
+    let looking = reachability.while_there(cids).map(|cid| async move { (cid, client.stat(cid, consistency).await) });
     let mut looking = std::pin::pin!(looking.buffered(LOOKS_AHEAD));
     let mut exit = Exit::Done;
     while let Some((cid, found)) = looking.next().await {
@@ -68,7 +68,7 @@ pub(super) async fn look(
             }
             Err(error) => (Exit::Failed, None, Some(causes(&error))),
         };
-        reach.heard(ended);
+        reachability.heard(ended);
         exit = exit.max(ended);
         if let Some(error) = &error {
             output.complain(format_args!("looking for {cid}: {error}"));
@@ -78,7 +78,7 @@ pub(super) async fn look(
         }
         print(StatResult { cid, length, error }, output)?;
     }
-    reach.report(cids.len(), output);
+    reachability.report(cids.len(), output);
     Ok(exit)
 }
 

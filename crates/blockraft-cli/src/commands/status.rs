@@ -10,7 +10,7 @@ use std::time::UNIX_EPOCH;
 use blockraft_client::unavailable::{MemberFailure, MemberFailureKind};
 use blockraft_client::{MemberAddress, NodeHealth, NodeStatus, PutTimes, StatusError};
 use blockraft_protocol::client::{Connection, GroupStatus, QuorumReserve};
-use blockraft_protocol::health::{NodeNames, ClusterObservations, HealthState, HealthVerdict, catalog_fault, catch_up};
+use blockraft_protocol::health::{ClusterObservations, HealthState, HealthVerdict, NodeNames, catalog_fault, catch_up};
 use blockraft_server::certificates::WARNING_DAYS;
 use blockraft_types::{LogIndex, LostTail, NodeId};
 use clap::Args;
@@ -22,13 +22,13 @@ use self::wait::until_ready;
 use crate::commands::bucket::report;
 use crate::commands::pin::expiry;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
-use crate::output::{OutputFormat, Output};
+use crate::exit::{CommandError, Exit};
+use crate::output::{Output, OutputFormat};
 use crate::size;
 use crate::span;
 use crate::stage_times;
-use crate::value_parsers;
 use crate::validity;
+use crate::value_parsers;
 
 /// Show whether the cluster is healthy, and the state of each node.
 #[derive(Debug, Args)]
@@ -45,12 +45,20 @@ pub(crate) struct StatusArguments {
 }
 
 pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, CommandError> {
-    let (heard, lack) = match arguments.wait {
+    let (statuses, unmet_condition) = match arguments.wait {
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds), arguments.check).await?,
         None => (ask(&arguments.connection).await?, None),
     };
-    let StatusResponses { backup_lacks_keys, nodes, certificate_days, put_times, seen, differences, is_expiry_paused, recorded } =
-        heard;
+    let StatusResponses {
+        backup_lacks_keys,
+        nodes,
+        certificate_days,
+        put_times,
+        seen,
+        differences,
+        is_expiry_paused,
+        recorded,
+    } = statuses;
     let names = arguments.connection.names_from(&nodes, &recorded).await?.unique();
     let mut verdict = HealthVerdict::of(&seen).with_names(names.clone());
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
@@ -68,7 +76,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
             print_table(&nodes, &names, &seen, commit_max, output)?;
             if let Some(bucket) = seen.bucket() {
                 output.line(report::summary(bucket), || Value::Null)?;
-                report::troubles(bucket).iter().for_each(|trouble| output.remark(trouble));
+                report::problems(bucket).iter().for_each(|problem| output.remark(problem));
             }
         }
         OutputFormat::Json => {
@@ -122,8 +130,8 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
             validity::in_words(days)
         ));
     }
-    if let Some(lack) = &lack {
-        output.remark(format_args!("not ready: {lack}"));
+    if let Some(unmet_condition) = &unmet_condition {
+        output.remark(format_args!("not ready: {unmet_condition}"));
     }
     differences.iter().for_each(|difference| output.remark(difference));
     if is_expiry_paused {
@@ -133,7 +141,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         output.warn(BACKUP_LACKS_KEYS);
     }
     catalog_fault.iter().for_each(|fault| output.remark(fault));
-    Ok(match lack {
+    Ok(match unmet_condition {
         _ if !reached => Exit::Unreachable,
         _ if arguments.check => match verdict.state {
             HealthState::Healthy => Exit::Done,
@@ -147,7 +155,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
 }
 
 const fn refuses_key((_, status): &QueriedMember) -> bool {
-    matches!(status, Err(StatusError::Unreachable(MemberFailure { trouble: MemberFailureKind::LostKey, .. })))
+    matches!(status, Err(StatusError::Unreachable(MemberFailure { failure: MemberFailureKind::LostKey, .. })))
 }
 
 fn print_table(
@@ -190,7 +198,7 @@ fn print_table(
         let node = names.label(member.node);
         match status {
             Err(StatusError::Unreachable(unreachable)) => {
-                output.remark(format_args!("{node}: {}", unreachable.trouble));
+                output.remark(format_args!("{node}: {}", unreachable.failure));
             }
             Err(_) => {}
             Ok(status) => {

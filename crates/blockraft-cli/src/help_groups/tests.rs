@@ -1,7 +1,7 @@
 use clap::{Command, CommandFactory};
 
 use super::GROUPS;
-use crate::cli::{Invocation, Cli};
+use crate::cli::{Cli, Invocation};
 
 fn not_in_one_group(program: &Command) -> Vec<&str> {
     let count = |name: &str| GROUPS.iter().flat_map(|(_, names)| *names).filter(|known| **known == name).count();

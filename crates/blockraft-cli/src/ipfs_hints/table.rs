@@ -134,8 +134,8 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("key ls", "-l", KEY_LIST),
     ("key rename", "--force -f", "no command overwrites a key; first run `blockraft key rm NAME`"),
     ("key rm", "-l", KEY_LIST),
-    ("ls", SURPLUS, FOLDER),
-    ("ls", "--headers --long -l --resolve-type --size --stream -s", FOLDER),
+    ("ls", SURPLUS, DIRECTORY),
+    ("ls", "--headers --long -l --resolve-type --size --stream -s", DIRECTORY),
     (
         "name publish",
         "--allow-delegated --resolve --v1compat",
@@ -181,7 +181,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
 /// Stands in [`OPTIONS`] for a surplus argument that is no option.
 pub(super) const SURPLUS: &str = "ARGUMENT";
 
-const FOLDER: &str = "`blockraft files CID` lists a directory; `blockraft ls` lists all blocks";
+const DIRECTORY: &str = "`blockraft files CID` lists a directory; `blockraft ls` lists all blocks";
 const NO_FILESTORE: &str = "there is no filestore: `blockraft add FILE` copies the bytes to every member";
 const KEY_FORMAT: &str =
     "an import detects format and type, and an export has the default format; leave the option out";

@@ -2,14 +2,14 @@ use clap::error::ErrorKind;
 use clap::{Command, CommandFactory};
 
 use super::table::{COMMANDS, OPTIONS, SURPLUS};
-use crate::cli::{Invocation, Cli};
+use crate::cli::{Cli, Invocation};
 
 fn refusal(line: &str) -> Option<clap::Error> {
     let words: Vec<_> = line.split_whitespace().map(|word| word.replace("CID", "bafkqaaa").into()).collect();
     Invocation::parse(&words).err().filter(clap::Error::use_stderr)
 }
 
-fn answer(typed: &str) -> String {
+fn hint_for(typed: &str) -> String {
     refusal(&format!("blockraft {typed}")).map(|error| error.to_string()).unwrap_or_default()
 }
 
@@ -18,8 +18,8 @@ fn all_advice() -> impl Iterator<Item = &'static str> {
 }
 
 fn gets_advice(typed: &str) -> bool {
-    let answer = answer(typed);
-    all_advice().any(|advice| answer.contains(advice))
+    let response = hint_for(typed);
+    all_advice().any(|advice| response.contains(advice))
 }
 
 fn is_ours(command: &str) -> bool {
@@ -67,13 +67,13 @@ fn every_named_counterpart_parses() {
 fn every_row_is_reached_and_hides_no_command_of_ours() {
     for (commands, advice) in COMMANDS {
         for command in commands.split(", ") {
-            assert!(!is_ours(command) && answer(command).contains(advice), "{command}: {}", answer(command));
+            assert!(!is_ours(command) && hint_for(command).contains(advice), "{command}: {}", hint_for(command));
         }
     }
     for (command, options, advice) in OPTIONS {
         for option in options.split(' ') {
             let typed = format!("{command} {}", option.replace(SURPLUS, "CID CID"));
-            assert!(answer(&typed).contains(advice), "{typed}: {}", answer(&typed));
+            assert!(hint_for(&typed).contains(advice), "{typed}: {}", hint_for(&typed));
         }
     }
 }
@@ -95,14 +95,14 @@ fn every_command_and_option_of_kubo_is_known_or_gets_advice() {
 }
 
 #[test]
-fn other_mistakes_keep_their_errors() {
+fn other_invalid_commands_keep_their_errors() {
     for (typed, said) in [
         ("statsu", "status"),
         ("add daemon --hiden", "--hidden"),
         ("ls --limit x", "invalid value"),
         ("files x", "not a CID"),
     ] {
-        assert!(answer(typed).contains(said) && !gets_advice(typed), "{typed}: {}", answer(typed));
+        assert!(hint_for(typed).contains(said) && !gets_advice(typed), "{typed}: {}", hint_for(typed));
     }
-    assert_eq!(answer("add -- --pin"), "");
+    assert_eq!(hint_for("add -- --pin"), "");
 }

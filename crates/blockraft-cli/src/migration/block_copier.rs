@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::commands::pin::{failure, open_import};
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::file_failure::file_failure;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::progress::TransferProgress;
 
 /// Blocks on their way into the cluster.
@@ -67,7 +67,10 @@ impl<'a> BlockCopier<'a> {
     }
 
     /// Keeps the blocks that `work` puts or finds from collection until its end.
-    pub(crate) async fn during_import<T>(&self, work: impl Future<Output = Result<T, CommandError>>) -> Result<T, CommandError> {
+    pub(crate) async fn during_import<T>(
+        &self,
+        work: impl Future<Output = Result<T, CommandError>>,
+    ) -> Result<T, CommandError> {
         let import = match self.effect {
             RunMode::Move => Some(open_import(self.client).await.map_err(|error| failure(&error))?),
             RunMode::DryRun => None,
@@ -125,8 +128,8 @@ impl<'a> BlockCopier<'a> {
 
     fn leave_out_for(&self, cause: SkipReason, name: Multihash, told: &dyn Display, reason: impl Display) {
         if self.left_out.lock().insert(name, cause).is_none() {
-            let fate = self.effect.choose("was left out", "would be left out");
-            self.progress.suspend(|| self.output.complain(format_args!("{told} {fate}: {reason}")));
+            let outcome_text = self.effect.choose("was left out", "would be left out");
+            self.progress.suspend(|| self.output.complain(format_args!("{told} {outcome_text}: {reason}")));
         }
     }
 
@@ -148,7 +151,7 @@ impl<'a> BlockCopier<'a> {
     }
 
     /// Why a DAG without this block has no pin.
-    pub(crate) fn lack(&self, cid: &Cid) -> String {
+    pub(crate) fn missing_reason(&self, cid: &Cid) -> String {
         match cid.multihash().and_then(|name| self.left_out.lock().get(name).copied()) {
             Some(SkipReason::Denied) => format!("Kubo's denylist blocks {cid}"),
             Some(SkipReason::Other) => format!("block {cid} can't be copied; see the earlier error for that block"),

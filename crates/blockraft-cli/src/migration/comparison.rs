@@ -15,7 +15,7 @@ use crate::exit::CommandError;
 use crate::migration::block_copier::{BlockCopier, RunMode};
 use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
 use crate::migration::pin_list::PinList;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 
 /// What the cluster has for a requested pin.
 #[derive(Clone, Copy, Debug, Default)]
@@ -38,21 +38,21 @@ pub(crate) struct DifferenceCounts {
 
 /// Reports the differences. A dry run leaves out those that the migration would remove.
 pub(crate) async fn compare(
-    carrier: &BlockCopier<'_>,
+    copier: &BlockCopier<'_>,
     pins: &mut PinList,
     output: &Output,
 ) -> Result<DifferenceCounts, CommandError> {
-    let mut differences = check_cluster(carrier, pins, output).await?;
-    if carrier.effect == RunMode::Move {
-        let (equal, lacking) = check_source(carrier.client, pins, output).await?;
-        let cure = match lacking {
+    let mut differences = check_cluster(copier, pins, output).await?;
+    if copier.effect == RunMode::Move {
+        let (equal, lacking) = check_source(copier.client, pins, output).await?;
+        let remedy = match lacking {
             0 => "",
-            _ if carrier.has_denied_blocks() => {
+            _ if copier.has_denied_blocks() => {
                 "; keep the source. Denied content fails until you remove its pin or its denylist rule there"
             }
             _ => "; keep the source, and repeat the command",
         };
-        output.remark(format_args!("Compared both sides: the cluster has {equal} of {} pins{cure}", equal + lacking));
+        output.remark(format_args!("Compared both sides: the cluster has {equal} of {} pins{remedy}", equal + lacking));
         differences.lacking = lacking;
     }
     for (count, what, advice) in [
@@ -68,7 +68,11 @@ pub(crate) async fn compare(
 }
 
 /// Looks up each pin of the cluster in the source.
-async fn check_cluster(carrier: &BlockCopier<'_>, pins: &mut PinList, output: &Output) -> Result<DifferenceCounts, CommandError> {
+async fn check_cluster(
+    copier: &BlockCopier<'_>,
+    pins: &mut PinList,
+    output: &Output,
+) -> Result<DifferenceCounts, CommandError> {
     let hasher = RandomState::new();
     let key = |root: &Cid, extent: PinExtent, name: &str| pin_key(&hasher, root, extent, name);
     let mut expiries = Vec::new();
@@ -84,14 +88,14 @@ async fn check_cluster(carrier: &BlockCopier<'_>, pins: &mut PinList, output: &O
 
     let (mut found, mut search) = (DifferenceCounts::default(), PinSearch::default());
     loop {
-        let page = carrier.client.pin_set().search(&search).await.map_err(|error| failure(&error))?;
+        let page = copier.client.pin_set().search(&search).await.map_err(|error| failure(&error))?;
         for pin in page.pins.iter().filter(|pin| pin.reference.is_none()) {
-            let place = expiries.binary_search_by_key(&key(&pin.cid, pin.extent, &pin.name), |(key, _)| *key);
+            let index = expiries.binary_search_by_key(&key(&pin.cid, pin.extent, &pin.name), |(key, _)| *key);
             let ours = pin.expires.unwrap_or(NEVER);
-            let (count, difference) = match place.ok().and_then(|place| expiries.get(place)) {
+            let (count, difference) = match index.ok().and_then(|index| expiries.get(index)) {
                 None => (&mut found.only_in_cluster, "is pinned only in the cluster"),
                 Some(&(_, theirs)) if theirs < ours => (&mut found.other_expiry, "expires earlier in the source"),
-                Some(&(_, theirs)) if ours < theirs && carrier.effect == RunMode::Move => {
+                Some(&(_, theirs)) if ours < theirs && copier.effect == RunMode::Move => {
                     (&mut found.other_expiry, "expires earlier in the cluster")
                 }
                 Some(_) => continue,
@@ -123,8 +127,8 @@ async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> R
     while let Some((pin, found)) = looks.try_next().await? {
         if found.has_nameless && found.is_equal && pin.line.is_some() {
             let direct = if pin.kind == ForeignPinKind::Direct { " --direct" } else { "" };
-            let cure = format!("`blockraft pin rm --nameless{direct}` removes that");
-            output.warn(format_args!("{} also has a pin without a name; {cure}", escaped(&pin.cid)));
+            let remedy = format!("`blockraft pin rm --nameless{direct}` removes that");
+            output.warn(format_args!("{} also has a pin without a name; {remedy}", escaped(&pin.cid)));
         }
         if pin.is_needless(now) {
             continue;

@@ -8,15 +8,15 @@ use blockraft_files::dag::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use tokio::sync::watch;
 
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::file_failure::file_failure;
 use crate::migration::block_copier::{BATCH, BlockCopier, RunMode};
-use crate::migration::sources::{FetchFailure, BlockSearch, KuboSources};
+use crate::migration::sources::{BlockSearch, FetchFailure, KuboSources};
 
 #[derive(Debug)]
 pub(crate) struct DagCopier<'a> {
     pub(crate) sources: KuboSources,
-    carrier: &'a BlockCopier<'a>,
+    copier: &'a BlockCopier<'a>,
     /// The blocks under way, at most [`CLAIMED_MAX`]. Pins that share a block take turns, so it is fetched once.
     claimed: watch::Sender<BTreeSet<Multihash>>,
 }
@@ -43,8 +43,8 @@ impl From<CommandError> for CopyError {
 }
 
 impl<'a> DagCopier<'a> {
-    pub(crate) fn new(sources: KuboSources, carrier: &'a BlockCopier<'a>) -> Self {
-        Self { sources, carrier, claimed: watch::Sender::default() }
+    pub(crate) fn new(sources: KuboSources, copier: &'a BlockCopier<'a>) -> Self {
+        Self { sources, copier, claimed: watch::Sender::default() }
     }
 
     /// Fetches absent blocks, and for a recursive pin those below them. Returns the first obstacle to a pin.
@@ -92,16 +92,21 @@ impl<'a> DagCopier<'a> {
         while !self.claimed.send_if_modified(take) && changes.changed().await.is_ok() {}
     }
 
-    async fn carry(&self, names: &[Multihash], batch: Vec<(Multihash, Cid)>, walk: &mut PinWalk<'_>) -> Result<(), CopyError> {
-        let looks_below = self.carrier.effect == RunMode::DryRun && walk.extent == PinExtent::Recursive;
+    async fn carry(
+        &self,
+        names: &[Multihash],
+        batch: Vec<(Multihash, Cid)>,
+        walk: &mut PinWalk<'_>,
+    ) -> Result<(), CopyError> {
+        let looks_below = self.copier.effect == RunMode::DryRun && walk.extent == PinExtent::Recursive;
         let mut absent = Vec::new();
-        for ((name, cid), is_present) in batch.into_iter().zip(self.carrier.has(names).await?) {
-            if self.carrier.is_left_out(&name) {
-                walk.obstacle.get_or_insert_with(|| self.carrier.lack(&cid));
+        for ((name, cid), is_present) in batch.into_iter().zip(self.copier.has(names).await?) {
+            if self.copier.is_left_out(&name) {
+                walk.obstacle.get_or_insert_with(|| self.copier.missing_reason(&cid));
             } else if !is_present {
                 absent.push((name, cid));
             } else if looks_below && cid.codec() != Codec::RAW {
-                let found = self.carrier.client.get(name, Consistency::Confirmed).await;
+                let found = self.copier.client.get(name, Consistency::Confirmed).await;
                 match found.map_err(|error| file_failure(format_args!("reading block {cid}"), &error))? {
                     Some(block) => walk.follow(&cid, block.bytes()),
                     None => absent.push((name, cid)),
@@ -110,20 +115,20 @@ impl<'a> DagCopier<'a> {
         }
         let (search, mut blocks) = (walk.search, Vec::new());
         let ask = |(name, cid): (Multihash, Cid)| async move { (self.sources.block(&cid, search).await, name, cid) };
-        let mut answers = stream::iter(absent).map(ask).buffer_unordered(REQUESTS_MAX);
-        while let Some((answer, name, cid)) = answers.next().await {
-            match answer {
+        let mut responses = stream::iter(absent).map(ask).buffer_unordered(REQUESTS_MAX);
+        while let Some((response, name, cid)) = responses.next().await {
+            match response {
                 Ok(block) => {
                     walk.follow(&cid, block.bytes());
                     blocks.push(block);
                 }
                 Err(FetchFailure::Refused(reasons)) => {
-                    self.carrier.leave_out_refused(name, &cid, &reasons);
-                    walk.obstacle.get_or_insert_with(|| self.carrier.lack(&cid));
+                    self.copier.leave_out_refused(name, &cid, &reasons);
+                    walk.obstacle.get_or_insert_with(|| self.copier.missing_reason(&cid));
                 }
                 Err(FetchFailure::Postponed) => {
-                    drop(answers);
-                    self.carrier.put(blocks).await?;
+                    drop(responses);
+                    self.copier.put(blocks).await?;
                     return Err(CopyError::Postponed);
                 }
                 Err(FetchFailure::AllGone(reason)) => {
@@ -133,7 +138,7 @@ impl<'a> DagCopier<'a> {
                 }
             }
         }
-        Ok(self.carrier.put(blocks).await?)
+        Ok(self.copier.put(blocks).await?)
     }
 }
 

@@ -14,7 +14,7 @@ use blockraft_input::text;
 use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX};
 
 use crate::commands::cluster_config::failure;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::migration::block_copier::RunMode;
 use crate::output::Output;
 

@@ -14,36 +14,46 @@ use blockraft_client::PinOptions;
 use blockraft_input::escape::escaped;
 use serde_json::json;
 
+use crate::block_counter::BlockCounter;
 use crate::commands::pin::failure;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::migration::block_copier::{BATCH, BlockCopier, RunMode};
 use crate::migration::denylists;
 use crate::migration::keep_list::KeepList;
 use crate::migration::not_migrated::{self, KeyReporting};
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::size;
-use crate::block_counter::BlockCounter;
 
-pub(crate) async fn run(carrier: &BlockCopier<'_>, path: &Path, keys: KeyReporting, output: &mut Output) -> Result<Exit, CommandError> {
-    let folder = find(path)?;
-    let repository = folder.parent().filter(|_| folder.file_name().is_some());
-    let repository = repository.map_or_else(|| folder.join(".."), Path::to_owned);
+pub(crate) async fn run(
+    copier: &BlockCopier<'_>,
+    path: &Path,
+    keys: KeyReporting,
+    output: &mut Output,
+) -> Result<Exit, CommandError> {
+    let dir = find(path)?;
+    let repository = dir.parent().filter(|_| dir.file_name().is_some());
+    let repository = repository.map_or_else(|| dir.join(".."), Path::to_owned);
     let has_filestore = not_migrated::of_repository(&repository, keys, output);
-    Box::pin(denylists::migrate(carrier.client, carrier.effect, &repository, output)).await?;
+    Box::pin(denylists::migrate(copier.client, copier.effect, &repository, output)).await?;
     let uncounted = if has_filestore { ", not counting the filestore" } else { "" };
-    carrier.during_import(take_all(carrier, &folder, uncounted, output)).await
+    copier.during_import(take_all(copier, &dir, uncounted, output)).await
 }
 
-async fn take_all(carrier: &BlockCopier<'_>, folder: &Path, uncounted: &str, output: &mut Output) -> Result<Exit, CommandError> {
-    let source = escaped(folder.display()).to_string();
+async fn take_all(
+    copier: &BlockCopier<'_>,
+    dir: &Path,
+    uncounted: &str,
+    output: &mut Output,
+) -> Result<Exit, CommandError> {
+    let source = escaped(dir.display()).to_string();
     let (mut present, mut skipped) = (0_u64, 0_u64);
     let mut list = KeepList::default();
     let failed = |error: io::Error| CommandError::failed(format_args!("reading {source}"), &error);
-    for shard in Entries::of_root(folder).and_then(sorted).map_err(failed)? {
+    for shard in Entries::of_root(dir).and_then(sorted).map_err(failed)? {
         let listed = files_of(shard.path()).unwrap_or_else(|error| {
             skipped += 1;
             let shard = escaped(shard.path().display());
-            carrier.progress.suspend(|| output.complain(format_args!("{shard} was left out: {error}")));
+            copier.progress.suspend(|| output.complain(format_args!("{shard} was left out: {error}")));
             Vec::new()
         });
         let mut files = Vec::new();
@@ -53,22 +63,22 @@ async fn take_all(carrier: &BlockCopier<'_>, folder: &Path, uncounted: &str, out
                 None => {
                     skipped += 1;
                     let file = escaped(file.path().display());
-                    carrier.progress.suspend(|| output.complain(format_args!("{file} isn't named like a block")));
+                    copier.progress.suspend(|| output.complain(format_args!("{file} isn't named like a block")));
                 }
             }
         }
         for batch in files.chunks(BATCH) {
-            present += take_over(carrier, batch).await?;
-            if carrier.effect == RunMode::Move {
-                batch.iter().filter(|(name, _)| !carrier.is_left_out(name)).for_each(|(name, _)| list.add(*name));
-                list.store(carrier.client).await?;
+            present += take_over(copier, batch).await?;
+            if copier.effect == RunMode::Move {
+                batch.iter().filter(|(name, _)| !copier.is_left_out(name)).for_each(|(name, _)| list.add(*name));
+                list.store(copier.client).await?;
             }
         }
     }
-    carrier.progress.finish();
-    let pin = pin_all(carrier, list, output).await?;
-    let (blockraft_files::WriteProgress { blocks, bytes }, effect) = (carrier.done(), carrier.effect);
-    let left_out = carrier.left_out() as u64 + skipped;
+    copier.progress.finish();
+    let pin = pin_all(copier, list, output).await?;
+    let (blockraft_files::WriteProgress { blocks, bytes }, effect) = (copier.done(), copier.effect);
+    let left_out = copier.left_out() as u64 + skipped;
     if output.format() == OutputFormat::Json {
         let mut sums =
             json!({ "source": source, "blocks": blocks, "bytes": bytes, "present": present, "left_out": left_out });
@@ -93,38 +103,41 @@ async fn take_all(carrier: &BlockCopier<'_>, folder: &Path, uncounted: &str, out
              then release the rest with `blockraft pin rm --name {PIN_NAME} {root}`."
         ));
     }
-    Ok(if skipped == 0 { carrier.exit() } else { Exit::Failed })
+    Ok(if skipped == 0 { copier.exit() } else { Exit::Failed })
 }
 
 /// Pins all blocks of the list, and returns the root of that pin; `None` if the list is empty.
-async fn pin_all(carrier: &BlockCopier<'_>, mut list: KeepList, output: &Output) -> Result<Option<Cid>, CommandError> {
+async fn pin_all(copier: &BlockCopier<'_>, mut list: KeepList, output: &Output) -> Result<Option<Cid>, CommandError> {
     let Some(root) = list.finish() else { return Ok(None) };
-    list.store(carrier.client).await?;
-    let pins = carrier.client.pin_set();
+    list.store(copier.client).await?;
+    let pins = copier.client.pin_set();
     let options = PinOptions::default().named(PIN_NAME);
-    BlockCounter::new(output.format()).of_pin(carrier.client, &root, pins.add(&root, &options)).await.map_err(|error| {
-        let message = format!("the blocks are stored, but pinning them failed: {}", causes(&error));
-        CommandError { message, ..failure(&error) }.hint("run the command again before the next garbage collection")
-    })?;
+    BlockCounter::new(output.format()).of_pin(copier.client, &root, pins.add(&root, &options)).await.map_err(
+        |error| {
+            let message = format!("the blocks are stored, but pinning them failed: {}", causes(&error));
+            CommandError { message, ..failure(&error) }.hint("run the command again before the next garbage collection")
+        },
+    )?;
     Ok(Some(root))
 }
 
 /// Finds the folder with the blocks: the folder itself, or `blocks` in a repository.
 fn find(path: &Path) -> Result<PathBuf, CommandError> {
     let told = escaped(path.display()).to_string();
-    let folders = [path.to_owned(), path.join("blocks")];
+    let dirs = [path.to_owned(), path.join("blocks")];
     // A file that can't be examined counts, so that reading it reports the cause.
-    let has_sharding = |folder: &PathBuf| match fs::metadata(folder.join(SHARDING)) {
+    let has_sharding = |dir: &PathBuf| match fs::metadata(dir.join(SHARDING)) {
         Ok(found) => found.is_file(),
         Err(error) => !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),
     };
-    let Some(folder) = folders.into_iter().find(has_sharding) else {
-        let failure = CommandError::new(Exit::Failed, format!("{told} holds no blocks of Kubo: a file SHARDING is missing"));
+    let Some(dir) = dirs.into_iter().find(has_sharding) else {
+        let failure =
+            CommandError::new(Exit::Failed, format!("{told} holds no blocks of Kubo: a file SHARDING is missing"));
         return Err(failure.hint(
             "name Kubo's repository, such as ~/.ipfs, or the address of a running Kubo, such as http://127.0.0.1:5001; repositories in another format than flatfs need a running Kubo",
         ));
     };
-    let text = sharding::read(&folder)
+    let text = sharding::read(&dir)
         .and_then(|bytes| io::read_to_string(bytes.as_slice()))
         .map_err(|error| CommandError::failed(format_args!("reading {told}/SHARDING"), &error))?;
     if !sharding::is_version_1(&text) {
@@ -132,7 +145,7 @@ fn find(path: &Path) -> Result<PathBuf, CommandError> {
         return Err(CommandError::new(Exit::Failed, message)
             .hint("start Kubo with `ipfs daemon`, and import from its address: --from http://127.0.0.1:5001"));
     }
-    Ok(folder)
+    Ok(dir)
 }
 
 /// The block files of a shard; none for a file beside the shards. Links are followed, as by Kubo: every block is verified.
@@ -153,20 +166,20 @@ fn name_of(key: &str) -> Option<Multihash> {
 }
 
 /// Puts the blocks that the cluster lacks, and returns the number of the others.
-async fn take_over(carrier: &BlockCopier<'_>, files: &[(Multihash, PathBuf)]) -> Result<u64, CommandError> {
+async fn take_over(copier: &BlockCopier<'_>, files: &[(Multihash, PathBuf)]) -> Result<u64, CommandError> {
     let names: Vec<Multihash> = files.iter().map(|(name, _)| *name).collect();
     let (mut present, mut blocks) = (0, Vec::new());
-    for ((name, file), is_present) in files.iter().zip(carrier.has(&names).await?) {
+    for ((name, file), is_present) in files.iter().zip(copier.has(&names).await?) {
         if is_present {
             present += 1;
             continue;
         }
-        match read(*name, file, carrier.block_max).await {
+        match read(*name, file, copier.block_max).await {
             Ok(block) => blocks.push(block),
-            Err(reason) => carrier.leave_out(*name, &escaped(file.display()), reason),
+            Err(reason) => copier.leave_out(*name, &escaped(file.display()), reason),
         }
     }
-    carrier.put(blocks).await?;
+    copier.put(blocks).await?;
     Ok(present)
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Notes, ORDER_NOTE};
+use blockraft_catalog::{Label, Notes, PIN_REQUEST_NOTE};
 use blockraft_client::{PinExtent, PinOptions};
 use serde::{Deserialize, Serialize};
 
@@ -67,7 +67,9 @@ impl ForeignPin {
         let options = match self.line {
             None => options.named(&self.name),
             // `/pins` lists a pin of this name as nameless, and doesn't list a pin without any.
-            Some(_) if self.name.is_empty() && self.kind == ForeignPinKind::Recursive => options.named(ORDER_NOTE).exact_cid(),
+            Some(_) if self.name.is_empty() && self.kind == ForeignPinKind::Recursive => {
+                options.named(PIN_REQUEST_NOTE).exact_cid()
+            }
             Some(_) => options.named(&self.name).exact_cid(),
         };
         Ok((root, self.meta.iter().fold(options, |options, (key, value)| options.with_meta(key, value))))

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::FOLDERS_PIN;
+use blockraft_catalog::MFS_PIN;
 use blockraft_client::{Client, DagError, PinExtent, PinOptions, PinOutcome};
 use blockraft_input::escape::escaped;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -17,19 +17,19 @@ use tokio::time::timeout;
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::commands::status::responses::has_lost_blocks;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::migration::block_copier::{BlockCopier, RunMode, admin_refusal};
 use crate::migration::comparison::{ClusterPinMatch, DifferenceCounts, OwnedPins, compare};
-use crate::migration::dag_copier::{DagCopier, CopyError};
-use crate::migration::mfs::{MergeResult, is_barring, merge};
+use crate::migration::dag_copier::{CopyError, DagCopier};
 use crate::migration::foreign_pin::ForeignPin;
+use crate::migration::mfs::{MergeResult, is_barring, merge};
+use crate::migration::not_migrated::{self, KeyReporting};
 use crate::migration::pin_list::PinList;
 use crate::migration::pinset;
 use crate::migration::preview::DryRunAccess;
-use crate::migration::not_migrated::{self, KeyReporting};
 use crate::migration::rpc::{KuboRpc, RpcError};
-use crate::migration::sources::{OnSilence, BlockSearch, KuboSources};
-use crate::output::{OutputFormat, Output};
+use crate::migration::sources::{BlockSearch, KuboSources, OnSilence};
+use crate::output::{Output, OutputFormat};
 use crate::size;
 
 /// Where the list of pins comes from.
@@ -60,8 +60,8 @@ struct OutcomeCounts {
 
 struct KuboMigration<'a> {
     client: &'a Client,
-    carrier: &'a BlockCopier<'a>,
-    descent: DagCopier<'a>,
+    copier: &'a BlockCopier<'a>,
+    dag_copier: DagCopier<'a>,
     /// Only a dry run needs these.
     owned: Option<OwnedPins>,
     /// Whether a dry run must look at the blocks of existing pins too, because some block is lost.
@@ -71,7 +71,7 @@ struct KuboMigration<'a> {
 }
 
 pub(crate) async fn run(
-    carrier: &BlockCopier<'_>,
+    copier: &BlockCopier<'_>,
     rpcs: &[KuboRpc],
     from: PinSource<'_>,
     keys: KeyReporting,
@@ -81,16 +81,16 @@ pub(crate) async fn run(
         PinSource::Kubo(rpc) => (listed(rpc).await?, rpc.address.clone()),
         PinSource::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
     };
-    let (client, mut counts) = (carrier.client, OutcomeCounts::default());
-    let owned = if carrier.effect == RunMode::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
-    let descent = DagCopier::new(KuboSources::new(rpcs, carrier.block_max), carrier);
-    let checks_existing_pins = carrier.effect == RunMode::DryRun && Box::pin(has_lost_blocks(client)).await;
+    let (client, mut counts) = (copier.client, OutcomeCounts::default());
+    let owned = if copier.effect == RunMode::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
+    let dag_copier = DagCopier::new(KuboSources::new(rpcs, copier.block_max), copier);
+    let checks_existing_pins = copier.effect == RunMode::DryRun && Box::pin(has_lost_blocks(client)).await;
     let started = client.cluster_time().await.now();
-    let moving = KuboMigration { client, carrier, descent, owned, checks_existing_pins, started };
-    let moved = carrier.during_import(async {
+    let moving = KuboMigration { client, copier, dag_copier, owned, checks_existing_pins, started };
+    let moved = copier.during_import(async {
         moving.all(&mut pins, &mut counts, output).await?;
         let PinSource::Kubo(rpc) = from else { return Ok(Exit::Done) };
-        moving.mutable_folders(rpc, &mut counts, output).await
+        moving.migrate_mfs(rpc, &mut counts, output).await
     });
     let exit = moved.await.map_err(|failure| match failure.hint {
         None => failure.hint("repeat the command: it goes on where it stopped"),
@@ -99,24 +99,24 @@ pub(crate) async fn run(
     output.flush()?;
     not_migrated::of_kubos(rpcs, matches!(from, PinSource::Pinset(_)).then_some(&mut pins), keys, output).await?;
 
-    let (done, OutcomeCounts { pinned, present, skipped, failed, paths_left }) = (carrier.done(), counts);
+    let (done, OutcomeCounts { pinned, present, skipped, failed, paths_left }) = (copier.done(), counts);
     let amount = format!("{} in {} blocks", size::human(done.bytes), done.blocks);
-    output.remark(match carrier.effect {
+    output.remark(match copier.effect {
         RunMode::Move => format!("{pinned} pins taken over, {present} were there already, {failed} failed; {amount} fetched"),
         RunMode::DryRun => format!("{pinned} pins would be taken over, {present} are there already, {failed} would fail; at most {amount} to fetch"),
     });
     if 0 < skipped {
         output.remark(format_args!("{skipped} pins skipped: they have expired, or are part of another pin"));
     }
-    if let (RunMode::Move, PinSource::Kubo(rpc)) = (carrier.effect, from) {
+    if let (RunMode::Move, PinSource::Kubo(rpc)) = (copier.effect, from) {
         // Kubo may have got further pins meanwhile.
         pins = listed(rpc).await?;
     }
-    let DifferenceCounts { lacking, only_in_cluster, other_expiry } = compare(carrier, &mut pins, output).await?;
+    let DifferenceCounts { lacking, only_in_cluster, other_expiry } = compare(copier, &mut pins, output).await?;
     if output.format() == OutputFormat::Json {
         let mut sums = json!({
             "source": source, "pinned": pinned, "present": present, "failed": failed, "blocks": done.blocks,
-            "bytes": done.bytes, "left_out": carrier.left_out(),
+            "bytes": done.bytes, "left_out": copier.left_out(),
         });
         for (key, count) in [
             ("paths_left", paths_left),
@@ -129,9 +129,9 @@ pub(crate) async fn run(
                 sums[key] = count.into();
             }
         }
-        output.line("", || carrier.effect.marked(sums))?;
+        output.line("", || copier.effect.marked(sums))?;
     }
-    Ok(exit.max(if failed + lacking == 0 { carrier.exit() } else { Exit::Failed }))
+    Ok(exit.max(if failed + lacking == 0 { copier.exit() } else { Exit::Failed }))
 }
 
 async fn listed(rpc: &KuboRpc) -> Result<PinList, CommandError> {
@@ -150,12 +150,17 @@ fn unlisted(address: &str, error: &RpcError) -> CommandError {
 
 impl KuboMigration<'_> {
     /// Direct pins come first, and pins that wait for a silent Kubo last.
-    async fn all(&self, pins: &mut PinList, counts: &mut OutcomeCounts, output: &mut Output) -> Result<(), CommandError> {
-        let (mut postponed, mut changes) = (PinList::new()?, self.descent.sources.changes());
+    async fn all(
+        &self,
+        pins: &mut PinList,
+        counts: &mut OutcomeCounts,
+        output: &mut Output,
+    ) -> Result<(), CommandError> {
+        let (mut postponed, mut changes) = (PinList::new()?, self.dag_copier.sources.changes());
         for extent in [PinExtent::Direct, PinExtent::Recursive] {
             let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
             // A dry run stores nothing, so a second attempt at a pin would count its blocks again.
-            let postponed = (self.carrier.effect != RunMode::DryRun).then_some(&mut postponed);
+            let postponed = (self.copier.effect != RunMode::DryRun).then_some(&mut postponed);
             self.round(pins, postponed, counts, output).await?;
         }
         // The pins of a Kubo that answers again soon must not queue behind those of a Kubo that stays silent.
@@ -185,7 +190,7 @@ impl KuboMigration<'_> {
         let mut outcomes = stream::iter(pins).map(take).buffer_unordered(PINS_MAX);
         while let Some((pin, outcome)) = outcomes.try_next().await? {
             match outcome {
-                Ok(outcome) => self.carrier.progress.suspend(|| self.report(&pin, outcome, counts, output))?,
+                Ok(outcome) => self.copier.progress.suspend(|| self.report(&pin, outcome, counts, output))?,
                 Err(CopyError::Postponed) => postponed.iter_mut().try_for_each(|list| list.push(&pin))?,
                 Err(CopyError::Command(failure)) => return Err(failure),
             }
@@ -207,10 +212,10 @@ impl KuboMigration<'_> {
             MigrationOutcome::Failed(error) => ("failed", &mut counts.failed, Some(error)),
         };
         *count += 1;
-        let (ForeignPin { cid, name, .. }, effect) = (pin, self.carrier.effect);
+        let (ForeignPin { cid, name, .. }, effect) = (pin, self.copier.effect);
         if let Some(error) = &error {
-            let fate = effect.choose("isn't pinned", "would stay behind");
-            output.complain(escaped(format_args!("{} {fate}: {error}", pin.title())));
+            let outcome_text = effect.choose("isn't pinned", "would stay behind");
+            output.complain(escaped(format_args!("{} {outcome_text}: {error}", pin.title())));
         }
         if output.format() == OutputFormat::Text && (word != "pinned" || effect == RunMode::DryRun) {
             return Ok(());
@@ -232,7 +237,7 @@ impl KuboMigration<'_> {
         if self.owned.as_ref().is_some_and(|owned| !owned.contains(&root, pin)) {
             let found = ClusterPinMatch::find(self.client, &root, &options).await?;
             if found.is_equal && self.checks_existing_pins {
-                let obstacle = self.descent.fetch(vec![root], options.extent, search).await?;
+                let obstacle = self.dag_copier.fetch(vec![root], options.extent, search).await?;
                 return Ok(obstacle.map_or(MigrationOutcome::Present, MigrationOutcome::Failed));
             }
             if found.is_equal {
@@ -243,14 +248,14 @@ impl KuboMigration<'_> {
                 return Ok(MigrationOutcome::Failed(reason.to_owned()));
             }
         }
-        if self.carrier.effect == RunMode::DryRun {
-            let obstacle = self.descent.fetch(vec![root], options.extent, search).await?;
+        if self.copier.effect == RunMode::DryRun {
+            let obstacle = self.dag_copier.fetch(vec![root], options.extent, search).await?;
             return Ok(obstacle.map_or(MigrationOutcome::Pinned, MigrationOutcome::Failed));
         }
         let pins = self.client.pin_set().expiring(pin.expires).dated(pin.created);
         let (mut wanted, mut missed) = (vec![root.clone()], Vec::new());
         loop {
-            let _told_by_the_pin = self.descent.fetch(wanted, options.extent, search).await?;
+            let _told_by_the_pin = self.dag_copier.fetch(wanted, options.extent, search).await?;
             let missing = match pins.add(&root, &options).await {
                 Ok(PinOutcome::Pinned) => return Ok(MigrationOutcome::Pinned),
                 Ok(PinOutcome::AlreadyPinned) => return Ok(MigrationOutcome::Present),
@@ -260,17 +265,22 @@ impl KuboMigration<'_> {
                 }
                 Err(error) => return Ok(MigrationOutcome::Failed(causes(&error))),
             };
-            let is_wanted = |cid: &&Cid| cid.multihash().is_some_and(|name| !self.carrier.is_left_out(name));
+            let is_wanted = |cid: &&Cid| cid.multihash().is_some_and(|name| !self.copier.is_left_out(name));
             wanted = missing.iter().filter(is_wanted).cloned().collect();
             if wanted.is_empty() || missing == missed {
-                return Ok(MigrationOutcome::Failed(self.carrier.lack(missing.first().unwrap_or(&root))));
+                return Ok(MigrationOutcome::Failed(self.copier.missing_reason(missing.first().unwrap_or(&root))));
             }
             missed = missing;
         }
     }
 
     /// Takes over the files of `ipfs files` and of IPFS Desktop, which Kubo keeps without a pin.
-    async fn mutable_folders(&self, rpc: &KuboRpc, counts: &mut OutcomeCounts, output: &Output) -> Result<Exit, CommandError> {
+    async fn migrate_mfs(
+        &self,
+        rpc: &KuboRpc,
+        counts: &mut OutcomeCounts,
+        output: &Output,
+    ) -> Result<Exit, CommandError> {
         let root = match rpc.mutable_root().await {
             Ok(Some(root)) => root,
             Ok(None) => return Ok(Exit::Done),
@@ -279,20 +289,23 @@ impl KuboMigration<'_> {
                 return Ok(Exit::Done);
             }
         };
-        let effect = self.carrier.effect;
-        let MergeResult { added, failed, barred } = self.merge_folders(root).await?;
-        let fate = effect.choose("stayed behind", "would stay behind");
+        let effect = self.copier.effect;
+        let MergeResult { added, failed, barred } = self.merge_mfs(root).await?;
+        let outcome_text = effect.choose("stayed behind", "would stay behind");
         counts.paths_left = (failed.len() + usize::from(barred.is_some())) as u64;
         if let Some(error) = barred {
-            let cure = "repeat the command as the client admin";
-            output.warn(format_args!("the files of `ipfs files` {fate}: {}; {cure}", causes(&error)));
+            let advice = "repeat the command as the client admin";
+            output.warn(format_args!("the files of `ipfs files` {outcome_text}: {}; {advice}", causes(&error)));
             return Ok(Exit::Done);
         }
-        self.carrier.progress.suspend(|| {
+        self.copier.progress.suspend(|| {
             for (path, failure) in &failed {
-                let message = format!("{} of `ipfs files` {fate}: {}", escaped(path), escaped(&failure.message));
-                output
-                    .complain_of(&CommandError { timeout: failure.timeout.clone(), ..CommandError::new(failure.exit, message) });
+                let message =
+                    format!("{} of `ipfs files` {outcome_text}: {}", escaped(path), escaped(&failure.message));
+                output.complain_of(&CommandError {
+                    timeout: failure.timeout.clone(),
+                    ..CommandError::new(failure.exit, message)
+                });
             }
             if effect == RunMode::Move {
                 let failed = failed.len();
@@ -302,26 +315,26 @@ impl KuboMigration<'_> {
         Ok(if failed.is_empty() { Exit::Done } else { Exit::Failed })
     }
 
-    async fn merge_folders(&self, root: Cid) -> Result<MergeResult, CommandError> {
-        let (client, effect) = (self.client, self.carrier.effect);
+    async fn merge_mfs(&self, root: Cid) -> Result<MergeResult, CommandError> {
+        let (client, effect) = (self.client, self.copier.effect);
         let mut barred = admin_refusal(client).await;
         if barred.is_none() && effect == RunMode::Move {
-            let probe = client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN)).await;
+            let probe = client.pin_set().add(&root, &PinOptions::default().named(MFS_PIN)).await;
             barred = probe.err().filter(is_barring);
         }
         if barred.is_some() {
             return Ok(MergeResult { barred, ..MergeResult::default() });
         }
         // A pin names the missing blocks, also those below present ones.
-        let pin = ForeignPin { cid: root.to_string(), name: FOLDERS_PIN.to_owned(), ..ForeignPin::default() };
+        let pin = ForeignPin { cid: root.to_string(), name: MFS_PIN.to_owned(), ..ForeignPin::default() };
         let fetched = match self.take_over(&pin, &BlockSearch::new(OnSilence::Wait)).await {
             Err(CopyError::Command(failure)) => return Err(failure),
             outcome => outcome.ok(),
         };
         if effect == RunMode::Move {
-            return merge(self.carrier, client, root).await;
+            return merge(self.copier, client, root).await;
         }
-        let mut merged = merge(self.carrier, &DryRunAccess { client, sources: &self.descent.sources }, root).await?;
+        let mut merged = merge(self.copier, &DryRunAccess { client, sources: &self.dag_copier.sources }, root).await?;
         // Only real pins narrow missing blocks down to their paths.
         if let Some(MigrationOutcome::Failed(reason)) = fetched {
             merged.failed.push(("a part".to_owned(), CommandError::new(Exit::Failed, reason)));

@@ -3,14 +3,14 @@
 //! Entries come in batches, each with one new root. A batch that can't be pinned is halved, down to the entry at fault.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
+use blockraft_catalog::{MFS_PIN, MFS_REFERENCE};
 use blockraft_client::{Client, Consistency, DagError, PinOptions, ReferenceChange};
-use blockraft_files::mfs::{Change, MfsDraft, MfsError, MfsPath, CopySource, MfsStat};
+use blockraft_files::mfs::{Change, CopySource, MfsDraft, MfsError, MfsPath, MfsStat};
 use blockraft_files::{BlockAccess, EntryKind, list};
 use futures::TryStreamExt;
 
 use crate::commands::pin::failure;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::migration::block_copier::{BlockCopier, RunMode};
 
 /// The result of a merge.
@@ -43,11 +43,15 @@ enum MergeOutcome {
 }
 
 /// The caller has an import open, and `blocks` has all blocks below `theirs` that Kubo has. A dry run publishes nothing.
-pub(super) async fn merge(carrier: &BlockCopier<'_>, blocks: &dyn BlockAccess, theirs: Cid) -> Result<MergeResult, CommandError> {
+pub(super) async fn merge(
+    copier: &BlockCopier<'_>,
+    blocks: &dyn BlockAccess,
+    theirs: Cid,
+) -> Result<MergeResult, CommandError> {
     let mut merged = MergeResult::default();
     let mut ahead = vec![vec![MfsItem { path: MfsPath::ROOT, cid: theirs, is_whole: true }]];
     while let Some(mut batch) = ahead.pop() {
-        let (taken, published) = take(carrier, blocks, &batch).await?;
+        let (taken, published) = take(copier, blocks, &batch).await?;
         match (published, batch.as_mut_slice(), taken.as_slice()) {
             (Ok(()), ..) => {
                 for (item, taken) in batch.into_iter().zip(taken) {
@@ -58,7 +62,7 @@ pub(super) async fn merge(carrier: &BlockCopier<'_>, blocks: &dyn BlockAccess, t
             (Err(error @ (DagError::Unavailable(_) | DagError::Unknown { .. })), ..) => {
                 return Err(failure(&error));
             }
-            (Err(_), [item], [MergeOutcome::Added(EntryKind::Folder)]) => {
+            (Err(_), [item], [MergeOutcome::Added(EntryKind::Directory)]) => {
                 item.is_whole = false;
                 ahead.push(batch);
             }
@@ -76,7 +80,12 @@ pub(super) async fn merge(carrier: &BlockCopier<'_>, blocks: &dyn BlockAccess, t
 
 impl MergeResult {
     /// Counts a published item, and returns the items below that are yet to come.
-    async fn note(&mut self, blocks: &dyn BlockAccess, MfsItem { path, cid, .. }: MfsItem, taken: MergeOutcome) -> Vec<MfsItem> {
+    async fn note(
+        &mut self,
+        blocks: &dyn BlockAccess,
+        MfsItem { path, cid, .. }: MfsItem,
+        taken: MergeOutcome,
+    ) -> Vec<MfsItem> {
         match taken {
             MergeOutcome::Added(_) => self.added += 1,
             MergeOutcome::Present => {}
@@ -99,24 +108,26 @@ impl MergeResult {
 
 /// Places the items in the latest root. They count only if the new root was published.
 async fn take(
-    carrier: &BlockCopier<'_>,
+    copier: &BlockCopier<'_>,
     blocks: &dyn BlockAccess,
     batch: &[MfsItem],
 ) -> Result<(Vec<MergeOutcome>, Result<(), DagError>), CommandError> {
     for _ in 0..ATTEMPTS_MAX {
-        let before = match carrier.client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await {
+        let before = match copier.client.reference(MFS_REFERENCE, Consistency::Linearizable).await {
             Ok(reference) => reference.map(|reference| reference.current.target),
             Err(error) => return Ok((Vec::new(), Err(error))),
         };
         let (mut draft, mut taken) = (MfsDraft::new(blocks, before.clone()), Vec::new());
         for item in batch {
-            taken.push(place(blocks, &mut draft, item).await.unwrap_or_else(|error| MergeOutcome::Failed(failed(&error))));
+            taken.push(
+                merge_item(blocks, &mut draft, item).await.unwrap_or_else(|error| MergeOutcome::Failed(failed(&error))),
+            );
         }
         let stored = draft.store().await.map_err(|error| CommandError::failed("storing the merged folders", &error))?;
-        if carrier.effect == RunMode::DryRun || before.as_ref() == Some(&stored.root) {
+        if copier.effect == RunMode::DryRun || before.as_ref() == Some(&stored.root) {
             return Ok((taken, Ok(())));
         }
-        match publish(carrier.client, before, stored.root).await {
+        match publish(copier.client, before, stored.root).await {
             Ok(false) => {}
             published => return Ok((taken, published.map(|_| ()))),
         }
@@ -124,16 +135,23 @@ async fn take(
     Err(CommandError::failed("merging the folders", &DagError::ReferenceDiffers))
 }
 
-async fn place<'a>(blocks: &'a dyn BlockAccess, draft: &mut MfsDraft<'a>, item: &MfsItem) -> Result<MergeOutcome, MfsError> {
+async fn merge_item<'a>(
+    blocks: &'a dyn BlockAccess,
+    draft: &mut MfsDraft<'a>,
+    item: &MfsItem,
+) -> Result<MergeOutcome, MfsError> {
     let (MfsItem { path, cid, is_whole }, theirs) = (item, MfsStat::read(blocks, &item.cid).await?);
     match draft.stat(path).await {
         Ok(ours) if ours.cid == theirs.cid => Ok(MergeOutcome::Present),
-        Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => Ok(MergeOutcome::Failed(
-            CommandError::new(Exit::Failed, "the cluster has other content there; move that away, and repeat"),
-        )),
+        Ok(ours) if ours.kind != EntryKind::Directory || theirs.kind != EntryKind::Directory => {
+            Ok(MergeOutcome::Failed(CommandError::new(
+                Exit::Failed,
+                "the cluster has other content there; move that away, and repeat",
+            )))
+        }
         Ok(ours) if path.names().is_empty() && ours.links == 0 && *is_whole => {
             *draft = MfsDraft::new(blocks, Some(cid.clone()));
-            Ok(MergeOutcome::Added(EntryKind::Folder))
+            Ok(MergeOutcome::Added(EntryKind::Directory))
         }
         Ok(_) => Ok(MergeOutcome::ByEntries),
         Err(MfsError::Absent) if *is_whole => {
@@ -142,7 +160,7 @@ async fn place<'a>(blocks: &'a dyn BlockAccess, draft: &mut MfsDraft<'a>, item: 
             Ok(MergeOutcome::Added(kind))
         }
         Err(MfsError::Absent) => {
-            let made = Change::MakeFolder { path: path.clone(), parents: false, naming: None };
+            let made = Change::MakeDirectory { path: path.clone(), parents: false, cid_format: None };
             let mode = theirs.metadata.mode.map(|mode| Change::SetMode(path.clone(), mode));
             let time = theirs.metadata.modified.map(|time| Change::SetTime(path.clone(), time));
             for change in [Some(made), mode, time].into_iter().flatten() {
@@ -176,8 +194,8 @@ pub(super) const fn is_barring(error: &DagError) -> bool {
 
 /// Whether the reference has moved. Otherwise the leader releases the pin, or has done so too early.
 pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, DagError> {
-    client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
-    let change = ReferenceChange { name: FOLDERS_REFERENCE.to_owned(), expected, target: Some(root) };
+    client.pin_set().add(&root, &PinOptions::default().named(MFS_PIN).exact_cid()).await?;
+    let change = ReferenceChange { name: MFS_REFERENCE.to_owned(), expected, target: Some(root) };
     match client.change_reference(change).await {
         Err(DagError::ReferenceDiffers | DagError::Impossible { .. }) => Ok(false),
         changed => changed.map(|()| true),

@@ -45,10 +45,15 @@ pub(crate) async fn of_kubos(
     Ok(())
 }
 
-async fn of_kubo(rpc: &KuboRpc, roots: Option<&PinsetRoots>, keys: KeyReporting, output: &Output) -> Result<(), String> {
+async fn of_kubo(
+    rpc: &KuboRpc,
+    roots: Option<&PinsetRoots>,
+    keys: KeyReporting,
+    output: &Output,
+) -> Result<(), String> {
     let (source, told) = (&rpc.address, |error: RpcError| causes(&error));
     let asking = async { tokio::join!(rpc.json("key/list"), rpc.json("config?arg=Import")) };
-    let (listed, settings) = timeout(PATIENCE, asking).await.map_err(|_| "it doesn't answer")?;
+    let (listed, settings) = timeout(RESPONSE_TIMEOUT, asking).await.map_err(|_| "it doesn't answer")?;
     let listed = listed.map(|listed| {
         let names = listed["Keys"].as_array().into_iter().flatten().filter_map(|key| key["Name"].as_str());
         warn_of_keys(source, &names.map(str::to_owned).collect::<Vec<_>>(), keys, output);
@@ -128,8 +133,8 @@ fn warn_of_settings(source: &str, import: &Value, output: &Output) {
     let set = import.as_object().into_iter().flatten().filter(|(key, value)| shapes_cids(key) && !value.is_null());
     let set: Vec<String> = set.map(|(key, value)| format!("{key}={value}").replace('"', "")).collect();
     if !set.is_empty() {
-        let cure = format!("for the same CIDs from `ipfs add`, give each member http_add_defaults = {set:?}");
-        output.warn(format_args!("{source}: the Import settings stay behind; {cure}"));
+        let advice = format!("for the same CIDs from `ipfs add`, give each member http_add_defaults = {set:?}");
+        output.warn(format_args!("{source}: the Import settings stay behind; {advice}"));
     }
 }
 
@@ -161,4 +166,4 @@ pub(super) const INVISIBLE_OVER_RPC: &str =
     "swarm.key and denylists are not checked or migrated; if Kubo has them, set swarm_key_file and http_denylist first";
 
 /// How long a Kubo may take for its first answers.
-const PATIENCE: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);

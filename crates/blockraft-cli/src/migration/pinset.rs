@@ -14,17 +14,17 @@ use std::path::Path;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::settings_records::DENYLIST_PIN;
-use blockraft_catalog::{FOLDERS_PIN, Label, ORDER_NOTE};
+use blockraft_catalog::{Label, MFS_PIN, PIN_REQUEST_NOTE};
 use blockraft_input::date;
 use blockraft_input::escape::escaped;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
 use crate::migration::json_objects::{JsonObjects, OBJECT_BYTES_MAX};
 use crate::migration::pin_list::PinList;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 
 #[cfg(test)]
 mod tests;
@@ -75,7 +75,8 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
         return Err(failure.hint("--pinset takes the output of `ipfs-cluster-service state export`, uncompressed"));
     }
     if let Some(line) = banner_end {
-        Output::new(OutputFormat::Text).warn(format_args!("{attempt}: skipped the text before the JSON, up to line {line}"));
+        Output::new(OutputFormat::Text)
+            .warn(format_args!("{attempt}: skipped the text before the JSON, up to line {line}"));
     }
     if !dropped.is_empty() {
         let more = if dropped.len() == FIELDS_MAX { ", and perhaps others" } else { "" };
@@ -153,8 +154,8 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     }
     let is_version = Label::new(&pin.name).is_ok_and(|name| name.kept_reference().is_some());
     if is_version
-        || [FOLDERS_PIN, DENYLIST_PIN, ORDER_NOTE].contains(&pin.name.as_str())
-        || pin.meta.contains_key(ORDER_NOTE)
+        || [MFS_PIN, DENYLIST_PIN, PIN_REQUEST_NOTE].contains(&pin.name.as_str())
+        || pin.meta.contains_key(PIN_REQUEST_NOTE)
     {
         return Err("its name or a key begins with `blockraft`, and is taken; change it, and repeat".to_owned());
     }

@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, Cid, Codec, Multihash, PutOutcome};
 use blockraft_client::Client;
 use blockraft_files::{AccessError, BlockAccess, HashOnly};
 
-use crate::migration::sources::{FetchFailure, OnSilence, BlockSearch, KuboSources};
+use crate::migration::sources::{BlockSearch, FetchFailure, KuboSources, OnSilence};
 
 /// Reads from the cluster and then from Kubo, and discards writes.
 pub(super) struct DryRunAccess<'a> {

@@ -63,7 +63,7 @@ pub(crate) enum RpcError {
     #[error("the answer broke off")]
     Broken(#[source] hyper::Error),
     /// The server sends nothing.
-    #[error("the server sent nothing for {} seconds", PATIENCE.as_secs())]
+    #[error("the server sent nothing for {} seconds", RESPONSE_TIMEOUT.as_secs())]
     Late,
     /// A block is too long.
     #[error("the block has more than {bytes_max} bytes")]
@@ -96,7 +96,7 @@ impl KuboRpc {
         let authority = uri.authority().filter(|_| matches!(path, "" | "/api/v0") && uri.query().is_none());
         let authority = authority.ok_or_else(|| usage("name the address alone, such as http://127.0.0.1:5001"))?;
         let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(CONNECT_PATIENCE));
+        connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let client = Client::builder(TokioExecutor::new()).build(connector);
         let (credentials, host) = authority.as_str().rsplit_once('@').unwrap_or(("", authority.as_str()));
         let authorization =
@@ -145,8 +145,8 @@ impl KuboRpc {
         let request = Request::post(format!("{}/api/v0/{command}", self.address)).body(Empty::new());
         let mut request = request.expect("the address was checked, and commands are plain ASCII");
         request.headers_mut().extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
-        let answer = timeout(PATIENCE, self.client.request(request)).await.map_err(|_| RpcError::Late)?;
-        let answer = answer.map_err(|source| {
+        let response = timeout(RESPONSE_TIMEOUT, self.client.request(request)).await.map_err(|_| RpcError::Late)?;
+        let response = response.map_err(|source| {
             if source
                 .source()
                 .and_then(|cause| cause.downcast_ref::<hyper::Error>())
@@ -156,11 +156,11 @@ impl KuboRpc {
             }
             RpcError::Unreachable { address: self.address.clone(), source }
         })?;
-        let status = answer.status();
+        let status = response.status();
         if status.is_success() {
-            return Ok(answer.into_body());
+            return Ok(response.into_body());
         }
-        let text = self.collect(answer.into_body(), MESSAGE_BYTES_MAX).await.unwrap_or_default();
+        let text = self.collect(response.into_body(), MESSAGE_BYTES_MAX).await.unwrap_or_default();
         let told = serde_json::from_slice::<Value>(&text).ok();
         let told = told.as_ref().and_then(|told| told.get("Message")?.as_str());
         let message = told.map_or_else(|| format!("the server answered {status}"), |told| escaped(told).to_string());
@@ -206,9 +206,9 @@ impl KuboRpc {
 
     /// Writes all pins of one type, one JSON object a line.
     pub(crate) async fn pins(&self, kind: &str, file: &mut (impl AsyncWrite + Unpin)) -> Result<(), RpcError> {
-        let mut answer = self.call(&format!("pin/ls?type={kind}&names=true&stream=true")).await?;
+        let mut response = self.call(&format!("pin/ls?type={kind}&names=true&stream=true")).await?;
         let mut first = None;
-        while let Some(piece) = next_piece(&mut answer).await? {
+        while let Some(piece) = next_piece(&mut response).await? {
             first = first.or_else(|| piece.trim_ascii_start().first().copied());
             if first.is_some_and(|byte| byte != b'{') {
                 return Err(NOT_JSON);
@@ -238,7 +238,9 @@ impl KuboRpc {
 
 /// The next bytes of a response. Kubo reports a failure after the first bytes in a trailer.
 async fn next_piece(body: &mut Incoming) -> Result<Option<Bytes>, RpcError> {
-    let Some(frame) = timeout(PATIENCE, body.frame()).await.map_err(|_| RpcError::Late)? else { return Ok(None) };
+    let Some(frame) = timeout(RESPONSE_TIMEOUT, body.frame()).await.map_err(|_| RpcError::Late)? else {
+        return Ok(None);
+    };
     let frame = frame.map_err(RpcError::Broken)?;
     if let Some(failure) = frame.trailers_ref().and_then(|trailers| trailers.get("x-stream-error")) {
         let message = escaped(String::from_utf8_lossy(failure.as_bytes())).to_string();
@@ -265,10 +267,10 @@ const NOT_RPC: &str = "this is not Kubo's RPC API, but may be its gateway or ano
 
 const NOT_JSON: RpcError = RpcError::OtherServer("the response is not a JSON object");
 
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the server may send nothing. Kubo counts many pins before the first line.
-const PATIENCE: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
 

@@ -65,7 +65,7 @@ struct KuboSource {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum SourceState {
-    Answering,
+    Responding,
     Silent,
     Gone(String),
 }
@@ -82,7 +82,7 @@ impl KuboSources {
         let source = |rpc: &KuboRpc| KuboSource {
             rpc: rpc.clone(),
             block_max,
-            state: SourceState::Answering.into(),
+            state: SourceState::Responding.into(),
             changes: changes.clone(),
             pace: SILENCE.into(),
             requests: Arc::new(()),
@@ -97,15 +97,16 @@ impl KuboSources {
 
     pub(crate) async fn block(&self, cid: &Cid, search: &BlockSearch) -> Result<Block, FetchFailure> {
         let (mut reasons, mut silent) = (Vec::new(), FuturesUnordered::new());
-        for (place, source) in self.order(search) {
-            let answer = if self.all.len() == 1 { Some(source.ask(cid).await) } else { source.ask_briefly(cid).await };
-            match answer {
+        for (index, source) in self.order(search) {
+            let response =
+                if self.all.len() == 1 { Some(source.ask(cid).await) } else { source.ask_briefly(cid).await };
+            match response {
                 Some(Ok(block)) => {
-                    search.lacking.lock().remove(&place);
+                    search.lacking.lock().remove(&index);
                     return Ok(block);
                 }
                 Some(Err(reason)) => {
-                    search.lacking.lock().insert(place);
+                    search.lacking.lock().insert(index);
                     reasons.push(reason);
                 }
                 None => silent.push(source.ask(cid)),
@@ -114,8 +115,8 @@ impl KuboSources {
         if !silent.is_empty() && search.on_silence == OnSilence::Postpone {
             return Err(FetchFailure::Postponed);
         }
-        while let Some(answer) = silent.next().await {
-            match answer {
+        while let Some(response) = silent.next().await {
+            match response {
                 Ok(block) => return Ok(block),
                 Err(reason) => reasons.push(reason),
             }
@@ -127,9 +128,9 @@ impl KuboSources {
     /// The sources with their places, by the time that one more block would take.
     fn order(&self, search: &BlockSearch) -> Vec<(usize, &Arc<KuboSource>)> {
         let mut order: Vec<_> = self.all.iter().enumerate().collect();
-        order.sort_by_cached_key(|(place, source)| {
+        order.sort_by_cached_key(|(index, source)| {
             let wait = source.pace.lock().as_nanos() * Arc::strong_count(&source.requests) as u128;
-            (search.lacking.lock().contains(place), wait)
+            (search.lacking.lock().contains(index), wait)
         });
         order
     }
@@ -147,10 +148,10 @@ impl KuboSource {
         }
         tokio::select! {
             biased;
-            answer = self.ask(cid) => return Some(answer),
+            response = self.ask(cid) => return Some(response),
             () = self.rpc.silence(SILENCE) => {}
         }
-        if self.state() == SourceState::Answering {
+        if self.state() == SourceState::Responding {
             *self.state.lock() = SourceState::Silent;
             // One request stays, to learn whether the source comes back.
             let (source, cid) = (Arc::clone(self), cid.clone());
@@ -164,19 +165,19 @@ impl KuboSource {
             return Err(reason);
         }
         let (heard, start, _under_way) = (self.rpc.heard(), Instant::now(), Arc::clone(&self.requests));
-        let answer = match self.rpc.block(cid, self.block_max).await {
+        let response = match self.rpc.block(cid, self.block_max).await {
             // The server may have closed an idle connection just then.
             Err(RpcError::Unreachable { .. } | RpcError::Broken(_)) => self.rpc.block(cid, self.block_max).await,
-            answer => answer,
+            response => response,
         };
-        let (is_gone, needs_check) = match &answer {
+        let (is_gone, needs_check) = match &response {
             Err(RpcError::Unreachable { source, .. }) if source.is_connect() => (true, false),
             Err(RpcError::Late) => (self.rpc.heard() == heard, false),
             // Kubo ran the command, so the failure is about this block.
             Err(RpcError::Refused { status: 500, .. }) => (false, false),
             _ => (false, true),
         };
-        let block = answer.map_err(|error| self.rpc.blame(&error)).and_then(|bytes| {
+        let block = response.map_err(|error| self.rpc.blame(&error)).and_then(|bytes| {
             Block::for_cid(cid, bytes).map_err(|error| format!("{}: {}", self.rpc.address, causes(&error)))
         });
         if block.is_ok() {
@@ -187,7 +188,7 @@ impl KuboSource {
         let (state, block) = match (outage.map(|error| self.rpc.blame(&error)), block) {
             (Some(reason), _) => (SourceState::Gone(reason.clone()), Err(reason)),
             (None, Err(reason)) if is_gone => (SourceState::Gone(reason.clone()), Err(reason)),
-            (None, block) => (SourceState::Answering, block),
+            (None, block) => (SourceState::Responding, block),
         };
         if core::mem::replace(&mut *self.state.lock(), state.clone()) != state {
             self.changes.send_replace(());

@@ -11,7 +11,7 @@ fn parsed(command: &str, last: &str) -> Result<String, String> {
 }
 
 #[test]
-fn spellings_of_one_value_give_one_command() {
+fn notations_of_one_value_give_one_command() {
     for (command, plain, other) in [
         ("status --wait", "60", "1m"),
         ("gc --remove --wait", "0", "0s"),
@@ -55,8 +55,8 @@ fn a_name_with_stray_characters_can_be_read_and_removed_but_not_set() {
 
 #[test]
 fn backups_under_a_name_with_a_space_stay_reachable() {
-    let folder = tempfile::tempdir().unwrap();
-    let typed = format!("{}/old ", folder.path().display());
+    let dir = tempfile::tempdir().unwrap();
+    let typed = format!("{}/old ", dir.path().display());
     assert_eq!(target(&typed).unwrap().to_string(), typed.trim());
     fs::create_dir(&typed).unwrap();
     assert_eq!(target(&typed).unwrap().to_string(), typed);
@@ -82,9 +82,9 @@ fn a_refused_secret_is_not_repeated() {
 }
 
 #[test]
-fn no_option_guesses_between_two_spellings_that_exist() {
-    let folder = tempfile::tempdir().unwrap();
-    let stray = format!("{}/blockraft_data ", folder.path().display());
+fn no_option_guesses_between_two_notations_that_exist() {
+    let dir = tempfile::tempdir().unwrap();
+    let stray = format!("{}/blockraft_data ", dir.path().display());
     for path in [stray.as_str(), stray.trim()] {
         fs::create_dir(path).unwrap();
     }

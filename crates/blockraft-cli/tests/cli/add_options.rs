@@ -9,8 +9,8 @@ use crate::harness::run_in;
 /// Kubo 0.40.1 gave the CIDs, with `--cid-version 1`.
 #[test]
 fn the_options_give_the_cids_of_kubo() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = |path| folder.path().join(path);
+    let dir = tempfile::tempdir().unwrap();
+    let path = |path| dir.path().join(path);
     fs::create_dir_all(path("t/e")).unwrap();
     fs::write(path("t/a"), "x").unwrap();
     fs::write(path("t/e/b"), (0..3_000_u32).map(|at| (at * at % 251) as u8).collect::<Vec<_>>()).unwrap();
@@ -35,13 +35,13 @@ fn the_options_give_the_cids_of_kubo() {
         ("--mtime 5 --mtime-nsecs 7", "bafybeicrsxuxf2yebg5x57zlbucrjnhfmu2wromspcyr4xufqovrswvyji"),
     ] {
         let arguments: Vec<_> = ["add", "-nQ", "t"].into_iter().chain(options.split(' ')).collect();
-        assert_eq!(run_in(folder.path(), &arguments, b"").text().trim(), cid, "{options}");
+        assert_eq!(run_in(dir.path(), &arguments, b"").text().trim(), cid, "{options}");
     }
 }
 
 #[test]
 fn options_without_a_possible_effect_are_refused() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     for (options, words) in [
         ("--cid-version 0 --hash blake3", "--cid-version 1"),
         ("--chunker fastcdc", "rabin-MIN-AVG-MAX"),
@@ -56,14 +56,14 @@ fn options_without_a_possible_effect_are_refused() {
         ("--mtime-nsecs 1", "--mtime"),
     ] {
         let arguments: Vec<_> = ["add", "-n", "."].into_iter().chain(options.split(' ')).collect();
-        let run = run_in(folder.path(), &arguments, b"");
+        let run = run_in(dir.path(), &arguments, b"");
         assert!(run.code == 2 && run.stderr.contains(words), "{options}: {}", run.stderr);
     }
 }
 
 #[test]
 fn a_hidden_cache_that_changes_a_preserved_time_gets_a_warning() {
-    let folder = tempfile::tempdir().unwrap();
-    let run = run_in(folder.path(), &["add", "-n", ".", "--cache", ".here", "--preserve-mtime"], b"");
+    let dir = tempfile::tempdir().unwrap();
+    let run = run_in(dir.path(), &["add", "-n", ".", "--cache", ".here", "--preserve-mtime"], b"");
     assert!(run.code == 0 && run.stderr.contains("its directory's time"), "{}", run.stderr);
 }

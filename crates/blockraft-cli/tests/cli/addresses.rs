@@ -22,13 +22,13 @@ struct Load {
 
 impl Load {
     /// Starts one long-lived client, and a loop with a new client per put. Both panic at the first failed put.
-    fn start(folder: &Path) -> Self {
+    fn start(dir: &Path) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
-        let (over, place) = (Arc::clone(&is_over), folder.to_owned());
+        let (over, work_dir) = (Arc::clone(&is_over), dir.to_owned());
         let lasting = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
             runtime.block_on(async {
-                let config = ClientConfig::load(&place.join("blockraft-data/client")).unwrap();
+                let config = ClientConfig::load(&work_dir.join("blockraft-data/client")).unwrap();
                 let client = Client::connect(config).await.unwrap();
                 let mut puts = 0_u64;
                 while !over.load(Ordering::Relaxed) {
@@ -40,11 +40,11 @@ impl Load {
                 puts
             })
         });
-        let (over, place) = (Arc::clone(&is_over), folder.to_owned());
+        let (over, work_dir) = (Arc::clone(&is_over), dir.to_owned());
         let passing = std::thread::spawn(move || {
             let mut puts = 0_u64;
             while !over.load(Ordering::Relaxed) {
-                let put = run_in(&place, &["put", "--quiet"], format!("passing {puts}").as_bytes());
+                let put = run_in(&work_dir, &["put", "--quiet"], format!("passing {puts}").as_bytes());
                 assert_eq!(put.code, 0, "put {puts}: {}", put.stderr);
                 puts += 1;
             }
@@ -67,7 +67,7 @@ fn addresses(trio: &Trio) -> Vec<Value> {
 #[test]
 fn all_members_move_one_after_the_other_and_no_put_fails() {
     let mut trio = Trio::start();
-    let load = Load::start(trio.folder());
+    let load = Load::start(trio.dir());
     let moved = free_addresses(3);
     for (node, address) in (1..=3).zip(&moved) {
         let data = format!("blockraft-data/node-{node}");
@@ -93,8 +93,8 @@ fn all_members_move_at_once_while_stopped_with_one_command_each() {
 
     let moved = free_addresses(3);
     let moves: Vec<String> = (1..=3).zip(&moved).map(|(node, address)| format!("{node}={address}")).collect();
-    let relocate = |folder: [&str; 2]| {
-        let command = ["members", "relocate"].into_iter().chain(folder);
+    let relocate = |dir: [&str; 2]| {
+        let command = ["members", "relocate"].into_iter().chain(dir);
         trio.done(&command.chain(moves.iter().map(String::as_str)).collect::<Vec<_>>())
     };
     for (node, address) in (1..=3).zip(&moved) {
@@ -108,7 +108,7 @@ fn all_members_move_at_once_while_stopped_with_one_command_each() {
 
     // The nodes report their addresses to the cluster, and then delete the file.
     trio.wait_until("telling the cluster of new addresses", |trio| {
-        let is_told = |node| !trio.folder().join(format!("blockraft-data/node-{node}/addresses.toml")).exists();
+        let is_told = |node| !trio.dir().join(format!("blockraft-data/node-{node}/addresses.toml")).exists();
         (1..=3).all(is_told)
     });
     assert_eq!(addresses(&trio), moved);
@@ -147,7 +147,7 @@ fn a_move_that_makes_no_sense_changes_nothing_and_says_what_to_type() {
     trio.stop(1);
     let (code, stderr) = relocate(&trio, &[&data[..], &["1=10.0.0.1:1", "7=10.0.0.7:1"]].concat());
     assert!(code == 1 && stderr.contains("node 7 is no member"), "{stderr}");
-    assert!(!trio.folder().join("blockraft-data/node-1/addresses.toml").exists());
+    assert!(!trio.dir().join("blockraft-data/node-1/addresses.toml").exists());
     trio.serve(1);
     trio.done(&["status", "--wait", "60"]);
 }
@@ -162,7 +162,7 @@ fn named(address: &str) -> String {
 fn members_have_host_names_from_the_beginning_when_invited_and_after_a_move() {
     let names: Vec<String> = free_addresses(3).iter().map(|address| named(address)).collect();
     let mut trio = Trio::start_at(&names);
-    let known = |trio: &Trio| fs::read_to_string(trio.folder().join("blockraft-data/client/client.toml")).unwrap();
+    let known = |trio: &Trio| fs::read_to_string(trio.dir().join("blockraft-data/client/client.toml")).unwrap();
     assert!(names.iter().all(|name| known(&trio).contains(name)), "{}", known(&trio));
     assert_eq!(addresses(&trio), names);
 

@@ -30,7 +30,7 @@ fn only_the_administrator_lists_imports_collects_and_makes_tokens() {
 async fn only_the_administrator_changes_reserved_references() {
     let node = SingleNode::start();
     node.done(&["client", "issue", "guest", "--out", "guest"]);
-    let connect = |folder| Client::connect(ClientConfig::load(&node.folder().join(folder)).unwrap());
+    let connect = |dir| Client::connect(ClientConfig::load(&node.dir().join(dir)).unwrap());
     let (guest, admin) = (connect("guest").await.unwrap(), connect("blockraft-data/client").await.unwrap());
     let root: Cid = node.put(b"root").parse().unwrap();
     guest.pin_set().add(&root, &PinOptions::default()).await.unwrap();
@@ -49,8 +49,8 @@ async fn only_the_administrator_changes_reserved_references() {
 }
 
 #[track_caller]
-fn assert_forbidden(answer: &Result<(), DagError>) {
-    assert!(matches!(answer, Err(DagError::Refused { reason: GiveUpReason::Forbidden, .. })), "{answer:?}");
+fn assert_forbidden(response: &Result<(), DagError>) {
+    assert!(matches!(response, Err(DagError::Refused { reason: GiveUpReason::Forbidden, .. })), "{response:?}");
 }
 
 const RESERVED: &str = "blockraft/reserved";

@@ -12,9 +12,9 @@ use crate::trio::{Trio, free_addresses};
 
 /// Stores one of everything, and returns the root of the folder.
 fn fill(trio: &Trio) -> String {
-    fs::create_dir(trio.folder().join("site")).unwrap();
+    fs::create_dir(trio.dir().join("site")).unwrap();
     for page in ["first", "second"] {
-        fs::write(trio.folder().join("site/page"), page.repeat(100_000)).unwrap();
+        fs::write(trio.dir().join("site/page"), page.repeat(100_000)).unwrap();
         trio.done(&["add", "site", "--ref", "www"]);
     }
     let root = text(&trio.done(&["ref", "get", "www"])[0]["cid"]);
@@ -38,7 +38,7 @@ fn state(trio: &Trio, root: &str) -> Vec<Vec<Value>> {
 /// Destroys the running nodes, and serves a restored node in their place.
 fn replace(trio: &mut Trio, running: &[u64], arguments: &[&str]) {
     running.iter().for_each(|node| trio.kill(*node));
-    fs::remove_dir_all(trio.folder().join("blockraft-data")).unwrap();
+    fs::remove_dir_all(trio.dir().join("blockraft-data")).unwrap();
     let address = free_addresses(1).remove(0);
     trio.done(&[&["backup", "restore", "safe", "--data", "blockraft-data", "--address", &address], arguments].concat());
     trio.serve(1);
@@ -63,7 +63,7 @@ fn a_restored_node_has_the_whole_state_and_grows() {
     replace(&mut trio, &[1, 2, 3], &["--id", &text(&first["id"]), "--with-tokens"]);
     assert_eq!((state(&trio, &root), trio.done(&["token", "ls"])), (before, tokens));
     let files = [&format!("{}#1", text(&first["id"])), "shipment#4711", "Icon\r"]
-        .map(|name| trio.folder().join("safe/manifests").join(name));
+        .map(|name| trio.dir().join("safe/manifests").join(name));
     for file in &files {
         fs::write(file, "").unwrap();
     }
@@ -87,12 +87,12 @@ fn a_restored_node_has_the_whole_state_and_grows() {
 /// One writer repeats: add a file under the reference, unpin the file before, collect. So the position of a backup
 /// tells the reference, and the reference tells which pins and blocks may exist.
 #[test]
-fn backups_under_writes_collection_and_a_killed_leader_have_the_state_of_their_position() {
+fn backups_under_writes_gc_and_a_killed_leader_have_the_state_of_their_position() {
     let mut trio = Trio::start();
-    let (folder, rounds, is_over) = (trio.folder().to_owned(), AtomicU64::new(0), AtomicBool::new(false));
+    let (dir, rounds, is_over) = (trio.dir().to_owned(), AtomicU64::new(0), AtomicBool::new(false));
     let content = |round: usize| format!("{round:08}").repeat(10_000);
     let done = |arguments: &[&str]| {
-        let run = run_in(&folder, &[arguments, &["--json"]].concat(), b"");
+        let run = run_in(&dir, &[arguments, &["--json"]].concat(), b"");
         assert_eq!(run.code, 0, "{arguments:?}: {}", run.stderr);
         run.objects()
     };
@@ -102,7 +102,7 @@ fn backups_under_writes_collection_and_a_killed_leader_have_the_state_of_their_p
         let writer = scope.spawn(|| {
             let mut settings: Vec<Value> = Vec::new();
             while !is_over.load(Ordering::SeqCst) && settings.len() < 1_000 {
-                fs::write(folder.join("file"), content(settings.len())).unwrap();
+                fs::write(dir.join("file"), content(settings.len())).unwrap();
                 done(&["add", "file", "--ref", "head"]);
                 if let Some(before) = settings.last() {
                     done(&["pin", "rm", &text(&before["cid"])]);
@@ -120,17 +120,16 @@ fn backups_under_writes_collection_and_a_killed_leader_have_the_state_of_their_p
             trio.wait_until("a round", |_| seen < rounds.load(Ordering::SeqCst) || writer.is_finished());
             let leader = done(&["members", "list"]).into_iter().find(|member| member["leads"] == true).unwrap();
             let leader = leader["node"].as_u64().unwrap();
-            let turn = (number == 1).then(|| collecting.lock());
+            let gc_guard = (number == 1).then(|| collecting.lock());
             let backup = scope.spawn(move || done(&["backup", "create", "safe", "--node", &leader.to_string()]));
-            if turn.is_some() {
-                let is_locked =
-                    || fs::read_dir(folder.join("safe/locks")).is_ok_and(|mut locks| locks.next().is_some());
+            if gc_guard.is_some() {
+                let is_locked = || fs::read_dir(dir.join("safe/locks")).is_ok_and(|mut locks| locks.next().is_some());
                 trio.wait_until("the backup", |_| is_locked() || backup.is_finished());
                 trio.kill(leader);
                 running.retain(|node| *node != leader);
                 trio.put(b"");
             }
-            drop(turn);
+            drop(gc_guard);
             backups.extend(backup.join().unwrap());
         }
         is_over.store(true, Ordering::SeqCst);
@@ -196,11 +195,11 @@ fn the_pin_of_an_identity_cid_is_listed_and_restored() {
 }
 
 #[test]
-fn refusals_and_a_damaged_pack_name_their_cure() {
+fn refusals_and_a_damaged_pack_name_a_fix() {
     let trio = Trio::start();
-    let refused = |arguments: &[&str], cure: &str| {
+    let refused = |arguments: &[&str], advice: &str| {
         let run = trio.run(arguments);
-        assert!(run.code == 1 && run.stderr.contains(cure), "{arguments:?}: {} {}", run.code, run.stderr);
+        assert!(run.code == 1 && run.stderr.contains(advice), "{arguments:?}: {} {}", run.code, run.stderr);
     };
     let precious = trio.put(b"precious");
     trio.done(&["client", "issue", "guest", "--out", "guest"]);
@@ -210,22 +209,22 @@ fn refusals_and_a_damaged_pack_name_their_cure() {
     trio.done(&["backup", "create", "safe"]);
     // What a restore leaves if it is killed just after forming its node.
     trio.done(&["init", "--nodes", "1", "--dir", "early"]);
-    fs::write(trio.folder().join("early/restore-begun"), "").unwrap();
+    fs::write(trio.dir().join("early/restore-begun"), "").unwrap();
     refused(&["serve", "--data", "early"], "unfinished restore");
     trio.done(&["backup", "restore", "safe", "--data", "early"]);
     refused(&["backup", "restore", "safe", "--data", "early"], "without the files of a node");
     refused(&["backup", "restore", "safe", "--data", "blockraft-data"], "without the files of a node");
-    fs::create_dir_all(trio.folder().join("prepared/blocks")).unwrap();
-    fs::write(trio.folder().join("prepared/denied.txt"), "# takedowns").unwrap();
+    fs::create_dir_all(trio.dir().join("prepared/blocks")).unwrap();
+    fs::write(trio.dir().join("prepared/denied.txt"), "# takedowns").unwrap();
     refused(&["backup", "restore", "safe", "--data", "prepared"], "prepared/blocks exists already");
-    fs::rename(trio.folder().join("prepared/blocks"), trio.folder().join("prepared/Client")).unwrap();
+    fs::rename(trio.dir().join("prepared/blocks"), trio.dir().join("prepared/Client")).unwrap();
     refused(&["backup", "restore", "safe", "--data", "prepared"], "prepared/Client exists already");
-    fs::remove_dir(trio.folder().join("prepared/Client")).unwrap();
+    fs::remove_dir(trio.dir().join("prepared/Client")).unwrap();
     trio.done(&["backup", "restore", "safe", "--data", "prepared"]);
-    assert_eq!(fs::read(trio.folder().join("prepared/denied.txt")).unwrap(), b"# takedowns");
+    assert_eq!(fs::read(trio.dir().join("prepared/denied.txt")).unwrap(), b"# takedowns");
     refused(&["backup", "prune", "safe", "--remove", "yesterday"], "backup ls");
 
-    let pack = fs::read_dir(trio.folder().join("safe/packs")).unwrap().next().unwrap().unwrap();
+    let pack = fs::read_dir(trio.dir().join("safe/packs")).unwrap().next().unwrap().unwrap();
     let mut bytes = fs::read(pack.path()).unwrap();
     *bytes.last_mut().unwrap() ^= 1;
     fs::write(pack.path(), bytes).unwrap();
@@ -244,7 +243,7 @@ fn a_backup_replaces_a_damaged_pack_that_it_would_reuse() {
     let node = SingleNode::start();
     node.put(b"precious");
     node.done(&["backup", "create", "safe"]);
-    let pack = fs::read_dir(node.folder().join("safe/packs")).unwrap().next().unwrap().unwrap();
+    let pack = fs::read_dir(node.dir().join("safe/packs")).unwrap().next().unwrap().unwrap();
     let mut bytes = fs::read(pack.path()).unwrap();
     *bytes.last_mut().unwrap() ^= 1;
     fs::write(pack.path(), bytes).unwrap();
@@ -260,11 +259,11 @@ fn a_backup_replaces_a_damaged_pack_that_it_would_reuse() {
 fn a_backup_of_the_first_format_restores() {
     let mut trio = Trio::start();
     let archive = include_bytes!("../../../../tests/released/backup-1.tar.xz");
-    tar::Archive::new(XzReader::new(&archive[..], false)).unpack(trio.folder()).unwrap();
+    tar::Archive::new(XzReader::new(&archive[..], false)).unpack(trio.dir()).unwrap();
     trio.done(&["backup", "verify", "safe"]);
     replace(&mut trio, &[1, 2, 3], &["--with-tokens"]);
     let root = text(&trio.done(&["ref", "get", "www"])[0]["cid"]);
-    let stored = fs::read_to_string(trio.folder().join("state.jsonl")).unwrap();
+    let stored = fs::read_to_string(trio.dir().join("state.jsonl")).unwrap();
     let stored: Vec<Value> = stored.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert_eq!(state(&trio, &root).concat(), stored);
     assert_eq!(trio.done(&["token", "ls"]).len(), 1);
@@ -272,12 +271,13 @@ fn a_backup_of_the_first_format_restores() {
 }
 
 #[test]
-fn a_prune_warns_of_backups_without_a_formation_until_they_are_removed() {
+fn a_prune_warns_of_backups_without_a_bootstrap_id_until_they_are_removed() {
     let node = SingleNode::start();
     let create = || text(&node.done(&["backup", "create", "safe"])[0]["id"]);
     let id = create();
-    let manifest = node.folder().join("safe/manifests").join(&id);
-    let mut old = blockraft_server::backup::repository::BackupManifest::decode(&id, &fs::read(&manifest).unwrap()).unwrap();
+    let manifest = node.dir().join("safe/manifests").join(&id);
+    let mut old =
+        blockraft_server::backup::repository::BackupManifest::decode(&id, &fs::read(&manifest).unwrap()).unwrap();
     old.formation = None;
     fs::write(&manifest, old.encode()).unwrap();
     create();

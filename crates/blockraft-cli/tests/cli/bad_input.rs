@@ -1,8 +1,8 @@
-use crate::harness::{SingleNode, PATIENCE, run_in};
+use crate::harness::{SingleNode, TEST_TIMEOUT, run_in};
 
 #[test]
 fn what_is_no_cid_or_no_word_is_a_matter_of_usage() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let sha1 = format!("f01551114{}", "00".repeat(20));
     for (arguments, said) in [
         (vec!["get", "hello"], "not a CID"),
@@ -14,7 +14,7 @@ fn what_is_no_cid_or_no_word_is_a_matter_of_usage() {
         (vec!["get", "--json", "bafkqaaa"], "--output"),
         (vec![], "Usage"),
     ] {
-        let run = run_in(folder.path(), &arguments, b"");
+        let run = run_in(dir.path(), &arguments, b"");
         assert_eq!(run.code, 2, "{arguments:?}: {}", run.stderr);
         assert!(run.stderr.contains(said), "{arguments:?}: {}", run.stderr);
         assert!(run.stdout.is_empty(), "{arguments:?}");
@@ -22,12 +22,12 @@ fn what_is_no_cid_or_no_word_is_a_matter_of_usage() {
 }
 
 #[test]
-fn a_missing_folder_is_named_and_what_to_do_is_told() {
-    let folder = tempfile::tempdir().unwrap();
-    let run = run_in(folder.path(), &["ls"], b"");
+fn a_missing_directory_is_named_and_what_to_do_is_told() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = run_in(dir.path(), &["ls"], b"");
     assert_eq!(run.code, 1);
     assert!(run.stderr.contains("blockraft-data/client") && run.stderr.contains("BLOCKRAFT_CLIENT"), "{}", run.stderr);
-    let run = run_in(folder.path(), &["put", "/no/such/file"], b"");
+    let run = run_in(dir.path(), &["put", "/no/such/file"], b"");
     assert_eq!(run.code, 1);
     assert!(run.stderr.contains("/no/such/file"), "{}", run.stderr);
 }
@@ -38,22 +38,22 @@ fn a_dead_cluster_is_exit_code_5_without_waiting_for_the_timeout() {
     let address = node.announced["address"].as_str().unwrap().to_owned();
     node.kill();
     let begun = std::time::Instant::now();
-    let run = node.run(&["status", "--timeout", &(2 * PATIENCE).as_secs().to_string()]);
+    let run = node.run(&["status", "--timeout", &(2 * TEST_TIMEOUT).as_secs().to_string()]);
     assert_eq!(run.code, 5, "{}", run.stderr);
     assert!(run.stderr.contains(&address) && run.stderr.contains("nobody listens"), "{}", run.stderr);
-    assert!(begun.elapsed() < PATIENCE, "took {:?}", begun.elapsed());
+    assert!(begun.elapsed() < TEST_TIMEOUT, "took {:?}", begun.elapsed());
 }
 
 #[test]
-fn whether_a_node_runs_is_asked_only_when_nobody_answers() {
+fn whether_a_node_runs_is_asked_only_when_nobody_responds() {
     let mut node = SingleNode::start();
     let address = node.announced["address"].as_str().unwrap().to_owned();
     let formed = node.run(&["init", "--dir", "other", "--address", &address]);
     assert_eq!(formed.code, 0, "{}", formed.stderr);
     let ask = ["ls", "--client", "other/client"];
-    let stranger = node.run(&ask);
-    assert_eq!(stranger.code, 5, "{}", stranger.stderr);
-    assert!(!stranger.stderr.contains("is a node running?"), "{}", stranger.stderr);
+    let unknown_client = node.run(&ask);
+    assert_eq!(unknown_client.code, 5, "{}", unknown_client.stderr);
+    assert!(!unknown_client.stderr.contains("is a node running?"), "{}", unknown_client.stderr);
     node.kill();
     let nobody = node.run(&ask);
     assert!(nobody.stderr.contains("is a node running?"), "{}", nobody.stderr);
@@ -70,7 +70,7 @@ fn a_reader_that_goes_away_is_no_panic() {
     assert_eq!(chunked.code, 0, "{}", chunked.stderr);
     let cids: Vec<_> = chunked.text().lines().collect();
     let many: Vec<_> = std::iter::repeat_n(cids, 8).flatten().collect();
-    let mut command = crate::harness::program(node.folder());
+    let mut command = crate::harness::program(node.dir());
     command.arg("has").args(many).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut process = command.spawn().unwrap();
     let mut line = String::new();

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use xtask::live::signal::Signal;
 
-use crate::harness::{Fixture, SingleNode, PATIENCE, PROGRAM, program};
+use crate::harness::{Fixture, PROGRAM, SingleNode, TEST_TIMEOUT, program};
 
 /// A stream whose next write blocks, and its reading end.
 fn blocked_stream() -> (Stdio, UnixStream) {
@@ -32,7 +32,7 @@ fn queued_audit_lines_appear_when_the_log_is_read_again() {
     let node = SingleNode::start_by(Command::new(PROGRAM), Some(stderr), &[]);
     let cid = node.put(b"audited");
     node.done(&["rm", &cid]);
-    reader.set_read_timeout(Some(PATIENCE)).unwrap();
+    reader.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
     assert!(lines.any(|line| line.contains("block/rm") && line.contains(&cid)));
 }
@@ -40,9 +40,9 @@ fn queued_audit_lines_appear_when_the_log_is_read_again() {
 #[test]
 fn a_node_with_a_blocked_standard_output_serves_and_stops_on_sigterm() {
     let ((stdout, _unread), mut fixture) = (blocked_stream(), Fixture::new(tempfile::tempdir().unwrap()));
-    let settings = fixture.folder().join("settings.toml");
+    let settings = fixture.dir().join("settings.toml");
     std::fs::write(&settings, crate::http_client::HTTP_API).unwrap();
-    let mut serve = program(fixture.folder());
+    let mut serve = program(fixture.dir());
     serve.args(["serve", "--threads", "1", "--listen", "127.0.0.1:0", "--config"]).arg(settings).stdout(stdout);
     fixture.spawn(1, &mut serve, None);
     let metrics = fixture.http(1).request("GET /metrics", None);
@@ -56,7 +56,7 @@ fn a_node_with_a_blocked_standard_output_serves_and_stops_on_sigterm() {
 fn status_does_not_wait_for_the_address_file() {
     let node = SingleNode::start_with(&["--threads", "1"]);
     node.put(b"started");
-    let file = node.folder().join("blockraft-data/node-1/addresses.toml");
+    let file = node.dir().join("blockraft-data/node-1/addresses.toml");
     assert!(Command::new("mkfifo").arg(file).status().unwrap().success());
     node.done(&["status"]);
     node.put(b"still served");

@@ -55,7 +55,7 @@ fn json_has_the_documented_fields() {
     assert_eq!(node.run(&["ls", "--json"]).objects(), [json!({ "cid": HELLO, "bytes": 11 })]);
     let got = node.run(&["get", "--json", "--output", "hello.txt", HELLO]);
     assert_eq!(got.objects(), [json!({ "cid": HELLO, "present": true, "bytes": 11, "error": null })]);
-    assert_eq!(fs::read(node.folder().join("hello.txt")).unwrap(), b"hello world");
+    assert_eq!(fs::read(node.dir().join("hello.txt")).unwrap(), b"hello world");
 
     let status = node.run(&["status", "--json"]);
     let [status] = status.objects().try_into().unwrap();
@@ -66,18 +66,18 @@ fn json_has_the_documented_fields() {
 }
 
 #[test]
-fn files_folders_and_pieces_are_put() {
+fn files_directories_and_pieces_are_put() {
     let node = SingleNode::start();
-    let tree = node.folder().join("tree");
+    let tree = node.dir().join("tree");
     fs::create_dir_all(tree.join("below")).unwrap();
     fs::write(tree.join("one"), b"1").unwrap();
     fs::write(tree.join("below/two"), b"22").unwrap();
     let put = node.run(&["put", "--recursive", "--json", "tree"]);
     let sources: Vec<_> = put.objects().iter().map(|put| put["source"].as_str().unwrap().to_owned()).collect();
     assert_eq!((put.code, sources), (0, vec!["tree/one".to_owned(), "tree/below/two".to_owned()]));
-    let folder = node.run(&["put", "tree"]);
-    assert_eq!(folder.code, 2);
-    assert!(folder.stderr.contains("--recursive"), "{}", folder.stderr);
+    let dir = node.run(&["put", "tree"]);
+    assert_eq!(dir.code, 2);
+    assert!(dir.stderr.contains("--recursive"), "{}", dir.stderr);
 
     let long: Vec<u8> = (0..2_500_000u32).map(|n| (n / 7) as u8).collect();
     let refused = node.run_with(&["put"], &long);
@@ -97,7 +97,7 @@ fn a_file_appears_only_when_every_block_was_got() {
     let got = node.run(&["get", &cid, ABSENT, "--output", "both"]);
     assert_eq!(got.code, 3);
     assert!(got.stderr.contains(ABSENT), "{}", got.stderr);
-    let left: Vec<_> = fs::read_dir(node.folder()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    let left: Vec<_> = fs::read_dir(node.dir()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(left, ["blockraft-data"]);
 }
 
@@ -105,7 +105,7 @@ fn a_file_appears_only_when_every_block_was_got() {
 fn what_is_no_plain_file_is_written_in_place_or_refused_and_nothing_is_left() {
     let node = SingleNode::start();
     let cid = node.put(b"something");
-    let path = |name: &str| node.folder().join(name);
+    let path = |name: &str| node.dir().join(name);
     fs::create_dir(path("folder")).unwrap();
     let got = node.run(&["get", &cid, "--output", "folder"]);
     assert_eq!(got.code, 2, "{}", got.stderr);
@@ -125,7 +125,7 @@ fn what_is_no_plain_file_is_written_in_place_or_refused_and_nothing_is_left() {
     });
     assert_eq!(node.run(&["get", &cid, "--output", "pipe"]).code, 0);
     assert_eq!(reading.join().unwrap(), b"something");
-    let mut left: Vec<_> = fs::read_dir(node.folder()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    let mut left: Vec<_> = fs::read_dir(node.dir()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     left.sort_unstable();
     assert_eq!(left, ["blockraft-data", "folder", "link", "pipe", "target"]);
 }
@@ -134,7 +134,7 @@ fn what_is_no_plain_file_is_written_in_place_or_refused_and_nothing_is_left() {
 fn a_name_can_not_write_on_the_terminal() {
     let node = SingleNode::start();
     let name = "esc\u{1b}[31mred\nnewline\u{202e}";
-    fs::write(node.folder().join(name), b"x").unwrap();
+    fs::write(node.dir().join(name), b"x").unwrap();
     let put = node.run(&["put", name]);
     assert_eq!(put.text().lines().count(), 1, "{:?}", put.text());
     assert!(put.text().ends_with("  esc\\u{1b}[31mred\\nnewline\\u{202e}\n"), "{:?}", put.text());
@@ -147,7 +147,7 @@ fn a_name_can_not_write_on_the_terminal() {
 #[test]
 fn the_empty_block_is_put_got_found_measured_and_removed_like_any_other() {
     let node = SingleNode::start();
-    fs::write(node.folder().join("empty"), b"").unwrap();
+    fs::write(node.dir().join("empty"), b"").unwrap();
     assert_eq!(node.run(&["put", "empty"]).text(), format!("{EMPTY}  empty\n"));
     let again = node.run_with(&["put", "--json"], b"");
     let expected = json!({
@@ -159,7 +159,7 @@ fn the_empty_block_is_put_got_found_measured_and_removed_like_any_other() {
     let got = node.run(&["get", EMPTY]);
     assert_eq!((got.code, got.stdout.len()), (0, 0), "{}", got.stderr);
     let got = node.run(&["get", "--output", "got", EMPTY]);
-    assert_eq!((got.code, fs::read(node.folder().join("got")).unwrap().len()), (0, 0), "{}", got.stderr);
+    assert_eq!((got.code, fs::read(node.dir().join("got")).unwrap().len()), (0, 0), "{}", got.stderr);
     assert_eq!(node.run(&["has", EMPTY]).text(), format!("{EMPTY}  present\n"));
     assert_eq!(node.run(&["stat", EMPTY]).text(), format!("{EMPTY}  0\n"));
     assert_eq!(node.run(&["ls"]).text(), format!("{EMPTY}  0\n"));
@@ -187,10 +187,10 @@ fn inline_blocks_and_other_hashes_and_codecs_are_fine() {
 /// Each further request would only run into its time limit.
 #[test]
 fn when_the_cluster_goes_away_no_further_blocks_are_asked_for() {
-    let to_folder = ["get", "--json", "--output", "out"];
+    let to_directory = ["get", "--json", "--output", "out"];
     // The timeout must expire, but also limits the handshake. Waiting for all commands at once allows a longer one.
     std::thread::scope(|scope| {
-        for command in [&["has"][..], &to_folder, &["rm"], &["pin", "add"]] {
+        for command in [&["has"][..], &to_directory, &["rm"], &["pin", "add"]] {
             scope.spawn(move || goes_away_during(command));
         }
     });
@@ -199,13 +199,13 @@ fn when_the_cluster_goes_away_no_further_blocks_are_asked_for() {
 fn goes_away_during(command: &[&str]) {
     let mut node = SingleNode::start();
     let cid = node.put(b"there");
-    let mut asking = program(node.folder());
+    let mut asking = program(node.dir());
     asking.args(command).args(["--timeout", "6"]).args(vec![&cid; 20_000]);
     let mut asking = asking.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut answers = BufReader::new(asking.stdout.take().unwrap());
-    answers.read_line(&mut String::new()).unwrap();
+    let mut responses = BufReader::new(asking.stdout.take().unwrap());
+    responses.read_line(&mut String::new()).unwrap();
     node.kill();
-    let rest = std::thread::spawn(move || std::io::copy(&mut answers, &mut std::io::sink()));
+    let rest = std::thread::spawn(move || std::io::copy(&mut responses, &mut std::io::sink()));
     let asked = asking.wait_with_output().unwrap();
     rest.join().unwrap().unwrap();
     let said = String::from_utf8(asked.stderr).unwrap();

@@ -8,13 +8,13 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use xtask::live::signal::Signal;
 
-use crate::harness::{SingleNode, Run, program};
+use crate::harness::{Run, SingleNode, program};
 use crate::trio::Trio;
 
 #[test]
 fn a_bucket_is_attached_filled_purged_and_detached() {
     let node = SingleNode::start();
-    let bucket = new_bucket(node.folder());
+    let bucket = new_bucket(node.dir());
     let secret = b"a block that has to go for good. ".repeat(1_000);
     let (gone, kept) = (node.put(&secret), node.put(&vec![7; 100_000]));
     assert_eq!(node.run(&["bucket", "status"]).text(), "the cluster has no bucket\n");
@@ -25,32 +25,32 @@ fn a_bucket_is_attached_filled_purged_and_detached() {
     assert_refused(&node.run(&["bucket", "attach", &format!("{bucket}/missing")]), 1, "node 1 can't use the bucket");
 
     let attached = node.run(&["bucket", "attach", &format!("{bucket}/")]);
-    let folder = attached.text().trim();
-    assert!(attached.code == 0 && Path::new(folder).parent() == Some(Path::new(&bucket)), "{}", attached.stderr);
-    assert_eq!(node.done(&["bucket", "attach", &bucket]), [json!({ "folder": folder })]);
-    assert_refused(&node.run(&["bucket", "attach", node.folder().to_str().unwrap()]), 1, "detach that bucket first");
+    let prefix = attached.text().trim();
+    assert!(attached.code == 0 && Path::new(prefix).parent() == Some(Path::new(&bucket)), "{}", attached.stderr);
+    assert_eq!(node.done(&["bucket", "attach", &bucket]), [json!({ "folder": prefix })]);
+    assert_refused(&node.run(&["bucket", "attach", node.dir().to_str().unwrap()]), 1, "detach that bucket first");
 
-    assert_eq!(node.done(&["bucket", "checkpoint"]), [json!({ "outcome": "done", "folder": folder })]);
+    assert_eq!(node.done(&["bucket", "checkpoint"]), [json!({ "outcome": "done", "folder": prefix })]);
     let [status] = node.done(&["bucket", "status"]).try_into().unwrap();
     assert_eq!((&status["cold_blocks"], &status["cold_bytes"]), (&json!(2), &json!(100_000 + secret.len())));
     assert_eq!((&status["backlog_blocks"], &status["checkpoint_under_way"]), (&json!(0), &json!(false)));
     assert_eq!(status["members"], json!([{ "node": 1, "ready": true, "trouble": null }]));
     let shown = node.run(&["bucket", "status"]);
-    for part in [folder, "2 blocks (129.9 KiB)", "0 damaged", "s ago", "node 1       ready", "keeps all blocks"] {
+    for part in [prefix, "2 blocks (129.9 KiB)", "0 damaged", "s ago", "node 1       ready", "keeps all blocks"] {
         assert!(shown.text().contains(part), "{part}: {}", shown.text());
     }
-    assert!(node.run(&["status"]).text().contains(&format!("bucket {folder}: attached, 129.9 KiB in packs")));
-    assert_eq!(node.done(&["status"])[0]["bucket"]["folder"], json!(folder));
+    assert!(node.run(&["status"]).text().contains(&format!("bucket {prefix}: attached, 129.9 KiB in packs")));
+    assert_eq!(node.done(&["status"])[0]["bucket"]["folder"], json!(prefix));
 
     assert_refused(&node.run(&["bucket", "purge", &gone]), 1, &format!("{gone} is still present"));
     assert_eq!(node.done(&["bucket", "status"])[0]["purge_under_way"], json!(false));
     node.done(&["rm", &gone]);
-    assert!(holds(Path::new(folder), &secret[..99]));
+    assert!(holds(Path::new(prefix), &secret[..99]));
     assert_eq!(node.done(&["bucket", "purge", &gone])[0]["outcome"], json!("done"));
-    assert!(!holds(Path::new(folder), &secret[..99]));
+    assert!(!holds(Path::new(prefix), &secret[..99]));
 
     let detached = node.run(&["bucket", "detach"]);
-    assert!(detached.code == 0 && detached.stderr.contains(&format!("{folder} stays")), "{}", detached.stderr);
+    assert!(detached.code == 0 && detached.stderr.contains(&format!("{prefix} stays")), "{}", detached.stderr);
     assert_eq!(node.done(&["bucket", "status"])[0]["phase"], json!("none"));
     assert!(!node.run(&["status"]).text().contains("bucket"));
     assert_eq!(node.done(&["bucket", "detach"])[0]["outcome"], json!("done"));
@@ -60,7 +60,7 @@ fn a_bucket_is_attached_filled_purged_and_detached() {
 #[test]
 fn a_move_takes_the_address_of_the_copy_and_tells_when_nothing_moved() {
     let mut node = SingleNode::start();
-    let (bucket, other) = (new_bucket(node.folder()), node.folder().join("other").display().to_string());
+    let (bucket, other) = (new_bucket(node.dir()), node.dir().join("other").display().to_string());
     let copy = node.run(&["bucket", "attach", &bucket]).text().trim().replace(&bucket, &other);
     node.done(&["bucket", "checkpoint"]);
     assert_refused(&node.run(&["bucket", "move", &copy]), 1, "nothing was changed");
@@ -80,7 +80,7 @@ fn a_move_takes_the_address_of_the_copy_and_tells_when_nothing_moved() {
 #[test]
 fn every_client_sees_the_status_and_only_the_administrator_changes_the_bucket() {
     let node = SingleNode::start();
-    let bucket = new_bucket(node.folder());
+    let bucket = new_bucket(node.dir());
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     for line in [&["attach", &bucket][..], &["checkpoint"], &["purge"], &["adopt", "--accept-data-loss"], &["detach"]] {
         assert_refused(&node.run(&[&["bucket"], line, &["--client", "guest"]].concat()), 1, "only the client `admin`");
@@ -90,9 +90,9 @@ fn every_client_sees_the_status_and_only_the_administrator_changes_the_bucket() 
 }
 
 #[test]
-fn a_wait_names_the_trouble_and_outlasts_the_leader() {
+fn a_wait_names_the_problem_and_outlasts_the_leader() {
     let mut trio = Trio::start();
-    let bucket = new_bucket(trio.folder());
+    let bucket = new_bucket(trio.dir());
     trio.done(&["bucket", "attach", &bucket]);
     let away = format!("{bucket}-away");
     fs::rename(&bucket, &away).unwrap();
@@ -114,7 +114,7 @@ fn a_wait_names_the_trouble_and_outlasts_the_leader() {
 #[test]
 fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
     let mut trio = Trio::start();
-    let bucket = new_bucket(trio.folder());
+    let bucket = new_bucket(trio.dir());
     trio.done(&["bucket", "attach", &bucket]);
     trio.kill(3);
     assert_eq!(trio.done(&["bucket", "detach", "--no-wait"])[0]["outcome"], json!("under way"));
@@ -142,7 +142,7 @@ fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
 #[test]
 fn a_promotion_says_that_it_waits_for_the_bucket() {
     let trio = Trio::start();
-    trio.done(&["bucket", "attach", &new_bucket(trio.folder())]);
+    trio.done(&["bucket", "attach", &new_bucket(trio.dir())]);
     let (node, _) = trio.invite();
     let promoted = trio.run(&["members", "promote", &node.to_string(), "--timeout", "2"]);
     assert!(promoted.code != 0 && promoted.stderr.contains("node 4 becomes a voter only after"), "{}", promoted.stderr);
@@ -152,7 +152,7 @@ fn a_promotion_says_that_it_waits_for_the_bucket() {
 #[test]
 fn an_adoption_needs_a_confirmation() {
     let mut trio = Trio::start();
-    trio.done(&["bucket", "attach", &new_bucket(trio.folder())]);
+    trio.done(&["bucket", "attach", &new_bucket(trio.dir())]);
     trio.done(&["bucket", "checkpoint"]);
     // A spare checkpoint follows the first one. This waits for it.
     trio.done(&["bucket", "checkpoint"]);
@@ -176,7 +176,7 @@ fn an_adoption_needs_a_confirmation() {
 
 /// Starts a command beside the test, as process [`COMMAND`], and waits until it prints `text`.
 fn begin(trio: &mut Trio, arguments: &[&str], text: &str) {
-    let mut command = program(trio.folder());
+    let mut command = program(trio.dir());
     trio.spawn(COMMAND, command.args(arguments).stdout(Stdio::null()), None);
     trio.wait_until(text, |trio| trio.traces(COMMAND).contains(text));
 }

@@ -51,7 +51,7 @@ fn a_complete_root_is_pinned_beside_an_incomplete_or_unreadable_one() {
 #[test]
 fn a_reference_stays_if_any_root_is_incomplete() {
     let node = SingleNode::start();
-    fs::write(node.folder().join("whole.car"), car_of(&[list_of(&[])])).unwrap();
+    fs::write(node.dir().join("whole.car"), car_of(&[list_of(&[])])).unwrap();
     let imported = node.run_with(&["import", "--ref", "site", "whole.car", "-"], &car_of(&[incomplete()]));
     assert!(imported.code == 3 && imported.stderr.contains("wasn't changed"), "{}", imported.stderr);
     assert_eq!(node.run(&["ref", "get", "site"]).code, 3);

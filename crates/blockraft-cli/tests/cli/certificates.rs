@@ -27,10 +27,10 @@ fn days(trio: &Trio) -> Vec<i64> {
 }
 
 /// Puts one block after the other as `client`, each in a new process, and returns the number of puts.
-fn put_until(done: &AtomicBool, folder: &Path, client: &str) -> u64 {
+fn put_until(done: &AtomicBool, dir: &Path, client: &str) -> u64 {
     let mut puts = 0_u64;
     while !done.load(Ordering::Relaxed) {
-        let put = run_in(folder, &["put", "--quiet", "--client", client], &puts.to_le_bytes());
+        let put = run_in(dir, &["put", "--quiet", "--client", client], &puts.to_le_bytes());
         assert_eq!(put.code, 0, "put {puts} of {client}: {}", put.stderr);
         puts += 1;
     }
@@ -64,7 +64,7 @@ fn all_certificates_are_replaced_while_puts_go_on() {
     assert_eq!(before.len(), 3);
     let done = AtomicBool::new(false);
     thread::scope(|scope| {
-        let puts = scope.spawn(|| put_until(&done, trio.folder(), "blockraft-data/client"));
+        let puts = scope.spawn(|| put_until(&done, trio.dir(), "blockraft-data/client"));
         for node in 1..=3 {
             assert_eq!(renew(&trio, node)["node"], json!(node));
         }
@@ -80,7 +80,7 @@ fn all_certificates_are_replaced_while_puts_go_on() {
 fn a_node_that_may_renews_its_certificate_by_itself() {
     let mut node = SingleNode::start();
     assert!(node.terminate().success());
-    let cluster = node.folder().join("blockraft-data");
+    let cluster = node.dir().join("blockraft-data");
     let data = cluster.join("node-1");
     let authority = CaDirectory::open(&cluster).unwrap();
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&data).unwrap();
@@ -110,8 +110,8 @@ fn a_node_that_may_renews_its_certificate_by_itself() {
 #[test]
 fn a_successor_takes_the_place_of_the_authority_while_puts_go_on() {
     let mut trio = Trio::start();
-    let (folder, renewed, idle) = (trio.folder().to_owned(), "blockraft-data/client", "idle");
-    ClientConfig::load(&folder.join(renewed)).unwrap().save(&folder.join(idle)).unwrap();
+    let (dir, renewed, idle) = (trio.dir().to_owned(), "blockraft-data/client", "idle");
+    ClientConfig::load(&dir.join(renewed)).unwrap().save(&dir.join(idle)).unwrap();
     let before = days(&trio);
     let (retired, done) = (AtomicBool::new(false), AtomicBool::new(false));
     let still_needed_by = |trio: &Trio, who: &str| {
@@ -121,8 +121,8 @@ fn a_successor_takes_the_place_of_the_authority_while_puts_go_on() {
     };
     thread::scope(|scope| {
         let _ending = Ending([&retired, &done]);
-        let of_renewed = scope.spawn(|| put_until(&done, &folder, renewed));
-        let of_idle = scope.spawn(|| put_until(&retired, &folder, idle));
+        let of_renewed = scope.spawn(|| put_until(&done, &dir, renewed));
+        let of_idle = scope.spawn(|| put_until(&retired, &dir, idle));
 
         trio.done(&["authority", "renew"]);
         still_needed_by(&trio, "admin");
@@ -154,17 +154,17 @@ fn a_successor_takes_the_place_of_the_authority_while_puts_go_on() {
 fn the_end_of_an_authority_is_announced_until_it_has_a_successor() {
     let mut node = SingleNode::start();
     assert!(node.terminate().success());
-    let folder = node.folder().join("blockraft-data");
-    let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&folder.join("node-1")).unwrap();
+    let dir = node.dir().join("blockraft-data");
+    let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&dir.join("node-1")).unwrap();
     let authority = Authority::generate_for(cluster, Validity::starting_now(80)).unwrap();
-    fs::write(folder.join("ca.pem"), authority.certificate_pem()).unwrap();
-    fs::write(folder.join("ca.key"), authority.key_pem()).unwrap();
+    fs::write(dir.join("ca.pem"), authority.certificate_pem()).unwrap();
+    fs::write(dir.join("ca.key"), authority.key_pem()).unwrap();
     for (subject, holder, name) in [
         (Subject::Node { cluster, node: id, incarnation }, "node-1", "node"),
         (Subject::Client { cluster, name: "admin".parse().unwrap() }, "client", "client"),
     ] {
         let credentials = authority.issue_for(&subject, Validity::starting_now(80)).unwrap();
-        let write = |file: &str, text: &str| fs::write(folder.join(holder).join(file), text).unwrap();
+        let write = |file: &str, text: &str| fs::write(dir.join(holder).join(file), text).unwrap();
         write("ca.pem", &credentials.authority_pem);
         write(&format!("{name}.key"), &credentials.key_pem);
         write(&format!("{name}.pem"), &credentials.certificate_pem);
@@ -197,14 +197,14 @@ fn the_end_of_an_authority_is_announced_until_it_has_a_successor() {
 fn a_node_tells_that_its_certificate_is_not_valid_yet() {
     let mut node = SingleNode::start();
     assert!(node.terminate().success());
-    let folder = node.folder().join("blockraft-data");
-    let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&folder.join("node-1")).unwrap();
+    let dir = node.dir().join("blockraft-data");
+    let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&dir.join("node-1")).unwrap();
     let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
-    let authority = CaDirectory::open(&folder).unwrap();
+    let authority = CaDirectory::open(&dir).unwrap();
     let validity = Validity { from: in_days(10), until: in_days(1_000) };
     let early = authority.authority().issue_for(&Subject::Node { cluster, node: id, incarnation }, validity).unwrap();
-    fs::write(folder.join("node-1/node.pem"), &early.certificate_pem).unwrap();
-    fs::write(folder.join("node-1/node.key"), &early.key_pem).unwrap();
+    fs::write(dir.join("node-1/node.pem"), &early.certificate_pem).unwrap();
+    fs::write(dir.join("node-1/node.key"), &early.key_pem).unwrap();
     node.start_again();
     assert_eq!(node.run(&["status"]).code, 5, "clients refuse the certificate");
     assert!(node.terminate().success());
@@ -217,7 +217,7 @@ fn a_cluster_whose_certificates_have_all_ended_is_brought_back_by_new_ones() {
     let mut trio = Trio::start();
     let cid = trio.put(b"before");
     (1..=3).for_each(|node| trio.kill(node));
-    let cluster = trio.folder().join("blockraft-data");
+    let cluster = trio.dir().join("blockraft-data");
     let authority = CaDirectory::open(&cluster).unwrap();
     let ago = |days: u64| SystemTime::now() - Duration::from_secs(days * 86_400);
     let ended = |subject: &Subject| {
@@ -260,15 +260,15 @@ fn a_cluster_whose_certificates_have_all_ended_is_brought_back_by_new_ones() {
 fn a_node_that_may_replaces_a_certificate_from_the_future() {
     let mut node = SingleNode::start();
     assert!(node.terminate().success());
-    let folder = node.folder().join("blockraft-data");
-    let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&folder.join("node-1")).unwrap();
+    let dir = node.dir().join("blockraft-data");
+    let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&dir.join("node-1")).unwrap();
     let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
-    let authority = CaDirectory::open(&folder).unwrap();
+    let authority = CaDirectory::open(&dir).unwrap();
     let validity = Validity { from: in_days(2_200), until: in_days(4_000) };
     let early = authority.authority().issue_for(&Subject::Node { cluster, node: id, incarnation }, validity).unwrap();
-    fs::write(folder.join("node-1/node.pem"), &early.certificate_pem).unwrap();
-    fs::write(folder.join("node-1/node.key"), &early.key_pem).unwrap();
-    fs::write(folder.join("node-1/blockraft.toml"), "renew_from = \"..\"\n").unwrap();
+    fs::write(dir.join("node-1/node.pem"), &early.certificate_pem).unwrap();
+    fs::write(dir.join("node-1/node.key"), &early.key_pem).unwrap();
+    fs::write(dir.join("node-1/blockraft.toml"), "renew_from = \"..\"\n").unwrap();
     node.start_again();
     let begun = Instant::now();
     while node.run(&["status"]).code != 0 {
@@ -282,7 +282,7 @@ fn a_running_node_takes_the_certificate_of_its_own_token_only() {
     let mut trio = Trio::start();
     let before = days(&trio);
     trio.done(&["members", "renew", "3", "--out", "3.token"]);
-    let token = trio.folder().join("3.token");
+    let token = trio.dir().join("3.token");
     let from_windows = format!("\u{feff}{}", fs::read_to_string(&token).unwrap().replace('\n', "\r\n"));
     fs::write(&token, from_windows).unwrap();
     let refused = trio.run(&["members", "renew", "--data", "blockraft-data/node-2", "--token", "3.token"]);
@@ -294,7 +294,7 @@ fn a_running_node_takes_the_certificate_of_its_own_token_only() {
     let data = "blockraft-data/node-4";
     trio.done(&["join", "--token", &invitation, "--data", data]);
     assert_eq!(trio.run(&["members", "renew", "--data", data, "--token", &invitation]).code, 1);
-    let incarnation = NodeFile::read(&trio.folder().join(data)).unwrap().incarnation.to_string();
+    let incarnation = NodeFile::read(&trio.dir().join(data)).unwrap().incarnation.to_string();
     trio.done(&["members", "renew", "4", "--incarnation", &incarnation, "--out", "named.token"]);
     trio.done(&["members", "renew", "--data", data, "--token", "named.token"]);
     trio.serve(node);
@@ -311,12 +311,12 @@ fn a_cluster_whose_authority_has_ended_works_and_gets_a_successor() {
     let mut node = SingleNode::start();
     let cid = node.put(b"before");
     assert!(node.terminate().success());
-    let folder = node.folder().join("blockraft-data");
-    let cluster = NodeFile::read(&folder.join("node-1")).unwrap().cluster;
+    let dir = node.dir().join("blockraft-data");
+    let cluster = NodeFile::read(&dir.join("node-1")).unwrap().cluster;
     let ago = |days: u64| SystemTime::now() - Duration::from_secs(days * 86_400);
     let authority = Authority::generate_for(cluster, Validity { from: ago(4_000), until: ago(350) }).unwrap();
-    fs::write(folder.join("ca.pem"), authority.certificate_pem()).unwrap();
-    fs::write(folder.join("ca.key"), authority.key_pem()).unwrap();
+    fs::write(dir.join("ca.pem"), authority.certificate_pem()).unwrap();
+    fs::write(dir.join("ca.key"), authority.key_pem()).unwrap();
     for next in ["renew", "retire"] {
         assert_eq!(node.run(&["members", "renew", "--data", "blockraft-data/node-1"]).code, 0);
         assert_eq!(node.run(&["client", "renew"]).code, 0);
@@ -329,9 +329,9 @@ fn a_cluster_whose_authority_has_ended_works_and_gets_a_successor() {
 }
 
 #[test]
-fn a_client_of_another_authority_is_told_to_get_a_current_folder() {
+fn a_client_of_another_authority_is_told_to_get_a_current_directory() {
     let (node, other) = (SingleNode::start(), SingleNode::start());
-    let file = other.folder().join("blockraft-data/client/client.toml");
+    let file = other.dir().join("blockraft-data/client/client.toml");
     let [from, to] = [&other, &node].map(|node| node.announced["address"].as_str().unwrap());
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(from, to)).unwrap();
     let status = other.run(&["status"]);

@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use crate::harness::{SingleNode, PATIENCE, run_in, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, run_in, wait_until};
 
 #[test]
 fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed() {
     let mut node = SingleNode::start();
-    let bucket = node.folder().join("bucket").display().to_string();
+    let bucket = node.dir().join("bucket").display().to_string();
     fs::create_dir(&bucket).unwrap();
     let cid = node.put(&[7; 100_000]);
     node.done(&["backup", "create", "safe"]);
@@ -18,11 +18,11 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
         assert!(run.code == 0 && !run.stderr.contains("bucket.env"), "a folder needs no keys: {}", run.stderr);
         run.text().lines().find_map(|line| line.strip_prefix("  blocks: ")).unwrap().to_owned()
     };
-    let serve = |node: &mut SingleNode, dir: &str, folder: &str| {
+    let serve = |node: &mut SingleNode, dir: &str, directory: &str| {
         node.kill();
         node.start_again_with(&["--data", dir]);
         assert_eq!(node.run(&["cat", "--client", &format!("{dir}/client"), &cid]).stdout, [7; 100_000]);
-        wait_until("the first checkpoint", PATIENCE, || !node.done(&["backup", "ls", folder]).is_empty());
+        wait_until("the first checkpoint", TEST_TIMEOUT, || !node.done(&["backup", "ls", directory]).is_empty());
     };
     let first = restore(&node, "safe", "first");
     serve(&mut node, "first", &first);
@@ -70,7 +70,7 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
 #[test]
 fn a_restore_without_an_id_passes_over_a_broken_checkpoint() {
     let mut node = SingleNode::start();
-    let bucket = node.folder().join("bucket").display().to_string();
+    let bucket = node.dir().join("bucket").display().to_string();
     fs::create_dir(&bucket).unwrap();
     node.done(&["bucket", "attach", &bucket]);
     node.done(&["bucket", "checkpoint"]);
@@ -88,7 +88,7 @@ fn a_restore_without_an_id_passes_over_a_broken_checkpoint() {
 #[test]
 fn a_root_returns_with_its_pin_from_the_point_of_a_clean_stop() {
     let mut node = SingleNode::start();
-    let bucket = node.folder().join("bucket").display().to_string();
+    let bucket = node.dir().join("bucket").display().to_string();
     fs::create_dir(&bucket).unwrap();
     node.done(&["bucket", "attach", &bucket]);
     node.done(&["bucket", "checkpoint"]);
@@ -124,10 +124,10 @@ fn a_root_returns_with_its_pin_from_the_point_of_a_clean_stop() {
 
 #[test]
 fn the_flag_for_local_bytes_is_checked_and_beats_the_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let refused = run_in(folder.path(), &["serve", "--listen", "127.0.0.1:0", "--local-bytes", "255MiB"], b"");
+    let directory = tempfile::tempdir().unwrap();
+    let refused = run_in(directory.path(), &["serve", "--listen", "127.0.0.1:0", "--local-bytes", "255MiB"], b"");
     assert!(refused.code == 1 && refused.stderr.contains("at least 256 MiB"), "{}", refused.stderr);
-    let file = folder.path().join("small.toml");
+    let file = directory.path().join("small.toml");
     fs::write(&file, "local_bytes = 1").unwrap();
     let node = SingleNode::start_with(&["--config", file.to_str().unwrap(), "--local-bytes", "1TiB"]);
     node.put(b"fits");

@@ -3,19 +3,19 @@
 use blockraft_blocks::{Cid, Codec};
 use serde_json::{Value, json};
 
-use crate::harness::{SingleNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, wait_until};
 use crate::http_client::HttpClient;
 
 #[test]
-fn an_added_file_stays_while_its_other_spelling_is_pinned() {
+fn an_added_file_stays_while_its_other_cid_version_is_pinned() {
     let (_node, http) = SingleNode::start_with_http();
     for (first, second) in [("", ""), ("&pin-name=first", "&name=second")] {
         let [v0, v1] = add(&http, first);
         http.rpc(&format!("pin/add?arg={v1}{second}")).done();
         http.rpc(&format!("pin/rm?arg={v0}")).done();
-        assert_eq!(after_collection(&http, &v1), CONTENT);
+        assert_eq!(after_gc(&http, &v1), CONTENT);
         http.rpc(&format!("pin/rm?arg={v1}")).done();
-        assert!(after_collection(&http, &v1).contains("could not find"));
+        assert!(after_gc(&http, &v1).contains("could not find"));
     }
 }
 
@@ -28,23 +28,25 @@ fn the_long_listing_shows_a_root_as_it_was_pinned() {
 }
 
 #[test]
-fn a_folder_added_with_version_1_is_listed_with_version_1() {
+fn a_directory_added_with_version_1_is_listed_with_version_1() {
     let (_node, http) = SingleNode::start_with_http();
-    let folder = http.upload("add?cid-version=1&wrap-with-directory=true", b"wanted").done().pop().unwrap();
+    let dir = http.upload("add?cid-version=1&wrap-with-directory=true", b"wanted").done().pop().unwrap();
     let [pin] = http.rpc("pin/ls?type=recursive&stream=true").done().try_into().unwrap();
-    assert_eq!(pin["Cid"], folder["Hash"]);
+    assert_eq!(pin["Cid"], dir["Hash"]);
     assert!(pin["Cid"].as_str().unwrap().starts_with("bafybei"), "{pin}");
 }
 
 #[test]
-fn the_pinning_service_keeps_two_spellings_apart_and_lists_them_as_given() {
+fn the_pinning_service_keeps_two_cid_versions_apart_and_lists_them_as_given() {
     let (_node, http) = SingleNode::start_with_http();
     let [v0, v1] = add(&http, "&pin=false");
     let [first, second] = [&v0, &v1].map(|cid| {
         let status = http.request("POST /pins", Some(&json!({ "cid": cid, "name": "same" }))).done().remove(0);
         assert_eq!(status["pin"]["cid"], *cid);
         let path = format!("/pins/{}", status["requestid"].as_str().unwrap());
-        wait_until("the pin", PATIENCE, || http.request(&format!("GET {path}"), None).done()[0]["status"] == "pinned");
+        wait_until("the pin", TEST_TIMEOUT, || {
+            http.request(&format!("GET {path}"), None).done()[0]["status"] == "pinned"
+        });
         path
     });
     assert_ne!(first, second);
@@ -59,25 +61,25 @@ fn the_pinning_service_keeps_two_spellings_apart_and_lists_them_as_given() {
 
     http.request(&format!("DELETE {first}"), None).done();
     assert_eq!(listed(""), [v1.as_str()]);
-    assert_eq!(after_collection(&http, &v1), CONTENT);
+    assert_eq!(after_gc(&http, &v1), CONTENT);
     http.request(&format!("DELETE {second}"), None).done();
-    assert!(after_collection(&http, &v1).contains("could not find"));
+    assert!(after_gc(&http, &v1).contains("could not find"));
 }
 
 /// Adds [`CONTENT`] with further options, and returns both spellings of the root.
 pub(crate) fn add(http: &HttpClient, options: &str) -> [String; 2] {
     let added = http.upload(&format!("add?quieter=true{options}"), CONTENT.as_bytes()).done();
-    spellings(added[0]["Hash"].as_str().unwrap())
+    cid_versions(added[0]["Hash"].as_str().unwrap())
 }
 
 /// The CIDv0 and the CIDv1 of a dag-pb block.
-pub(crate) fn spellings(cid: &str) -> [String; 2] {
+pub(crate) fn cid_versions(cid: &str) -> [String; 2] {
     let multihash = *cid.parse::<Cid>().unwrap().multihash().unwrap();
     [Cid::v0(multihash).unwrap(), Cid::v1(Codec::DAG_PB, multihash)].map(|cid| cid.to_string())
 }
 
 /// Collects, and returns the answer of `cat`.
-pub(crate) fn after_collection(http: &HttpClient, cid: &str) -> String {
+pub(crate) fn after_gc(http: &HttpClient, cid: &str) -> String {
     http.rpc("repo/gc").done();
     http.rpc(&format!("cat?arg={cid}")).text().to_owned()
 }

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use crate::deployment::Deployment;
-use crate::harness::{SingleNode, PATIENCE, shell, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, shell, wait_until};
 use crate::http_client::HttpClient;
 use crate::trio::{Trio, free_addresses};
 
@@ -17,7 +17,7 @@ fn status(deployment: &Deployment, number: u64, host: &str, path: &str) -> u16 {
 }
 
 #[test]
-fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_quorum() {
+fn a_member_that_was_away_or_wiped_obeys_from_its_first_response_on_and_without_a_quorum() {
     let mut deployment = Deployment::compose();
     (0..3).for_each(|number| deployment.set(number, "BLOCKRAFT_HTTP_PUBLIC_READS", "true"));
     fs::create_dir(deployment.volume(0)).unwrap();
@@ -27,8 +27,8 @@ fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_
     let [denied, page] = ["denied", "page"].map(|text| deployment.put(0, text, 30).text().trim().to_owned());
     deployment.done(0, &format!("ref set www {page}"));
     let denied = format!("/ipfs/{denied}");
-    let answers = |of: &Deployment| [status(of, 2, "127.0.0.1", &denied), status(of, 2, "www.example.org", "/")];
-    assert_eq!(answers(&deployment), [200, 404]);
+    let responses = |of: &Deployment| [status(of, 2, "127.0.0.1", &denied), status(of, 2, "www.example.org", "/")];
+    assert_eq!(responses(&deployment), [200, 404]);
     deployment.done(0, "config set http_sites other.example.org=www");
 
     deployment.stop(2);
@@ -36,7 +36,7 @@ fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_
     deployment.done(0, "config set http_denylist denied.txt");
     deployment.done(0, "config set http_sites www.example.org=www");
     deployment.start(2);
-    assert_eq!(answers(&deployment), [410, 200], "after an absence");
+    assert_eq!(responses(&deployment), [410, 200], "after an absence");
 
     deployment.wipe(2);
     deployment.start(2);
@@ -44,15 +44,15 @@ fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_
     let admit = waiting.rsplit('`').nth(1).unwrap().strip_prefix("blockraft ").unwrap();
     std::thread::scope(|scope| {
         scope.spawn(|| deployment.done(2, admit));
-        assert_eq!(answers(&deployment), [410, 200], "during the admission");
+        assert_eq!(responses(&deployment), [410, 200], "during the admission");
     });
 
     let differs = || deployment.exec(0, "status").stderr.contains("differ in collect_after_seconds (node 1 | node 2");
-    wait_until("status names the member", PATIENCE, differs);
+    wait_until("status names the member", TEST_TIMEOUT, differs);
 
     (0..3).for_each(|number| deployment.stop(number));
     deployment.start(2);
-    assert_eq!(answers(&deployment), [410, 200], "without a quorum");
+    assert_eq!(responses(&deployment), [410, 200], "without a quorum");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn values_are_set_listed_restored_and_unset() {
 
     node.done(&["backup", "create", "backups"]);
     node.terminate();
-    fs::remove_dir_all(node.folder().join("blockraft-data")).unwrap();
+    fs::remove_dir_all(node.dir().join("blockraft-data")).unwrap();
     node.done(&["backup", "restore", "backups", "--data", "blockraft-data", "--address", &free_addresses(1)[0]]);
     node.start_again();
     assert_eq!(node.done(&["config", "ls"]), listed);
@@ -110,9 +110,9 @@ fn sites_are_added_and_removed_one_at_a_time() {
     assert_eq!(site("ls").text(), "a.localhost  a\n");
 
     let is_served = || node.done(&["ref", "keep", "a"])[0]["site"] == true;
-    wait_until("the site", PATIENCE, is_served);
+    wait_until("the site", TEST_TIMEOUT, is_served);
     assert_eq!(site("rm a.localhost").text(), "a.localhost  removed\n");
-    wait_until("the end of the last site", PATIENCE, || !is_served());
+    wait_until("the end of the last site", TEST_TIMEOUT, || !is_served());
     assert_eq!(site("add a.localhost b").code, 0);
     assert_eq!(site("ls").text(), "a.localhost  b\n");
 }
@@ -122,9 +122,9 @@ fn adding_a_site_takes_no_site_of_a_single_node_offline() {
     let mut node = SingleNode::start();
     node.terminate();
     let settings = "http_gateway = '127.0.0.1:0'\nhttp_sites = { 'old.localhost' = 'old' }";
-    fs::write(node.folder().join("blockraft-data/blockraft.toml"), settings).unwrap();
+    fs::write(node.dir().join("blockraft-data/blockraft.toml"), settings).unwrap();
     node.start_again();
-    wait_until("the node's report", PATIENCE, || node.run(&["site", "rm", "absent.localhost"]).code == 2);
+    wait_until("the node's report", TEST_TIMEOUT, || node.run(&["site", "rm", "absent.localhost"]).code == 2);
     let run = node.run(&["site", "add", "new.localhost", "new"]);
     assert!(run.code == 2 && run.stderr.contains("complete list"), "{}", run.stderr);
 }
@@ -134,7 +134,7 @@ fn adding_a_site_takes_no_site_of_a_single_node_offline() {
 fn run_concurrently(node: &SingleNode, command: &str) {
     let script =
         format!("for n in 1 2 3 4 5 6; do {command} & runs+=($!); done; for run in ${{runs[@]}}; do wait $run; done");
-    let ran = shell(node.folder()).args(["-ec", &script]).output().unwrap();
+    let ran = shell(node.dir()).args(["-ec", &script]).output().unwrap();
     assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
 }
 
@@ -163,7 +163,7 @@ fn an_append_takes_no_site_of_a_settings_file_offline() {
     let mut trio = Trio::start();
     trio.stop(3);
     let settings = "http_gateway = '127.0.0.1:0'\nhttp_sites = { 'old.localhost' = 'old' }";
-    fs::write(trio.folder().join("site.toml"), settings).unwrap();
+    fs::write(trio.dir().join("site.toml"), settings).unwrap();
     trio.serve_with(3, 3, &["--config", "site.toml"]);
     trio.wait_until("the member's report", |trio| trio.run(&["status"]).stderr.contains("differ in http_sites"));
     let run = trio.run(&["config", "set", "http_sites", "new.localhost=new", "--append"]);
@@ -178,7 +178,7 @@ fn status_warns_of_sites_until_one_member_has_a_gateway() {
     trio.done(&["config", "set", "http_sites", "www.localhost=www"]);
     trio.wait_until("the warning", warns);
     trio.stop(3);
-    fs::write(trio.folder().join("gateway.toml"), "http_gateway = \"127.0.0.1:0\"\n").unwrap();
+    fs::write(trio.dir().join("gateway.toml"), "http_gateway = \"127.0.0.1:0\"\n").unwrap();
     trio.serve_with(3, 3, &["--config", "gateway.toml"]);
     trio.wait_until("the end of the warning", |trio| !warns(trio));
 }
@@ -220,18 +220,18 @@ fn a_restore_replaces_the_given_denylists_and_keeps_the_others() {
     for (file, list) in
         [("large", large.as_str()), ("newer", newer.as_str()), ("own", "/ipns/own.test\n"), ("bad", "bad")]
     {
-        fs::write(node.folder().join(file), list).unwrap();
+        fs::write(node.dir().join(file), list).unwrap();
     }
     node.done(&["config", "set", "http_denylist.public", "large"]);
     node.done(&["config", "set", "http_denylist", "large"]);
     node.done(&["backup", "create", "backups"]);
     node.terminate();
-    fs::remove_dir_all(node.folder().join("blockraft-data")).unwrap();
+    fs::remove_dir_all(node.dir().join("blockraft-data")).unwrap();
     let addresses = free_addresses(1);
     let restore =
         ["backup", "restore", "backups", "--data", "blockraft-data", "--address", &addresses[0], "--denylist"];
     assert_ne!(node.run(&[&restore[..], &["bad"]].concat()).code, 0);
-    assert!(!node.folder().join("blockraft-data").exists());
+    assert!(!node.dir().join("blockraft-data").exists());
     node.done(&[&restore[..], &["newer", "--denylist", "legal=own"]].concat());
     node.start_again();
     let expected = [("", newer.as_str()), (".legal", "/ipns/own.test\n"), (".public", large.as_str())];

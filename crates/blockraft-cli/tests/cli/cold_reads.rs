@@ -13,14 +13,14 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use crate::bucket::new_bucket;
-use crate::harness::{PATIENCE, run_in, wait_until};
+use crate::harness::{TEST_TIMEOUT, run_in, wait_until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
-    let folder = tempfile::tempdir().unwrap();
-    let builder = Server::builder(folder.path().join("blockraft-data")).create_if_missing();
+    let dir = tempfile::tempdir().unwrap();
+    let builder = Server::builder(dir.path().join("blockraft-data")).create_if_missing();
     let server = builder.set("disk_reserve_bytes", 0).start().await.unwrap();
-    let run = |arguments: &[&str]| run_in(folder.path(), arguments, b"");
+    let run = |arguments: &[&str]| run_in(dir.path(), arguments, b"");
     let done = |arguments: &[&str]| {
         let run = run(arguments);
         assert_eq!(run.code, 0, "{arguments:?}: {}", run.stderr);
@@ -28,19 +28,19 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
     };
     let mut content = vec![0; 1 << 20];
     StdRng::seed_from_u64(1).fill_bytes(&mut content);
-    fs::write(folder.path().join("file"), &content).unwrap();
+    fs::write(dir.path().join("file"), &content).unwrap();
     let file = done(&["add", "--quiet", "--no-pin", "file"]).text().trim().to_owned();
     let client = Client::connect(ClientConfig::load(server.client_dir().unwrap()).unwrap()).await.unwrap();
     let cold: Vec<_> = content.chunks(10_000).map(|bytes| Block::hash(HashCode::Blake3, bytes.to_vec())).collect();
     assert!(server.node().put_many(cold.clone()).await.iter().all(Result::is_ok));
-    let bucket = new_bucket(folder.path());
+    let bucket = new_bucket(dir.path());
     done(&["bucket", "attach", &bucket]);
     done(&["bucket", "checkpoint"]);
 
     let mut policy = ColdPolicy::default();
     policy.local_bytes = Some(1);
     server.node().set_cold_policy(policy);
-    wait_until("the eviction", PATIENCE, || {
+    wait_until("the eviction", TEST_TIMEOUT, || {
         let status = server.node().bucket_status();
         status.cold_bytes <= status.traffic.evicted_bytes
     });
@@ -65,7 +65,7 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
         }
     });
     done(&["has", &file]);
-    wait_until("the report", PATIENCE, || server.node().bucket_status().members[0].trouble.is_some());
+    wait_until("the report", TEST_TIMEOUT, || server.node().bucket_status().members[0].trouble.is_some());
     let pinned = run(&["pin", "add", &file, "--timeout", "3"]);
     assert!(pinned.code == 4 && pinned.stderr.contains(&bucket), "{}: {}", pinned.code, pinned.stderr);
     // A local block behind cold ones is served.
@@ -88,11 +88,11 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
     // The read blocks have returned to the disk, and would heal their packs.
     policy.local_bytes = Some(1);
     server.node().set_cold_policy(policy);
-    wait_until("the second eviction", PATIENCE, || server.node().bucket_status().local_bytes == Some(0));
+    wait_until("the second eviction", TEST_TIMEOUT, || server.node().bucket_status().local_bytes == Some(0));
     let packs = std::path::Path::new(&server.node().bucket_status().folder).join("packs");
     fs::read_dir(packs).unwrap().for_each(|pack| fs::remove_file(pack.unwrap().path()).unwrap());
     done(&["bucket", "purge", "--no-wait"]);
-    wait_until("the mark", PATIENCE, || 0 < server.node().bucket_status().damaged_packs);
+    wait_until("the mark", TEST_TIMEOUT, || 0 < server.node().bucket_status().damaged_packs);
     let stored = run(&["bucket", "checkpoint"]);
     assert!(stored.code == 1 && stored.stderr.contains("needs damaged packs"), "{}", stored.stderr);
     server.shutdown().await.unwrap();

@@ -13,7 +13,7 @@ use signal_hook::flag::register_conditional_default;
 use xtask::live::signal::Signal;
 
 use crate::deployment::Deployment;
-use crate::harness::{SingleNode, Run, shell};
+use crate::harness::{Run, SingleNode, shell};
 
 /// Starts the containers in an order, and puts a block.
 fn formed(mut deployment: Deployment, order: [u64; 3]) -> (Deployment, String) {
@@ -57,7 +57,7 @@ fn any_order_of_starts_gives_one_cluster() {
 }
 
 #[test]
-fn a_formation_and_a_clean_stop_trace_no_unexpected_node_and_no_error() {
+fn a_bootstrap_and_a_clean_stop_trace_no_unexpected_node_and_no_error() {
     // Under `nohup`, only a handler here gives the children the default.
     register_conditional_default(SIGHUP, Arc::new(true.into())).unwrap();
     let (mut deployment, _) = formed(Deployment::compose(), [0, 1, 2]);
@@ -81,7 +81,7 @@ fn a_signal_ends_a_command_that_is_the_first_process_of_a_container() {
         exit $?
     "#;
     for signal in [SIGINT, SIGTERM] {
-        let mut process = shell(node.folder()).args(["-c", script]).stderr(Stdio::piped()).spawn().unwrap();
+        let mut process = shell(node.dir()).args(["-c", script]).stderr(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(process.stderr.take().unwrap()).lines().map(Result::unwrap);
         let pid = lines.next().unwrap();
         // The program warns of the variable after it has installed its handlers.

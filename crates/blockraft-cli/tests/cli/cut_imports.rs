@@ -12,7 +12,7 @@ use crate::harness::{SingleNode, program, run_in};
 use crate::trio::Trio;
 
 #[test]
-fn a_cut_car_file_leaves_no_root_and_the_whole_file_completes_the_graph() {
+fn a_cut_car_file_leaves_no_root_and_the_whole_file_completes_the_dag() {
     let node = SingleNode::start();
     let bytes: Vec<u8> = (0..700_000_u32).flat_map(u32::to_le_bytes).collect();
     let added = node.run_with(&["add", "--quiet", "--no-pin"], &bytes);
@@ -21,7 +21,7 @@ fn a_cut_car_file_leaves_no_root_and_the_whole_file_completes_the_graph() {
     let car = node.run(&["export", root]).stdout;
     assert_eq!(node.run(&["gc", "--remove"]).code, 0);
 
-    let file = node.folder().join("file.car");
+    let file = node.dir().join("file.car");
     fs::write(&file, &car[..car.len() / 2]).unwrap();
     let cut = node.run(&["import", "file.car"]);
     assert!(cut.code == 1 && cut.stderr.contains("the file ends inside of a section"), "{}", cut.stderr);
@@ -58,7 +58,7 @@ fn kills_during_an_import_leave_all_or_nothing_and_the_same_command_resumes() {
         let (case, name) = (format!("{victim:?} at byte {offset}"), format!("site-{seed}"));
         let arguments = ["import", "--json", "--ref", name.as_str()];
 
-        let mut command = program(trio.folder());
+        let mut command = program(trio.dir());
         command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         let mut importing = command.spawn().unwrap();
         importing.stdin.as_mut().unwrap().write_all(&car[..START_BYTES]).unwrap();
@@ -93,7 +93,7 @@ fn kills_during_an_import_leave_all_or_nothing_and_the_same_command_resumes() {
         }
         assert!(is_named || !has_succeeded, "{case}: success without the reference");
 
-        let resumed = run_in(trio.folder(), &arguments, &car);
+        let resumed = run_in(trio.dir(), &arguments, &car);
         assert_eq!(resumed.code, 0, "{case}: {}", resumed.stderr);
         let sums = resumed.objects().remove(0);
         assert!(sums["created"].as_u64().unwrap() < sums["blocks"].as_u64().unwrap(), "{case}: {sums}");

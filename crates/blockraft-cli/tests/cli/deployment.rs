@@ -11,7 +11,7 @@ use rustls::pki_types::CertificateDer;
 use serde_json::Value;
 use yaml_rust2::{Yaml, YamlLoader};
 
-use crate::harness::{Fixture, PATIENCE, Run, program, wait_until};
+use crate::harness::{Fixture, Run, TEST_TIMEOUT, program, wait_until};
 use crate::http_client::HttpClient;
 use crate::https;
 use crate::trio::free_addresses;
@@ -162,19 +162,19 @@ impl Deployment {
 
     /// A path in the working folder of all containers.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder().join(name)
+        self.dir().join(name)
     }
 
     fn of(containers: Vec<Container>) -> Self {
         let fixture = Fixture::new(tempfile::tempdir().unwrap());
-        fs::write(fixture.folder().join("secret"), fixture.run(&["secret"]).stdout).unwrap();
+        fs::write(fixture.dir().join("secret"), fixture.run(&["secret"]).stdout).unwrap();
         Self { fixture, addresses: free_addresses(containers.len()), containers, certificate: None }
     }
 
     /// The program with the environment of a container.
     fn program(&self, number: u64) -> Command {
         let Container { variables, volume, secret, .. } = &self.containers[number as usize];
-        let mut command = program(self.folder());
+        let mut command = program(self.dir());
         for (name, value) in variables {
             let mut value = value.replace(secret, "secret").replace(volume, &format!("volume-{number}"));
             value = value.replace("/etc/blockraft/", "etc/");
@@ -195,7 +195,7 @@ impl Deployment {
     }
 
     pub(crate) fn volume(&self, number: u64) -> PathBuf {
-        self.folder().join(format!("volume-{number}"))
+        self.dir().join(format!("volume-{number}"))
     }
 
     /// Starts a container, and waits until its process listens.
@@ -235,7 +235,7 @@ impl Deployment {
         for (number, container) in (0..).zip(&self.containers) {
             self.line_with(number, " serving node=");
             for probe in &container.probes {
-                wait_until(probe, PATIENCE, || self.status_of(number, &format!("GET {probe}"), None) == 200);
+                wait_until(probe, TEST_TIMEOUT, || self.status_of(number, &format!("GET {probe}"), None) == 200);
             }
         }
     }
@@ -265,7 +265,7 @@ impl Deployment {
 
     /// Puts `text` as a block, from a container.
     pub(crate) fn put(&self, number: u64, text: &str, seconds: u32) -> Run {
-        fs::write(self.folder().join("block"), text).unwrap();
+        fs::write(self.dir().join("block"), text).unwrap();
         self.exec(number, &format!("put --quiet --timeout {seconds} block"))
     }
 }

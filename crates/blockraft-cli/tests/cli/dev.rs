@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use xtask::live::daemon::Daemon;
 use xtask::live::ports::{free_addresses, is_free};
 
-use crate::harness::{PATIENCE, program, run_in, shell, wait_until};
+use crate::harness::{TEST_TIMEOUT, program, run_in, shell, wait_until};
 
 /// A running `blockraft dev`, which is killed when the value is dropped.
 pub(crate) struct Dev {
@@ -74,7 +74,7 @@ fn no_node_outlives_an_interrupt_a_failed_start_or_a_kill() {
     assert!(are_free(port));
 
     drop(Dev::start(dir.path(), port));
-    wait_until("the stop of the nodes", PATIENCE, || are_free(port));
+    wait_until("the stop of the nodes", TEST_TIMEOUT, || are_free(port));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn a_lost_quorum_is_reported_at_once_and_a_removed_node_prevents_no_restart() {
 
     let dev = Dev::start(dir.path(), port);
     assert_eq!(code("blockraft status --check --wait 60; blockraft members rm 3"), Some(0));
-    wait_until("the exit of node 3", PATIENCE, || !dir.path().join("blockraft-dev/node-3.pid").exists());
+    wait_until("the exit of node 3", TEST_TIMEOUT, || !dir.path().join("blockraft-dev/node-3.pid").exists());
     dev.press_ctrl_c();
     let _dev = Dev::start(dir.path(), port);
     assert_eq!(code("blockraft status --check --wait 60"), Some(0));

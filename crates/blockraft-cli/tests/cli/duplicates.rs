@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, HashCode};
 use blockraft_client::ClientConfig;
 use blockraft_protocol::client::{
-    OperationResult, Operation, PutOutcome, PutTimes, PutTimesRequest, Request, Response, UnverifiedBlock,
+    Operation, OperationResult, PutOutcome, PutTimes, PutTimesRequest, Request, Response, UnverifiedBlock,
 };
 use blockraft_transport_quic::ClientConnection;
 use blockraft_types::Position;
@@ -18,7 +18,7 @@ async fn put(connection: &ClientConnection, block: UnverifiedBlock) -> (PutOutco
     let before = connection.bytes_moved();
     let (head, tail) = connection.request(head, tail).await.unwrap();
     let response = Response::decode_parts(head, tail).unwrap();
-    let Response::Answered { answer: OperationResult::Put { outcomes }, .. } = response else {
+    let Response::Success { result: OperationResult::Put { outcomes }, .. } = response else {
         unreachable!("a healthy cluster answers: {response:?}")
     };
     (outcomes[0], connection.bytes_moved() - before)
@@ -38,7 +38,7 @@ async fn a_present_block_costs_at_most_256_bytes_and_no_sync() {
     let leader = nodes.leader();
     // Two followers could acknowledge the first put ahead of the leader's own writes.
     nodes.stop(leader % 3 + 1);
-    let config = ClientConfig::load(&nodes.folder().join("blockraft-data/client")).unwrap();
+    let config = ClientConfig::load(&nodes.dir().join("blockraft-data/client")).unwrap();
     let address = &config.members.iter().find(|member| member.node.0 == leader).unwrap().address;
     let connection = ClientConnection::connect(address, &config.credentials, config.cluster).await.unwrap();
     let block = Block::hash(HashCode::Sha2_256, vec![7; 1 << 20]);

@@ -31,14 +31,14 @@ fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
     node.done(&["token", "add", token_name, "--scope", "read"]);
     node.done(&["backup", "keygen", "key"]);
     node.done(&["backup", "keygen", "other"]);
-    let key_file = node.folder().join("key");
+    let key_file = node.dir().join("key");
     let key = fs::read_to_string(&key_file).unwrap();
     assert_eq!(fs::metadata(&key_file).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!((node.run(&["backup", "keygen", "key"]).code, fs::read_to_string(&key_file).unwrap()), (1, key.clone()));
     node.done(&["backup", "create", "clear"]);
     node.done(&["backup", "create", "safe", "--encryption-key", "key"]);
 
-    let (clear, encrypted) = (files(&node.folder().join("clear")), files(&node.folder().join("safe")));
+    let (clear, encrypted) = (files(&node.dir().join("clear")), files(&node.dir().join("safe")));
     let hash = Multihash::of(HashCode::Sha2_256, content.as_bytes());
     for secret in [content.as_bytes(), pin_name.as_bytes(), token_name.as_bytes(), hash.digest()] {
         let holds = |bytes: &Vec<u8>| bytes.windows(secret.len()).any(|window| window == secret);
@@ -61,13 +61,13 @@ fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
             assert!(run.code == 1 && run.stderr.contains(reason), "{command:?} {arguments:?}: {}", run.stderr);
         }
     }
-    assert_eq!((files(&node.folder().join("clear")), files(&node.folder().join("safe"))), (clear, encrypted));
-    assert!(!node.folder().join("new").exists());
+    assert_eq!((files(&node.dir().join("clear")), files(&node.dir().join("safe"))), (clear, encrypted));
+    assert!(!node.dir().join("new").exists());
     let secret = key.lines().last().unwrap();
     let pasted = node.run(&["backup", "ls", "safe", "--encryption-key", secret]);
     assert!(pasted.code == 2 && !pasted.stderr.contains(secret));
 
-    let mut verify = program(node.folder());
+    let mut verify = program(node.dir());
     verify.args(["backup", "verify", "safe"]).env("BLOCKRAFT_BACKUP_KEY_FILE", "key");
     assert!(verify.output().unwrap().status.success());
     node.done(&["pin", "rm", &cid]);
@@ -80,7 +80,7 @@ fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
 fn backups_say_whether_they_are_encrypted_and_a_guessed_variable_is_named() {
     let node = SingleNode::start();
     node.done(&["backup", "keygen", "key"]);
-    let mut create = program(node.folder());
+    let mut create = program(node.dir());
     let guessed = create.args(["backup", "create", "clear"]).env("BLOCKRAFT_ENCRYPTION_KEY", "key").output().unwrap();
     let said = String::from_utf8(guessed.stderr).unwrap();
     assert!(guessed.status.success() && said.contains("warning: this new location is not encrypted"), "{said}");
@@ -105,7 +105,7 @@ fn backups_say_whether_they_are_encrypted_and_a_guessed_variable_is_named() {
 fn a_key_file_may_be_piped_or_have_several_keys_and_is_never_quoted() {
     let node = SingleNode::start();
     let [old, new] = [(); 2].map(|()| node.run(&["backup", "keygen", "-"]).text().to_owned());
-    assert!(!node.folder().join("-").exists());
+    assert!(!node.dir().join("-").exists());
     let piped = |command: &str, target: &str, keys: &str| {
         let run = node.run_with(&["backup", command, target, "--encryption-key", "/dev/stdin"], keys.as_bytes());
         assert!(!run.stderr.contains("accessible by others"), "{}", run.stderr);
@@ -121,7 +121,7 @@ fn a_key_file_may_be_piped_or_have_several_keys_and_is_never_quoted() {
         [0, 0, 1]
     );
 
-    let file = node.folder().join("key");
+    let file = node.dir().join("key");
     fs::write(&file, &old).unwrap();
     for (mode, warnings) in [(0o644, 1), (0o600, 0)] {
         fs::set_permissions(&file, fs::Permissions::from_mode(mode)).unwrap();
@@ -150,7 +150,7 @@ fn the_status_of_a_restored_cluster_tells_whether_its_own_backup_lacks_keys() {
 
     for (data, lacks_keys) in [("keyless", true), ("complete", false)] {
         node.kill();
-        fs::write(node.folder().join(data).join("blockraft.toml"), settings).unwrap();
+        fs::write(node.dir().join(data).join("blockraft.toml"), settings).unwrap();
         node.start_again_with(&["--data", data]);
         let status = node.done(&["status", "--wait", "60", "--client", &format!("{data}/client")]).remove(0);
         assert_eq!(status["backup_lacks_keys"] == true, lacks_keys, "{data}: {status}");

@@ -13,15 +13,15 @@ use crate::harness::{SingleNode, program, run_in, shell};
 
 #[test]
 fn a_pipe_as_an_argument_is_read() {
-    let folder = tempfile::tempdir().unwrap();
-    let add = |paths: &[&str]| run_in(folder.path(), &[&["add", "-n", "--json"], paths].concat(), b"hello world");
-    let pipe = folder.path().join("pipe");
+    let dir = tempfile::tempdir().unwrap();
+    let add = |paths: &[&str]| run_in(dir.path(), &[&["add", "-n", "--json"], paths].concat(), b"hello world");
+    let pipe = dir.path().join("pipe");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     thread::spawn(move || fs::write(pipe, "hello world"));
     for path in ["/dev/stdin", "/dev/fd/0", "pipe"] {
         assert_eq!(add(&[path]).objects()[0]["cid"], HELLO, "{path}");
     }
-    symlink("pipe", folder.path().join("link")).unwrap();
+    symlink("pipe", dir.path().join("link")).unwrap();
     assert_eq!(add(&["link"]).objects()[0]["kind"], "link");
     assert!(add(&["."]).stderr.contains("neither a file"), "a pipe inside of a folder may never end");
     assert_eq!(add(&["-", "/dev/stdin"]).code, 2);
@@ -30,8 +30,8 @@ fn a_pipe_as_an_argument_is_read() {
 #[test]
 fn a_link_never_becomes_the_target_of_a_reference() {
     let node = SingleNode::start();
-    fs::create_dir(node.folder().join("release")).unwrap();
-    symlink("release", node.folder().join("current")).unwrap();
+    fs::create_dir(node.dir().join("release")).unwrap();
+    symlink("release", node.dir().join("current")).unwrap();
     let deployed = node.run(&["add", "--quiet", "--ref", "www", "current/"]);
     assert_eq!(deployed.code, 0, "{}", deployed.stderr);
     let refused = node.run(&["add", "--ref", "www", "current"]);
@@ -42,10 +42,10 @@ fn a_link_never_becomes_the_target_of_a_reference() {
 
 #[test]
 fn paths_of_one_name_neither_merge_nor_replace_each_other() {
-    let folder = tempfile::tempdir().unwrap();
-    let run = |arguments: &[&str]| run_in(folder.path(), arguments, b"");
+    let dir = tempfile::tempdir().unwrap();
+    let run = |arguments: &[&str]| run_in(dir.path(), arguments, b"");
     for path in ["one/d/b", "two/d/a"] {
-        fs::create_dir_all(folder.path().join(path)).unwrap();
+        fs::create_dir_all(dir.path().join(path)).unwrap();
     }
     let apart = ["one/d", "two/d"].map(|path| run(&["add", "-n", path]).stdout);
     assert_eq!(run(&["add", "-n", "one/d", "two/d"]).stdout, apart.concat());
@@ -57,7 +57,7 @@ fn paths_of_one_name_neither_merge_nor_replace_each_other() {
 #[test]
 fn a_bare_cid_gives_the_content_of_a_file_of_any_size() {
     let node = SingleNode::start();
-    let read = |name: &str| fs::read(node.folder().join(name)).unwrap();
+    let read = |name: &str| fs::read(node.dir().join(name)).unwrap();
     for length in [600, 600_000] {
         let content = Vec::from_iter((0..length).map(|number: u32| (number / 7) as u8));
         let cid = node.run_with(&["add", "--quiet"], &content).text().trim().to_owned();
@@ -70,12 +70,12 @@ fn a_bare_cid_gives_the_content_of_a_file_of_any_size() {
         assert!(read(&saved) == content, "{length}");
 
         let script = format!("echo first > log; blockraft get {cid} -o /dev/fd/3 3>> log");
-        assert!(shell(node.folder()).args(["-ec", &script]).status().unwrap().success());
+        assert!(shell(node.dir()).args(["-ec", &script]).status().unwrap().success());
         assert!(read("log") == [&b"first\n"[..], &content].concat(), "{length}");
     }
-    let directory = put_folder(&node, Vec::new(), None);
+    let directory = put_directory(&node, Vec::new(), None);
     assert_eq!(node.run(&["get", &directory]).code, 0);
-    assert!(node.folder().join(&directory).is_dir());
+    assert!(node.dir().join(&directory).is_dir());
     assert_eq!(node.run(&["block", "get", &directory]).stdout, [10, 2, 8, 1]);
     assert_eq!(node.run(&["get", "QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG"]).code, 3);
 }
@@ -85,11 +85,11 @@ fn no_command_overwrites_a_file_without_force() {
     let node = SingleNode::start();
     let small = node.put(b"small");
     let large = node.run_with(&["add", "--quiet"], &vec![7; 600_000]).text().trim().to_owned();
-    let mine = node.folder().join("mine");
+    let mine = node.dir().join("mine");
     let downloads =
         [format!("get {small}"), format!("get {large}"), format!("get {large}/"), format!("block get {large}")];
     let others = ["secret --out mine", "backup keygen mine", "add -n --cache mine blockraft-data/client"];
-    symlink("mine", node.folder().join("mine.link")).unwrap();
+    symlink("mine", node.dir().join("mine.link")).unwrap();
     let run = |line: &str| node.run(&Vec::from_iter(line.split(' ')));
     fs::write(&mine, "mine").unwrap();
     let to_mine = downloads.iter().flat_map(|line| [format!("{line} -o mine"), format!("{line} -o mine.link")]);
@@ -108,7 +108,7 @@ fn no_command_overwrites_a_file_without_force() {
 #[test]
 fn get_tells_of_skipped_modes() {
     let node = SingleNode::start();
-    let (plain, with_mode) = (put_folder(&node, Vec::new(), None), put_folder(&node, Vec::new(), Some(0o2700)));
+    let (plain, with_mode) = (put_directory(&node, Vec::new(), None), put_directory(&node, Vec::new(), Some(0o2700)));
     assert_eq!(node.run(&["get", &node.put(b"raw")]).stderr, "");
     assert!(node.run(&["cat", &plain]).stderr.contains("`blockraft get CID`"));
     let tells = |cid| node.run(&["get", &format!("{cid}/")]).stderr.contains("modes");
@@ -119,17 +119,17 @@ fn get_tells_of_skipped_modes() {
 fn a_signal_leaves_no_unfinished_copy() {
     let node = SingleNode::start();
     // Neither command ends before the signal: one has a million folders to write, the other 20,000 blocks.
-    let mut root = put_folder(&node, Vec::new(), None);
+    let mut root = put_directory(&node, Vec::new(), None);
     for _ in 0..3 {
         let link = |name: u8| PbLink { name: Some(name.to_string().into()), cid: root.parse().unwrap(), size: Some(0) };
-        root = put_folder(&node, (100..200).map(link).collect(), None);
+        root = put_directory(&node, (100..200).map(link).collect(), None);
     }
-    let out = node.folder().join("out");
+    let out = node.dir().join("out");
     fs::create_dir(&out).unwrap();
     let entries = || fs::read_dir(&out).unwrap().count();
     for (words, wanted, signal) in [(&["get"][..], vec![root.clone()], 2), (&["block", "get"], vec![root; 20_000], 15)]
     {
-        let mut command = program(node.folder());
+        let mut command = program(node.dir());
         let mut get = command.args(words).args(["-o", "out/copy"]).args(wanted).stdout(Stdio::null()).spawn().unwrap();
         let deadline = Instant::now() + Duration::from_secs(60);
         while entries() == 0 && Instant::now() < deadline {
@@ -141,7 +141,7 @@ fn a_signal_leaves_no_unfinished_copy() {
     }
 }
 
-fn put_folder(node: &SingleNode, links: Vec<PbLink>, mode: Option<u32>) -> String {
+fn put_directory(node: &SingleNode, links: Vec<PbLink>, mode: Option<u32>) -> String {
     let data = Some(UnixFs { mode, ..UnixFs::new(UnixFsKind::Directory) }.encode().into());
     node.run_with(&["put", "--quiet", "--codec", "dag-pb"], &PbNode { links, data }.encode()).text().trim().to_owned()
 }

@@ -8,7 +8,7 @@ use crate::harness::{SingleNode, run_in};
 
 /// "hello world" as `ipfs add --cid-version=1` names it.
 const HELLO: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
-const EMPTY_FOLDER: &str = "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354";
+const EMPTY_DIRECTORY: &str = "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354";
 const ABSENT: &str = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi";
 
 /// A folder with a long file, an empty file, a link, an empty folder and a hidden file.
@@ -24,9 +24,9 @@ fn make_tree(tree: &Path) -> Vec<u8> {
 }
 
 #[test]
-fn a_cache_outlasts_a_collection_and_a_broken_copy_is_completed() {
+fn a_cache_outlasts_a_gc_and_a_broken_copy_is_completed() {
     let node = SingleNode::start();
-    let (long, copy) = (make_tree(&node.folder().join("tree")), node.folder().join("copy"));
+    let (long, copy) = (make_tree(&node.dir().join("tree")), node.dir().join("copy"));
     let root = node.run(&["add", "-Q", "--no-pin", "--cache", "tree/.cache", "tree"]).text().trim().to_owned();
     assert_eq!(node.run(&["gc", "--remove"]).code, 0);
     let again = node.run(&["add", "--cache", "tree/.cache", "tree"]);
@@ -43,10 +43,10 @@ fn a_cache_outlasts_a_collection_and_a_broken_copy_is_completed() {
 #[test]
 fn one_bad_file_or_path_does_not_stop_the_others() {
     let node = SingleNode::start();
-    let long = make_tree(&node.folder().join("tree"));
+    let long = make_tree(&node.dir().join("tree"));
     let root = node.run(&["add", "-Q", "--no-pin", "tree"]).text().trim().to_owned();
     assert_eq!(node.run(&["rm", HELLO]).code, 0);
-    let read = |path| fs::read(node.folder().join(path)).ok();
+    let read = |path| fs::read(node.dir().join(path)).ok();
 
     let got = node.run(&["get", &format!("{root}/below"), &format!("{root}/long")]);
     assert!(got.code == 3 && got.stderr.contains("writing below/hello: "), "{}", got.stderr);
@@ -61,9 +61,9 @@ fn one_bad_file_or_path_does_not_stop_the_others() {
 }
 
 #[test]
-fn a_folder_is_added_listed_read_and_got_back() {
+fn a_directory_is_added_listed_read_and_got_back() {
     let node = SingleNode::start();
-    let long = make_tree(&node.folder().join("tree"));
+    let long = make_tree(&node.dir().join("tree"));
     let added = node.run(&["add", "tree"]);
     assert_eq!(added.code, 0, "{}", added.stderr);
     let lines: Vec<Vec<&str>> = added.text().lines().map(|line| line.splitn(3, ' ').collect()).collect();
@@ -78,7 +78,7 @@ fn a_folder_is_added_listed_read_and_got_back() {
         "tree",
     ];
     assert_eq!(names, expected);
-    assert_eq!((lines[0][1], lines[1][1]), (EMPTY_FOLDER, HELLO));
+    assert_eq!((lines[0][1], lines[1][1]), (EMPTY_DIRECTORY, HELLO));
     let root = lines.last().unwrap()[1].to_owned();
 
     for arguments in [vec!["add", "--quiet", "tree"], vec!["add", "-n", "--quiet", "tree/"]] {
@@ -89,7 +89,7 @@ fn a_folder_is_added_listed_read_and_got_back() {
 
     let listed = node.run(&["files", &format!("{root}/below")]);
     let lines: Vec<&str> = listed.text().lines().collect();
-    assert_eq!(lines[0], format!("{EMPTY_FOLDER}  -  empty/"));
+    assert_eq!(lines[0], format!("{EMPTY_DIRECTORY}  -  empty/"));
     assert_eq!(lines[1], format!("{HELLO}  11  hello"));
     assert!(lines[2].ends_with("  -  link -> ../long"), "{lines:?}");
     let listed = node.run(&["files", "--json", &format!("/ipfs/{root}/below/hello")]);
@@ -107,18 +107,18 @@ fn a_folder_is_added_listed_read_and_got_back() {
     assert_eq!((block.code, block.stderr.as_str()), (0, ""));
     let got = node.run(&["get", &root, "--output", "copy"]);
     assert_eq!((got.code, got.text()), (0, ""), "{}", got.stderr);
-    fs::remove_file(node.folder().join("tree/.hidden")).unwrap();
-    assert_eq!(snapshot(&node.folder().join("copy")), snapshot(&node.folder().join("tree")));
+    fs::remove_file(node.dir().join("tree/.hidden")).unwrap();
+    assert_eq!(snapshot(&node.dir().join("copy")), snapshot(&node.dir().join("tree")));
     assert_eq!(node.run(&["get", &format!("https://{root}.ipfs.example.org/below/hello")]).code, 0);
-    assert_eq!(fs::read(node.folder().join("hello")).unwrap(), b"hello world");
+    assert_eq!(fs::read(node.dir().join("hello")).unwrap(), b"hello world");
     assert_eq!(node.run(&["get", &format!("/ipfs/{HELLO}"), "--output", "-"]).stdout, b"hello world");
 }
 
 /// Names, contents and links below a folder.
-fn snapshot(folder: &Path) -> Vec<(String, Option<Vec<u8>>)> {
+fn snapshot(dir: &Path) -> Vec<(String, Option<Vec<u8>>)> {
     let mut found = Vec::new();
-    let mut folders = vec![folder.to_owned()];
-    while let Some(path) = folders.pop() {
+    let mut dirs = vec![dir.to_owned()];
+    while let Some(path) = dirs.pop() {
         for entry in fs::read_dir(path).unwrap() {
             let path = entry.unwrap().path();
             let kind = fs::symlink_metadata(&path).unwrap().file_type();
@@ -127,9 +127,9 @@ fn snapshot(folder: &Path) -> Vec<(String, Option<Vec<u8>>)> {
                 (_, true) => Some(fs::read_link(&path).unwrap().to_str().unwrap().into()),
                 _ => Some(fs::read(&path).unwrap()),
             };
-            found.push((path.strip_prefix(folder).unwrap().to_str().unwrap().to_owned(), content));
+            found.push((path.strip_prefix(dir).unwrap().to_str().unwrap().to_owned(), content));
             if kind.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             }
         }
     }
@@ -138,10 +138,10 @@ fn snapshot(folder: &Path) -> Vec<(String, Option<Vec<u8>>)> {
 }
 
 #[test]
-fn folders_have_the_cids_that_kubo_prints() {
+fn directories_have_the_cids_that_kubo_prints() {
     // From `t0260-sharding.sh` of kubo.
-    let folder = tempfile::tempdir().unwrap();
-    let big = folder.path().join("big");
+    let dir = tempfile::tempdir().unwrap();
+    let big = dir.path().join("big");
     fs::create_dir(&big).unwrap();
     for number in 1..=5960 {
         fs::write(big.join(format!("file{number:06}")), format!("{number}\n")).unwrap();
@@ -150,7 +150,7 @@ fn folders_have_the_cids_that_kubo_prints() {
         ("kubo-v1", "bafybeiglv7wdwjqaqxjs4nk3uo4vvldhmmod5vkinvgwihyrv6bdzuzbbm"),
         ("unixfs-v0-2015", "QmWfjnRWRvdvYezQWnfbvrvY7JjrpevsE9cato1x76UqGr"),
     ] {
-        let added = run_in(folder.path(), &["add", "--only-hash", "--quiet", "--profile", profile, "big"], b"");
+        let added = run_in(dir.path(), &["add", "--only-hash", "--quiet", "--profile", profile, "big"], b"");
         assert_eq!((added.code, added.text()), (0, format!("{cid}\n").as_str()), "{}", added.stderr);
     }
 }
@@ -159,7 +159,7 @@ fn folders_have_the_cids_that_kubo_prints() {
 fn standard_input_and_wrapped_files_are_added() {
     let node = SingleNode::start();
     assert_eq!(node.run_with(&["add"], b"hello world").text(), format!("added {HELLO} {HELLO}\n"));
-    fs::write(node.folder().join("hello"), b"hello world").unwrap();
+    fs::write(node.dir().join("hello"), b"hello world").unwrap();
     let wrapped = node.run(&["add", "--json", "--wrap-with-directory", "hello"]).objects();
     assert_eq!(wrapped[0], json!({ "name": "hello", "cid": HELLO, "kind": "file", "bytes": 11 }));
     let root = wrapped[1]["cid"].as_str().unwrap();
@@ -175,7 +175,7 @@ fn standard_input_and_wrapped_files_are_added() {
 #[test]
 fn nothing_is_overwritten_unasked_and_links_are_replaced_but_never_followed() {
     let node = SingleNode::start();
-    let path = |name: &str| node.folder().join(name);
+    let path = |name: &str| node.dir().join(name);
     node.run_with(&["add"], b"hello world");
     fs::write(path("mine"), b"mine").unwrap();
     symlink("mine", path("link")).unwrap();
@@ -191,9 +191,9 @@ fn nothing_is_overwritten_unasked_and_links_are_replaced_but_never_followed() {
     assert_eq!(fs::read(path("mine")).unwrap(), b"mine");
 
     // A folder can take the place of a file, too.
-    let folder = make_folder(&node, &["hello"]);
+    let dir = make_directory(&node, &["hello"]);
     fs::write(path("link"), b"a file").unwrap();
-    let got = node.run(&["get", &format!("{folder}/"), "--output", "link", "--force"]);
+    let got = node.run(&["get", &format!("{dir}/"), "--output", "link", "--force"]);
     assert_eq!((got.code, got.stderr.as_str()), (0, "link: 11 B in 1 file\n"));
     assert_eq!(fs::read(path("link/hello")).unwrap(), b"hello world");
 
@@ -201,28 +201,28 @@ fn nothing_is_overwritten_unasked_and_links_are_replaced_but_never_followed() {
     assert!(got.code == 3 && got.stderr.contains(ABSENT), "{}", got.stderr);
     assert_eq!(node.run(&["get", HELLO, &cid]).code, 2);
     assert_eq!(node.run(&["get", &cid, &cid, "--output", "x"]).code, 2);
-    let mut left: Vec<_> = fs::read_dir(node.folder()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    let mut left: Vec<_> = fs::read_dir(node.dir()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     left.sort_unstable();
     assert_eq!(left, ["blockraft-data", "folder", "link", "mine"]);
 }
 
 #[test]
-fn names_from_outside_neither_leave_the_folder_nor_write_on_the_terminal() {
+fn names_from_outside_neither_leave_the_directory_nor_write_on_the_terminal() {
     let node = SingleNode::start();
     node.run_with(&["add"], b"hello world");
     for name in ["../escaped", "..", "/tmp/x", "a/b", ""] {
-        let folder = make_folder(&node, &[name]);
-        let got = node.run(&["get", &format!("{folder}/"), "--output", "got"]);
+        let dir = make_directory(&node, &[name]);
+        let got = node.run(&["get", &format!("{dir}/"), "--output", "got"]);
         assert!(got.code == 1 && got.stderr.contains("can't be the name of a file"), "{name}: {}", got.stderr);
     }
-    let folder = make_folder(&node, &["esc\u{1b}[31m\nred"]);
-    assert!(node.run(&["files", &folder]).text().ends_with("  esc\\u{1b}[31m\\nred\n"));
-    let left: Vec<_> = fs::read_dir(node.folder()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    let dir = make_directory(&node, &["esc\u{1b}[31m\nred"]);
+    assert!(node.run(&["files", &dir]).text().ends_with("  esc\\u{1b}[31m\\nred\n"));
+    let left: Vec<_> = fs::read_dir(node.dir()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(left, ["blockraft-data"]);
 }
 
 /// Puts a folder with entries of any name, all "hello world".
-fn make_folder(node: &SingleNode, names: &[&str]) -> String {
+fn make_directory(node: &SingleNode, names: &[&str]) -> String {
     let links: Vec<_> = names.iter().map(|name| json!({ "Hash": { "/": HELLO }, "Name": name, "Tsize": 11 })).collect();
     let value = json!({ "Data": { "/": { "bytes": "CAE" } }, "Links": links });
     let put = node.run_with(&["dag", "put", "--store-codec", "dag-pb"], value.to_string().as_bytes());
@@ -231,16 +231,16 @@ fn make_folder(node: &SingleNode, names: &[&str]) -> String {
 }
 
 #[test]
-fn a_graph_is_exported_and_imported_by_another_node() {
+fn a_dag_is_exported_and_imported_by_another_node() {
     let (source, target) = (SingleNode::start(), SingleNode::start());
-    make_tree(&source.folder().join("tree"));
+    make_tree(&source.dir().join("tree"));
     let root = source.run(&["add", "--quiet", "tree"]).text().trim().to_owned();
     let exported = source.run(&["export", &root]);
     assert_eq!(exported.code, 0, "{}", exported.stderr);
 
     let cut = target.run_with(&["import"], &exported.stdout[..2_000_000]);
     assert!(cut.code == 1 && cut.stderr.contains("byte 2000000 of the CAR file"), "{}", cut.stderr);
-    fs::write(target.folder().join("tree.car"), &exported.stdout).unwrap();
+    fs::write(target.dir().join("tree.car"), &exported.stdout).unwrap();
     let imported = target.run(&["import", "--no-pin", "tree.car"]);
     assert_eq!((imported.code, imported.text()), (0, format!("{root}  tree.car\n").as_str()), "{}", imported.stderr);
     assert!(!imported.stderr.contains(" 0 already present"), "{}", imported.stderr);
@@ -279,10 +279,10 @@ fn values_are_put_and_found_by_path() {
 
 #[test]
 fn add_takes_the_usual_flags_of_ipfs() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::create_dir(folder.path().join("empty")).unwrap();
-    let add = |flags: &[&str]| run_in(folder.path(), &[&["add", "-n", "empty"][..], flags].concat(), b"");
-    assert_eq!(add(&["-rQ", "--cid-version=1"]).text().trim(), EMPTY_FOLDER);
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("empty")).unwrap();
+    let add = |flags: &[&str]| run_in(dir.path(), &[&["add", "-n", "empty"][..], flags].concat(), b"");
+    assert_eq!(add(&["-rQ", "--cid-version=1"]).text().trim(), EMPTY_DIRECTORY);
     let old = add(&["--recursive", "--quieter", "--cid-version", "0"]);
     assert_eq!(old.text().trim(), "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn");
     assert_eq!(add(&["--cid-version=2"]).code, 2);
@@ -290,9 +290,9 @@ fn add_takes_the_usual_flags_of_ipfs() {
 }
 
 #[test]
-fn chroot_needs_a_confirmation_and_a_stored_folder() {
+fn chroot_needs_a_confirmation_and_a_stored_directory() {
     let node = SingleNode::start();
-    fs::create_dir(node.folder().join("empty")).unwrap();
+    fs::create_dir(node.dir().join("empty")).unwrap();
     node.done(&["add", "empty"]);
     let file = node.put(b"hello world");
     for (rest, words) in
@@ -301,8 +301,8 @@ fn chroot_needs_a_confirmation_and_a_stored_folder() {
         let refused = node.run(&[&["files", "chroot"][..], rest].concat());
         assert!(refused.code != 0 && refused.stderr.contains(words), "{rest:?}: {}", refused.stderr);
     }
-    let first = node.done(&["files", "chroot", "--confirm", EMPTY_FOLDER]);
-    assert_eq!(first, [json!({ "cid": EMPTY_FOLDER, "before": null })]);
-    let emptied = json!({ "cid": "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn", "before": EMPTY_FOLDER });
+    let first = node.done(&["files", "chroot", "--confirm", EMPTY_DIRECTORY]);
+    assert_eq!(first, [json!({ "cid": EMPTY_DIRECTORY, "before": null })]);
+    let emptied = json!({ "cid": "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn", "before": EMPTY_DIRECTORY });
     assert_eq!(node.done(&["files", "chroot", "--confirm"]), [emptied]);
 }

@@ -10,25 +10,30 @@ use xtask::live::wait;
 use crate::front_table::{
     Claim, DELETIONS, Front, OPERATOR_COMMANDS, PRESENCE_CLAIMS, READS, ROUTES, Right, Tenants, UNPINS,
 };
-use crate::harness::{SingleNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, wait_until};
 use crate::health::damage;
 use crate::http_client::{HTTP_API, HttpClient};
 use crate::pin_table::Caller;
 
 #[test]
 fn every_front_end_obeys_each_rule_for_every_caller() {
-    let mut scene = FrontFixture::start();
+    let mut fixture = FrontFixture::start();
     // First, because the first token ends the access without one.
-    scene.check_routes_before_tokens();
-    scene.check_content_rules(Caller::Local);
+    fixture.check_routes_before_tokens();
+    fixture.check_content_rules(Caller::Local);
 
-    scene.operator_token = Some(scene.add_token("operator", "--scope admin"));
-    scene.tenant_token = Some(scene.add_token("tenant", "--owner alice"));
-    scene.check_routes_with_tokens();
+    fixture.operator_token = Some(fixture.add_token("operator", "--scope admin"));
+    fixture.tenant_token = Some(fixture.add_token("tenant", "--owner alice"));
+    fixture.check_routes_with_tokens();
     for caller in [Caller::Operator, Caller::Tenant, Caller::WithoutToken] {
-        scene.check_content_rules(caller);
+        fixture.check_content_rules(caller);
     }
-    assert!(scene.wrong_cells.is_empty(), "{} wrong cells:\n{}", scene.wrong_cells.len(), scene.wrong_cells.join("\n"));
+    assert!(
+        fixture.wrong_cells.is_empty(),
+        "{} wrong cells:\n{}",
+        fixture.wrong_cells.len(),
+        fixture.wrong_cells.join("\n")
+    );
 }
 
 /// A node with the tenant Alice, who may move the references `www` and `site`.
@@ -154,7 +159,7 @@ impl FrontFixture {
     fn check_reference_holds(&mut self, caller: Caller, front: Front, request: &str, mut content: Content) {
         let cell = format!("{caller:?}, {front:?} `{request}`");
         // A replaced pin may be released after the response.
-        let Some(id) = wait::until(PATIENCE, || self.id_of_only_pin(&content)) else {
+        let Some(id) = wait::until(TEST_TIMEOUT, || self.id_of_only_pin(&content)) else {
             self.wrong_cells.push(format!("{cell}: the reference's pin isn't the only one"));
             return;
         };
@@ -192,7 +197,7 @@ impl FrontFixture {
         content.id = self.request_pin(caller, &content);
         self.check_claims(caller, PRESENCE_CLAIMS, &content, State::Available);
 
-        assert!(damage(self.node.folder(), byte));
+        assert!(damage(self.node.dir(), byte));
         let scrub = self.node.run(&["scrub"]);
         assert!(scrub.text().contains(&content.leaf), "{}{}", scrub.text(), scrub.stderr);
         self.check_claims(caller, PRESENCE_CLAIMS, &content, State::Lost);
@@ -300,7 +305,7 @@ impl FrontFixture {
         let added = http.request("POST /pins", Some(&json!({ "cid": content.root }))).done();
         let id = added[0]["requestid"].as_str().unwrap().to_owned();
         let is_pinned = || http.request(&format!("GET /pins/{id}"), None).done()[0]["status"] == "pinned";
-        wait_until("the pin", PATIENCE, is_pinned);
+        wait_until("the pin", TEST_TIMEOUT, is_pinned);
         id
     }
 
@@ -330,7 +335,7 @@ fn exchange(server: SocketAddr, token: Option<&str>, request: &str) -> Response 
     let (body, header) = body.split_at(body.find(" | ").unwrap_or(body.len()));
     let authorization = token.map(|token| format!(" | Authorization: Bearer {token}")).unwrap_or_default();
     let head = reply::request_head(server, &format!("{line}{header}{authorization}"), body.len());
-    let mut stream = reply::connect(server, PATIENCE).unwrap();
+    let mut stream = reply::connect(server, TEST_TIMEOUT).unwrap();
     stream.write_all(format!("{head}{body}").as_bytes()).unwrap();
     let mut received = Vec::new();
     if let Err(error) = stream.read_to_end(&mut received) {

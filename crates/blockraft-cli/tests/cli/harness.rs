@@ -22,7 +22,7 @@ use crate::http_client::{HTTP_API, HttpClient};
 pub(crate) struct Fixture {
     /// The logs are outside of the folder, whose contents some tests check.
     processes: BTreeMap<u64, (Daemon, NamedTempFile)>,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 /// A single node, as process 1 of a fixture.
@@ -64,7 +64,7 @@ impl SingleNode {
     /// Starts a node by a command that runs [`PROGRAM`]. `stderr` replaces the log; a pipe is closed after the start.
     pub(crate) fn start_by(command: Command, stderr: Option<Stdio>, arguments: &[&str]) -> Self {
         let mut node = Self { fixture: Fixture::new(tempfile::tempdir().unwrap()), announced: Value::Null };
-        node.serve(in_folder(command, node.folder()), stderr, arguments);
+        node.serve(in_dir(command, node.dir()), stderr, arguments);
         node
     }
 
@@ -74,7 +74,7 @@ impl SingleNode {
     }
 
     pub(crate) fn start_again_with(&mut self, arguments: &[&str]) {
-        self.serve(program(self.folder()), None, arguments);
+        self.serve(program(self.dir()), None, arguments);
     }
 
     fn serve(&mut self, mut command: Command, stderr: Option<Stdio>, arguments: &[&str]) {
@@ -112,12 +112,12 @@ impl Deref for SingleNode {
 }
 
 impl Fixture {
-    pub(crate) const fn new(folder: TempDir) -> Self {
-        Self { processes: BTreeMap::new(), folder }
+    pub(crate) const fn new(dir: TempDir) -> Self {
+        Self { processes: BTreeMap::new(), dir }
     }
 
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
     /// Starts process `number`. Its standard error goes to a new log, unless `stderr` replaces that.
@@ -141,7 +141,7 @@ impl Fixture {
     pub(crate) fn line_with(&self, number: u64, words: &str) -> String {
         let is_wanted = |line: &&str| line.contains(words) && line.ends_with('\n');
         let found = || self.traces(number).split_inclusive('\n').find(is_wanted).map(str::to_owned);
-        wait::until(PATIENCE, found).expect(words)
+        wait::until(TEST_TIMEOUT, found).expect(words)
     }
 
     /// Waits until a node serves HTTP, and returns a client of the node.
@@ -162,20 +162,20 @@ impl Fixture {
     /// Sends a signal, and waits for the exit.
     pub(crate) fn end_by(&mut self, number: u64, signal: Signal) -> ExitStatus {
         self.process(number).signal(signal).unwrap();
-        self.process(number).end(PATIENCE).expect("the process exits")
+        self.process(number).end(TEST_TIMEOUT).expect("the process exits")
     }
 
     /// Waits until a process has exited, and returns its exit code and standard error.
     pub(crate) fn end(&mut self, number: u64) -> (Option<i32>, String) {
-        (self.process(number).end(PATIENCE).expect("the process exits").code(), self.traces(number))
+        (self.process(number).end(TEST_TIMEOUT).expect("the process exits").code(), self.traces(number))
     }
 
     pub(crate) fn run(&self, arguments: &[&str]) -> Run {
-        run_in(self.folder(), arguments, b"")
+        run_in(self.dir(), arguments, b"")
     }
 
     pub(crate) fn run_with(&self, arguments: &[&str], stdin: &[u8]) -> Run {
-        run_in(self.folder(), arguments, stdin)
+        run_in(self.dir(), arguments, stdin)
     }
 
     /// Runs the program, which must succeed, and returns the printed JSON objects.
@@ -213,8 +213,8 @@ impl Run {
     }
 }
 
-pub(crate) fn run_in(folder: &Path, arguments: &[&str], stdin: &[u8]) -> Run {
-    let mut command = program(folder);
+pub(crate) fn run_in(dir: &Path, arguments: &[&str], stdin: &[u8]) -> Run {
+    let mut command = program(dir);
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut process = command.spawn().unwrap();
     let mut input = process.stdin.take().unwrap();
@@ -231,27 +231,27 @@ pub(crate) fn wait_until(what: &str, time_max: Duration, holds: impl Fn() -> boo
     assert!(wait::until(time_max, || holds().then_some(())).is_some(), "{what} takes too long");
 }
 
-pub(crate) fn program(folder: &Path) -> Command {
-    in_folder(Command::new(PROGRAM), folder)
+pub(crate) fn program(dir: &Path) -> Command {
+    in_dir(Command::new(PROGRAM), dir)
 }
 
-/// Bash with the program in its `PATH`, and `folder` as its working and home directory.
-pub(crate) fn shell(folder: &Path) -> Command {
+/// Bash with the program in its `PATH`, and `dir` as its working and home directory.
+pub(crate) fn shell(dir: &Path) -> Command {
     let programs = Path::new(PROGRAM).parent().unwrap();
-    let mut bash = in_folder(Command::new("bash"), folder);
+    let mut bash = in_dir(Command::new("bash"), dir);
     bash.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
-    bash.env("HOME", folder).env("no_proxy", "*");
+    bash.env("HOME", dir).env("no_proxy", "*");
     bash
 }
 
-fn in_folder(mut command: Command, folder: &Path) -> Command {
+fn in_dir(mut command: Command, dir: &Path) -> Command {
     // A background job ignores SIGINT, and so would its children. A handler here gives the children the default.
     static HANDLER: std::sync::Once = std::sync::Once::new();
     HANDLER.call_once(|| {
         signal_hook::flag::register_conditional_default(signal_hook::consts::SIGINT, std::sync::Arc::new(true.into()))
             .unwrap();
     });
-    command.current_dir(folder);
+    command.current_dir(dir);
     // The program warns of the variables that only tests read.
     let inherited = std::env::vars_os().map(|(name, _)| name);
     for variable in inherited.filter(|name| name == "RUST_LOG" || name.to_string_lossy().starts_with("BLOCKRAFT_")) {
@@ -263,4 +263,4 @@ fn in_folder(mut command: Command, folder: &Path) -> Command {
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_blockraft");
 
 /// How long a step may take on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::harness::{SingleNode, PATIENCE, Run, wait_until};
+use crate::harness::{Run, SingleNode, TEST_TIMEOUT, wait_until};
 use crate::http_client::HTTP_API;
 use crate::migration::serve_rpc;
 use crate::trio::Trio;
@@ -19,10 +19,10 @@ pub(crate) fn damage(path: &Path, byte: u8) -> bool {
     if path.extension().is_none_or(|extension| extension != "segment") {
         return false;
     }
-    let Some(place) = fs::read(path).unwrap().chunks(1_024).position(|chunk| chunk == [byte; 1_024]) else {
+    let Some(chunk_index) = fs::read(path).unwrap().chunks(1_024).position(|chunk| chunk == [byte; 1_024]) else {
         return false;
     };
-    fs::File::options().write(true).open(path).unwrap().write_all_at(&[!byte], place as u64 * 1_024).unwrap();
+    fs::File::options().write(true).open(path).unwrap().write_all_at(&[!byte], chunk_index as u64 * 1_024).unwrap();
     true
 }
 
@@ -66,7 +66,7 @@ fn a_scrub_repairs_a_copy_and_fails_for_a_member_that_is_away() {
     trio.wait_until("the third copy", |trio| trio.done(&["status"])[2]["blocks"] == 1);
     trio.done(&["members", "can-stop", "1", "--wait", "60"]);
     assert_says(&trio.run(&["scrub"]), 0, "node 3: 1 checked, 0 repaired");
-    assert!(damage(&trio.folder().join("blockraft-data/node-3"), 7));
+    assert!(damage(&trio.dir().join("blockraft-data/node-3"), 7));
     let repaired = json!({ "node": 3, "checked": 1, "repaired": 1, "unrepairable": 0, "error": null });
     assert_eq!(trio.done(&["scrub", "--node", "3"]), [repaired]);
     assert_says(&trio.run(&["status"]), 0, "1/1/0");
@@ -82,10 +82,10 @@ fn a_scrub_repairs_a_copy_and_fails_for_a_member_that_is_away() {
 #[test]
 fn a_start_repairs_a_truncated_segment_and_an_older_copy_of_the_blocks() {
     let mut trio = Trio::start();
-    let (blocks, older) = (trio.folder().join("blockraft-data/node-3/blocks"), trio.folder().join("older"));
+    let (blocks, older) = (trio.dir().join("blockraft-data/node-3/blocks"), trio.dir().join("older"));
     let settings = "log_seconds_max = 1\nscrub_period_seconds = 0\ndisk_reserve_bytes = 0\n\
                     election_min_ms = 600\nelection_max_ms = 1200\n";
-    fs::write(trio.folder().join("short-log.toml"), [settings, HTTP_API].concat()).unwrap();
+    fs::write(trio.dir().join("short-log.toml"), [settings, HTTP_API].concat()).unwrap();
     let serve = |trio: &mut Trio| trio.serve_with(3, 3, &["--config", "short-log.toml"]);
     let assert_repairs = |trio: &mut Trio, count: u64| {
         serve(trio);
@@ -118,17 +118,17 @@ fn a_start_repairs_a_truncated_segment_and_an_older_copy_of_the_blocks() {
 fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_again() {
     let node = SingleNode::start();
     for (name, byte) in [("hit", 7), ("sound", 8)] {
-        fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
+        fs::write(node.dir().join(name), [byte; LENGTH]).unwrap();
     }
     let add = |name| {
         let added = node.done(&["add", "--wrap-with-directory", name]);
         added.last().unwrap()["cid"].as_str().unwrap().to_owned()
     };
-    let (root, sound) = (add("hit"), add("sound"));
+    let (root, intact) = (add("hit"), add("sound"));
     node.done(&["pin", "add", "--name", "photos", &root]);
     node.done(&["ref", "set", "--no-pin", "site", &root]);
-    node.done(&["ref", "set", "other", &sound]);
-    assert!(damage(node.folder(), 7));
+    node.done(&["ref", "set", "other", &intact]);
+    assert!(damage(node.dir(), 7));
 
     assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
     let [_, lost] = node.run(&["scrub", "--json"]).objects().try_into().unwrap();
@@ -140,7 +140,7 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
 
     add("hit");
     node.done(&["scrub"]);
-    wait_until("the end of the listing", PATIENCE, || node.done(&["status"])[0]["health"]["unrepairable"] == 0);
+    wait_until("the end of the listing", TEST_TIMEOUT, || node.done(&["status"])[0]["health"]["unrepairable"] == 0);
     node.put(b"without a pin");
     assert_says(&node.run(&["gc", "--remove"]), 0, "The space returns");
     node.done(&["client", "issue", "app", "--out", "app"]);
@@ -151,14 +151,14 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
 fn pin_verify_names_a_lost_block_until_it_is_added_again() {
     let (node, http) = SingleNode::start_with_http();
     let add = |name: &str, byte: u8| {
-        fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
+        fs::write(node.dir().join(name), [byte; LENGTH]).unwrap();
         let added = node.done(&["add", "--wrap-with-directory", name]);
         added.last().unwrap()["cid"].clone()
     };
     let broken = add("hit", 7);
     let intact = add("intact", 8);
     let leaf = node.put(&[7; LENGTH]);
-    assert!(damage(node.folder(), 7));
+    assert!(damage(node.dir(), 7));
     assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
 
     let [pin] = http.rpc("pin/verify").done().try_into().unwrap();
@@ -170,14 +170,14 @@ fn pin_verify_names_a_lost_block_until_it_is_added_again() {
     assert!(http.rpc("pin/verify?verbose=true").done().contains(&json!({ "Cid": intact, "Ok": true, "BadNodes": [] })));
 
     add("hit", 7);
-    wait_until("an intact pin", PATIENCE, || http.rpc("pin/verify").done().is_empty());
+    wait_until("an intact pin", TEST_TIMEOUT, || http.rpc("pin/verify").done().is_empty());
 }
 
 #[test]
 fn a_lost_block_is_neither_present_nor_pinned_until_it_is_added_again() {
     let (node, http) = SingleNode::start_with_http();
     let add = |name: &str, byte: u8| {
-        fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
+        fs::write(node.dir().join(name), [byte; LENGTH]).unwrap();
         let added = node.done(&["add", "--wrap-with-directory", name]);
         added.last().unwrap()["cid"].as_str().unwrap().to_owned()
     };
@@ -189,7 +189,7 @@ fn a_lost_block_is_neither_present_nor_pinned_until_it_is_added_again() {
     let root = add("hit", 7);
     let intact = add("intact", 8);
     let leaf = node.put(&[7; LENGTH]);
-    assert!(damage(node.folder(), 7));
+    assert!(damage(node.dir(), 7));
     assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
 
     assert_eq!(node.run(&["has", &leaf]).code, 3);
@@ -200,8 +200,8 @@ fn a_lost_block_is_neither_present_nor_pinned_until_it_is_added_again() {
     assert!(!node.run(&["pin", "ls"]).text().contains("again"));
     let failed = format!("/pins/{}", request_pin(&root));
     let pinned = format!("/pins/{}", request_pin(&intact));
-    wait_until("a failed request", PATIENCE, || get(&failed)["status"] == "failed");
-    wait_until("an intact pin", PATIENCE, || get(&pinned)["status"] == "pinned");
+    wait_until("a failed request", TEST_TIMEOUT, || get(&failed)["status"] == "failed");
+    wait_until("an intact pin", TEST_TIMEOUT, || get(&pinned)["status"] == "pinned");
     assert_eq!(get(&failed)["info"]["missing"], leaf);
     assert_eq!(get("/pins?status=failed")["count"], 1);
 
@@ -215,11 +215,11 @@ fn a_lost_block_is_neither_present_nor_pinned_until_it_is_added_again() {
 fn a_repeated_migration_repairs_a_lost_block() {
     let (source, address) = serve_rpc();
     let node = SingleNode::start();
-    fs::write(source.folder().join("hit"), [7; LENGTH]).unwrap();
+    fs::write(source.dir().join("hit"), [7; LENGTH]).unwrap();
     let added = source.done(&["add", "--wrap-with-directory", "hit"]);
     let file = format!("{}/hit", added.last().unwrap()["cid"].as_str().unwrap());
     node.done(&["import", "--from", &address]);
-    assert!(damage(node.folder(), 7));
+    assert!(damage(node.dir(), 7));
     assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
 
     assert_eq!(node.done(&["import", "--from", &address]).last().unwrap()["blocks"], 1);
@@ -233,7 +233,7 @@ fn a_member_that_may_have_the_last_good_copy_is_removed_only_if_the_loss_is_acce
     trio.wait_until("three copies", |trio| trio.done(&["status"]).iter().take(3).all(|node| node["blocks"] == 1));
     trio.stop(3);
     for node in [1, 2] {
-        assert!(damage(&trio.folder().join(format!("blockraft-data/node-{node}")), 7));
+        assert!(damage(&trio.dir().join(format!("blockraft-data/node-{node}")), 7));
     }
     assert_says(&trio.run(&["scrub"]), 1, "no good copy at");
 
@@ -248,10 +248,10 @@ fn a_member_that_may_have_the_last_good_copy_is_removed_only_if_the_loss_is_acce
 #[test]
 fn add_with_a_cache_repairs_a_lost_block() {
     let node = SingleNode::start();
-    fs::write(node.folder().join("hit"), [7; LENGTH]).unwrap();
+    fs::write(node.dir().join("hit"), [7; LENGTH]).unwrap();
     let add = ["add", "--cache", "cache", "hit"];
-    wait_until("a cached file", PATIENCE, || node.run(&add).stderr.contains("Unchanged files: 1"));
-    assert!(damage(node.folder(), 7));
+    wait_until("a cached file", TEST_TIMEOUT, || node.run(&add).stderr.contains("Unchanged files: 1"));
+    assert!(damage(node.dir(), 7));
     assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
     let added = node.run(&[&add[..], &["--quiet"]].concat());
     assert_says(&added, 0, "--cache is ignored");
@@ -269,7 +269,7 @@ fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
     trio.stop(3);
     trio.wait_until("a stopped voter isn't one to spare", |trio| (1..=2).any(|node| shows(trio, node, 0)));
     trio.put(&[7; LENGTH]);
-    fs::write(trio.folder().join("full.toml"), [NO_ROOM, HTTP_API].concat()).unwrap();
+    fs::write(trio.dir().join("full.toml"), [NO_SPACE, HTTP_API].concat()).unwrap();
     trio.serve_with(3, 3, &["--config", "full.toml"]);
     trio.wait_until("a full disk", |trio| health(trio, 3)["store"] == "full");
     trio.wait_until("no voter to spare", |trio| spares(trio, 0));
@@ -289,13 +289,13 @@ fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
 
 #[test]
 fn a_start_finds_a_full_disk_without_an_upload() {
-    let node = SingleNode::start_with_settings(NO_ROOM);
-    wait_until("a full disk", PATIENCE, || node.done(&["status"])[0]["health"]["store"] == "full");
+    let node = SingleNode::start_with_settings(NO_SPACE);
+    wait_until("a full disk", TEST_TIMEOUT, || node.done(&["status"])[0]["health"]["store"] == "full");
 }
 
 #[test]
 fn an_upload_to_a_full_disk_names_the_node() {
-    let node = SingleNode::start_with_settings(NO_ROOM);
+    let node = SingleNode::start_with_settings(NO_SPACE);
     for command in [&["put", "--timeout", "3"][..], &["add", "--no-pin", "--timeout", "3"]] {
         let run = node.run_with(command, &[7; LENGTH]);
         assert!(run.code != 0 && run.stderr.contains("error: node 1 cannot write: its disk is full"), "{}", run.stderr);
@@ -305,5 +305,5 @@ fn an_upload_to_a_full_disk_names_the_node() {
 /// Too long to ride in the log.
 const LENGTH: usize = 100_000;
 
-pub(crate) const NO_ROOM: &str =
+pub(crate) const NO_SPACE: &str =
     "disk_reserve_bytes = 1000000000000000\nelection_min_ms = 600\nelection_max_ms = 1200\n";

@@ -4,13 +4,13 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::harness::{SingleNode, PATIENCE, Run, shell, wait_until};
+use crate::harness::{Run, SingleNode, TEST_TIMEOUT, shell, wait_until};
 use crate::http_client::HttpClient;
 
 /// Runs commands that must succeed, and returns their standard error.
 #[track_caller]
 fn typed(node: &SingleNode, script: &str) -> String {
-    let ran = shell(node.folder()).args(["-ec", script]).output().unwrap();
+    let ran = shell(node.dir()).args(["-ec", script]).output().unwrap();
     let said = String::from_utf8(ran.stderr).unwrap();
     assert!(ran.status.success(), "{script}: {said}");
     said
@@ -24,7 +24,7 @@ fn advice(run: &Run) -> &str {
 /// Which of the files can be read after garbage collection.
 fn survivors<const N: usize>(node: &SingleNode, files: &[String; N]) -> [bool; N] {
     // Removed pins release their blocks in the background.
-    wait_until("garbage collection", PATIENCE, || {
+    wait_until("garbage collection", TEST_TIMEOUT, || {
         node.done(&["gc", "--remove"]);
         let pins = node.run(&["pin", "ls", "--quiet"]);
         node.run(&["ls", "--quiet"]).text().lines().all(|block| pins.text().contains(block))
@@ -121,7 +121,7 @@ fn transfer(recipe: &str) -> (String, bool, bool) {
     let request = json!({ "cid": cid, "name": "handbook", "meta": { "app": "wiki" } });
     local.request("POST /pins", Some(&request)).done();
     local.request("POST /pins", Some(&json!({ "cid": cid, "name": "bobs-copy" }))).done();
-    wait_until("both pins", PATIENCE, || local.request("GET /pins", None).done()[0]["count"] == 2);
+    wait_until("both pins", TEST_TIMEOUT, || local.request("GET /pins", None).done()[0]["count"] == 2);
     let token = node.run(&["token", "add", "laptop", "--owner", "alice"]);
 
     let said = typed(&node, &format!("cid={cid}\n{recipe}"));

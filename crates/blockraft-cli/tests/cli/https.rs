@@ -11,7 +11,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use xtask::live::reply::{Reply, connect, request_head};
 
-use crate::harness::{SingleNode, PATIENCE};
+use crate::harness::{SingleNode, TEST_TIMEOUT};
 
 /// The response to a request such as `GET /ready`.
 pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, token: Option<&str>) -> Reply {
@@ -23,7 +23,7 @@ pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, 
         builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
     let connection = ClientConnection::new(Arc::new(config), ServerName::try_from("localhost").unwrap()).unwrap();
     let server = ([127, 0, 0, 1], port).into();
-    let mut stream = StreamOwned::new(connection, connect(server, PATIENCE).unwrap());
+    let mut stream = StreamOwned::new(connection, connect(server, TEST_TIMEOUT).unwrap());
     let token = token.map(|token| format!(" | Authorization: Bearer {token}")).unwrap_or_default();
     stream.write_all(request_head(server, &format!("{line} | Host: localhost{token}"), 0).as_bytes()).unwrap();
     Reply::next(&mut BufReader::new(stream)).unwrap()
@@ -33,7 +33,7 @@ pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, 
 fn a_token_opens_its_scope_over_tls_until_it_is_removed() {
     let mut node = SingleNode::start();
     node.terminate();
-    let data = node.folder().join("blockraft-data");
+    let data = node.dir().join("blockraft-data");
     let CertifiedKey { cert, signing_key } = generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     fs::write(data.join("https.pem"), cert.pem()).unwrap();
     fs::write(data.join("https.key"), signing_key.serialize_pem()).unwrap();

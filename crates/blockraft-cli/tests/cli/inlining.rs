@@ -11,7 +11,7 @@ use crate::harness::SingleNode;
 async fn blocks_beside_the_log(settings: &str) -> u64 {
     let mut node = SingleNode::start();
     node.terminate();
-    let data = node.folder().join("blockraft-data");
+    let data = node.dir().join("blockraft-data");
     fs::write(data.join("blockraft.toml"), settings).unwrap();
     node.start_again();
     let client = Client::connect(ClientConfig::load(&data.join("client")).unwrap()).await.unwrap();

@@ -15,8 +15,8 @@ fn a_leader_outlives_an_old_copy_of_its_data_directory_from_the_same_term() {
     // A stop would end the term, so the idle leader is copied while it runs. `cp` fails if a file is renamed meanwhile.
     let (data, copy) = (format!("blockraft-data/node-{leader}"), format!("copy-of-node-{leader}"));
     trio.wait_until("copying the leader", |trio| {
-        let _missing_at_first = fs::remove_dir_all(trio.folder().join(&copy));
-        Command::new("cp").current_dir(trio.folder()).arg("-a").args([&data, &copy]).status().unwrap().success()
+        let _missing_at_first = fs::remove_dir_all(trio.dir().join(&copy));
+        Command::new("cp").current_dir(trio.dir()).arg("-a").args([&data, &copy]).status().unwrap().success()
     });
     let [copied] = trio.done(&["recover", "--data", &copy]).try_into().unwrap();
     let copied = (copied["term"].as_u64().unwrap(), copied["last_index"].as_u64().unwrap());

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::harness::{SingleNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, wait_until};
 use crate::http_client::HttpClient;
 use crate::trio::Trio;
 
@@ -18,13 +18,13 @@ fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
     let [brief, called, ordered] = [&b"brief"[..], b"called", b"ordered"].map(|bytes| node.put(bytes));
     node.done(&["pin", "add", "--expires", "1d", &brief]);
     for (time, statuses) in [("2001-01-01", [400, 400]), ("soon", [400, 400]), ("2999-01-01", [200, 202])] {
-        let order = json!({ "cid": ordered, "name": "order", "meta": { "blockraft.expires": time } });
+        let pin_request = json!({ "cid": ordered, "name": "order", "meta": { "blockraft.expires": time } });
         let call = http.rpc(&format!("pin/add?arg={called}&expire-at={time}"));
-        assert_eq!([call.status, http.request("POST /pins", Some(&order)).status], statuses, "{time}");
+        assert_eq!([call.status, http.request("POST /pins", Some(&pin_request)).status], statuses, "{time}");
     }
     assert_eq!(http.rpc(&format!("pin/add?arg={ordered}&name=order&expire-at=3000-01-01")).status, 200);
-    let orders = String::from_utf8(http.request("GET /pins", None).body).unwrap();
-    assert!(orders.contains(r#""expires":"3000-01-01T00:00:00Z""#), "{orders}");
+    let pin_requests = String::from_utf8(http.request("GET /pins", None).body).unwrap();
+    assert!(pin_requests.contains(r#""expires":"3000-01-01T00:00:00Z""#), "{pin_requests}");
     assert_eq!(http.upload("block/put?expire-at=2999-01-01", b"without a pin").status, 400);
     let listed = node.done(&["pin", "ls", "--long"]);
     assert_eq!(listed.iter().filter(|pin| !pin["expires"].is_null()).count(), 3, "{listed:?}");
@@ -32,7 +32,7 @@ fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
     assert_eq!(node.run(&["pin", "expire", "1ms", "--name", "other", &brief]).code, 3);
     node.done(&["pin", "expire", "1ms", &brief]);
     let line = format!("who=\"cluster\" action=\"pin/expire\" objects=[{brief:?}");
-    wait_until("the expiry", PATIENCE, || node.traces().contains(&line));
+    wait_until("the expiry", TEST_TIMEOUT, || node.traces().contains(&line));
     assert_eq!(pinned(&node), [called, ordered]);
 }
 
@@ -42,7 +42,7 @@ fn every_route_renews_an_unnamed_request_in_place_without_quota() {
     let cid = node.put(b"lease");
     let until = |year: u32| json!({ "cid": cid, "meta": { "blockraft.expires": format!("{year}-01-01") } });
     let id = local.request("POST /pins", Some(&until(2100))).done().remove(0)["requestid"].take();
-    wait_until("the pin", PATIENCE, || local.request("GET /pins", None).done()[0]["count"] == 1);
+    wait_until("the pin", TEST_TIMEOUT, || local.request("GET /pins", None).done()[0]["count"] == 1);
     let token = node.run(&["token", "add", "laptop", "--owner", "alice"]);
     let alice = HttpClient::at(local.address).with_token(token.text().trim());
     node.done(&["pin", "edit", "--set-owner", "alice", &cid]);
@@ -163,7 +163,7 @@ fn overdue_pins_can_be_listed_and_renewed_during_a_pause() {
     assert_eq!(node.done(&["pin", "expire", "1d", "--overdue", "--owner", "alice"]).len(), 1);
     assert_eq!(node.run(&["pin", "ls", "--overdue", "--quiet"]).text().trim(), dropped);
     node.done(&["config", "set", "pin_expiry_paused", "false"]);
-    wait_until("the expiry", PATIENCE, || pinned(&node) == [renewed.as_str()]);
+    wait_until("the expiry", TEST_TIMEOUT, || pinned(&node) == [renewed.as_str()]);
     assert!(!node.run(&["status"]).stderr.contains("paused"));
 }
 
@@ -201,13 +201,13 @@ fn deploys_free_older_versions_and_a_site_keeps_the_current_one() {
     assert_eq!(pinned(&node), [two.clone(), three]);
 
     node.done(&["config", "set", "http_sites", "www.localhost=www"]);
-    wait_until("the site", PATIENCE, || node.done(&["ref", "keep", "www"])[0]["site"] == true);
+    wait_until("the site", TEST_TIMEOUT, || node.done(&["ref", "keep", "www"])[0]["site"] == true);
     assert_eq!(node.run(&["ref", "keep", "www", "0"]).text(), "www  keeps 1, site\n");
     for refused in [node.run(&["pin", "rm", &two]), node.run(&["rm", &two])] {
         assert!(refused.code == 1 && refused.stderr.contains("blockraft ref keep"), "{}", refused.stderr);
     }
     node.done(&["config", "unset", "http_sites"]);
-    wait_until("the end of the site", PATIENCE, || node.done(&["ref", "keep", "www"])[0]["site"] == false);
+    wait_until("the end of the site", TEST_TIMEOUT, || node.done(&["ref", "keep", "www"])[0]["site"] == false);
     assert_eq!(pinned(&node), [two]);
     assert_eq!(node.run(&["ref", "keep", "www", "0"]).text(), "www  keeps 1\n");
     node.done(&["ref", "rm", "www"]);
@@ -253,7 +253,7 @@ fn an_owner_deploys_complete_content_to_a_granted_reference() {
 fn add_makes_one_pin_per_path_with_the_name_and_the_expiry() {
     let node = SingleNode::start();
     for name in ["a", "b"] {
-        fs::write(node.folder().join(name), name).unwrap();
+        fs::write(node.dir().join(name), name).unwrap();
     }
     for option in ["--pin-name=logs", "--expires=1d"] {
         for other in ["--no-pin", "--only-hash", "--ref=www", "--keep=2"] {
@@ -269,5 +269,5 @@ fn add_makes_one_pin_per_path_with_the_name_and_the_expiry() {
     for cid in pinned(&node) {
         node.done(&["pin", "rm", "--name", "logs", &cid]);
     }
-    wait_until("two unpinned blocks", PATIENCE, || node.done(&["gc"])[0]["blocks"] == 2);
+    wait_until("two unpinned blocks", TEST_TIMEOUT, || node.done(&["gc"])[0]["blocks"] == 2);
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::harness::{SingleNode, Run};
+use crate::harness::{Run, SingleNode};
 use crate::trio::Trio;
 
 /// Whether the client of a folder is refused by each of the nodes, and hears why.
@@ -19,9 +19,9 @@ fn is_refused(trio: &Trio, client: &str) -> bool {
 fn the_keys_of_a_stolen_laptop_are_refused_by_all_nodes_also_after_a_restart() {
     let mut trio = Trio::start();
     trio.done(&["client", "issue", "laptop", "--out", "laptop"]);
-    let backup = trio.folder().join("backup");
+    let backup = trio.dir().join("backup");
     fs::create_dir(&backup).unwrap();
-    for file in fs::read_dir(trio.folder().join("laptop")).unwrap() {
+    for file in fs::read_dir(trio.dir().join("laptop")).unwrap() {
         let file = file.unwrap();
         fs::copy(file.path(), backup.join(file.file_name())).unwrap();
     }
@@ -38,7 +38,7 @@ fn the_keys_of_a_stolen_laptop_are_refused_by_all_nodes_also_after_a_restart() {
     assert_eq!(trio.done(&["lost-key", "add", "laptop"])[0]["outcome"], json!("already refused"));
 
     trio.stop(2);
-    let kept = fs::read_to_string(trio.folder().join("blockraft-data/node-2/lost-keys")).unwrap();
+    let kept = fs::read_to_string(trio.dir().join("blockraft-data/node-2/lost-keys")).unwrap();
     assert_eq!(kept.lines().count(), 3, "{kept}");
     trio.serve(2);
     let of_two = trio.run(&["ls", "--client", "laptop", "--node", "2"]);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::harness::{SingleNode, PATIENCE, Run, shell, wait_until};
+use crate::harness::{Run, SingleNode, TEST_TIMEOUT, shell, wait_until};
 use crate::trio::Trio;
 
 /// A stopped node that has saved one block in a checkpoint, and then one more in each of two restore points.
@@ -16,7 +16,7 @@ struct Saved {
 impl Saved {
     fn new() -> Self {
         let mut node = SingleNode::start();
-        let bucket = node.folder().join("bucket");
+        let bucket = node.dir().join("bucket");
         fs::create_dir(&bucket).unwrap();
         node.put(b"first");
         let attached = node.done(&["bucket", "attach", bucket.to_str().unwrap()]);
@@ -91,7 +91,7 @@ fn a_takeover_names_the_intact_state_and_an_adoption_the_later_one_even_after_a_
     let refused = node.run(&adopt);
     assert!(refused.code == 1 && refused.stderr.contains(&newest), "{}", refused.stderr);
     assert_eq!(node.done(&[&adopt[..], &["--discard-later-state"]].concat())[0]["outcome"], "adopted");
-    wait_until("the adoption notice", PATIENCE, || {
+    wait_until("the adoption notice", TEST_TIMEOUT, || {
         let points = node.run(&["backup", "ls", prefix, "--points", "--json"]).objects();
         points.iter().any(|point| point["id"] == newest.as_str() && point["discarded"] == true)
     });
@@ -109,7 +109,7 @@ fn a_takeover_skips_a_state_whose_catalog_is_lost() {
 #[test]
 fn a_recovery_and_its_adoption_name_a_later_restore_point() {
     let mut trio = Trio::start();
-    let bucket = trio.folder().join("bucket").display().to_string();
+    let bucket = trio.dir().join("bucket").display().to_string();
     fs::create_dir(&bucket).unwrap();
     trio.done(&["bucket", "attach", &bucket]);
     trio.done(&["bucket", "checkpoint"]);
@@ -140,14 +140,14 @@ fn an_old_disk_of_a_single_node_is_fenced_until_a_recovery_pauses_expiry() {
     node.start_again();
     node.done(&["pin", "add", "--expires", "1d", &node.put(b"lease")]);
     assert!(node.terminate().success());
-    assert!(shell(node.folder()).args(["-c", "cp -a blockraft-data/node-1 old"]).status().unwrap().success());
+    assert!(shell(node.dir()).args(["-c", "cp -a blockraft-data/node-1 old"]).status().unwrap().success());
     node.start_again();
     node.put(b"later");
     assert!(node.terminate().success());
     let saved = states(&node, &prefix);
 
     node.start_again_with(&["--data", "old"]);
-    wait_until("the verdict", PATIENCE, || node.run(&["status"]).stderr.contains("this cluster was replaced"));
+    wait_until("the verdict", TEST_TIMEOUT, || node.run(&["status"]).stderr.contains("this cluster was replaced"));
     assert!(node.terminate().success());
     assert_eq!(states(&node, &prefix), saved);
 
@@ -171,7 +171,7 @@ fn a_rehearsal_changes_nothing_in_the_bucket_and_has_no_swarm() {
         let copying = format!(
             "cp -a blockraft-data/node-1 {copy} && echo 'swarm_listen = \"127.0.0.1:0\"' >> {copy}/blockraft.toml"
         );
-        assert!(shell(node.folder()).args(["-c", &copying]).status().unwrap().success());
+        assert!(shell(node.dir()).args(["-c", &copying]).status().unwrap().success());
         let before = contents();
         // A refused command must not mark the control.
         assert_eq!(node.run(&["recover", "--data", copy, "--lost", "1", "--accept-data-loss", "--rehearsal"]).code, 1);
@@ -199,9 +199,10 @@ fn a_restore_to_a_time_warns_of_states_from_the_future() {
     let id = node.done(&["backup", "create", "safe"])[0]["id"].as_str().unwrap().to_owned();
     let warns = || restore(&node, "safe", &["--at", "2001-01-01"]).stderr.contains("dated in the future");
     assert!(!warns());
-    let manifests = node.folder().join("safe/manifests");
+    let manifests = node.dir().join("safe/manifests");
     let mut ahead =
-        blockraft_server::backup::repository::BackupManifest::decode(&id, &fs::read(manifests.join(&id)).unwrap()).unwrap();
+        blockraft_server::backup::repository::BackupManifest::decode(&id, &fs::read(manifests.join(&id)).unwrap())
+            .unwrap();
     (ahead.id, ahead.time) = ("30000101T000000Z-00000000".to_owned(), 32_503_680_000);
     fs::write(manifests.join(&ahead.id), ahead.encode()).unwrap();
     assert!(warns());
@@ -209,8 +210,8 @@ fn a_restore_to_a_time_warns_of_states_from_the_future() {
 
 /// Returns the distinct outcomes: the number of restored blocks, or `None` for a failure.
 fn lose_each_object(node: &SingleNode, target: &str) -> Vec<Option<u64>> {
-    let (states, away, mut outcomes) = (states(node, target), node.folder().join("away"), Vec::new());
-    for object in objects(&node.folder().join(target)) {
+    let (states, away, mut outcomes) = (states(node, target), node.dir().join("away"), Vec::new());
+    for object in objects(&node.dir().join(target)) {
         fs::rename(&object, &away).unwrap();
         let restored = restore(node, target, &[]);
         let outcome = check(node, target, &states, &restored);
@@ -241,7 +242,7 @@ fn check(node: &SingleNode, target: &str, states: &States, restored: &Run) -> Re
 type States = BTreeMap<String, u64>;
 
 fn states(node: &SingleNode, target: &str) -> States {
-    let manifests = ["manifests", "points"].map(|directory| objects(&node.folder().join(target).join(directory)));
+    let manifests = ["manifests", "points"].map(|directory| objects(&node.dir().join(target).join(directory)));
     let state = |path: &PathBuf| {
         let id = path.file_name().unwrap().to_str().unwrap();
         (
@@ -253,7 +254,7 @@ fn states(node: &SingleNode, target: &str) -> States {
 }
 
 fn restore(node: &SingleNode, target: &str, options: &[&str]) -> Run {
-    let new = node.folder().join("new");
+    let new = node.dir().join("new");
     if new.exists() {
         fs::remove_dir_all(new).unwrap();
     }

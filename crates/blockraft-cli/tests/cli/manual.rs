@@ -30,11 +30,11 @@ fn run(script: &str) {
     run_at_home(tempfile::tempdir().unwrap().path(), script);
 }
 
-/// Runs a script in `folder`, which is also its home directory.
-fn run_at_home(folder: &Path, script: &str) {
+/// Runs a script in `dir`, which is also its home directory.
+fn run_at_home(dir: &Path, script: &str) {
     // With job control, each node is a job, as in a terminal.
     let script = format!("set -emo pipefail\ntrap 'kill $(jobs -p) 2> jobs || true' EXIT\n{script}\n");
-    let ran = shell(folder).arg("-xc").arg(script).output().unwrap();
+    let ran = shell(dir).arg("-xc").arg(script).output().unwrap();
     let said = String::from_utf8_lossy(&ran.stderr);
     let last: Vec<&str> = said.lines().rev().take(30).collect();
     assert!(ran.status.success(), "{}: {}", ran.status, last.into_iter().rev().collect::<Vec<_>>().join("\n"));
@@ -100,17 +100,17 @@ fn the_commands_that_take_data_from_kubo_work() {
     let ((kubo, address), node) = (serve_rpc(), SingleNode::start());
     let (pinned, exported) = (kubo.put(b"pinned"), kubo.put(b"exported"));
     assert_eq!(kubo.run(&["pin", "add", &pinned]).code, 0);
-    fs::write(node.folder().join(format!("dag-export-{exported}")), kubo.run(&["export", &exported]).stdout).unwrap();
+    fs::write(node.dir().join(format!("dag-export-{exported}")), kubo.run(&["export", &exported]).stdout).unwrap();
     let on_disk = Block::hash(HashCode::Sha2_256, "on the disk");
     let name = Base::Base32Upper.encode(on_disk.multihash().as_bytes());
-    let blocks = node.folder().join(".ipfs/blocks");
+    let blocks = node.dir().join(".ipfs/blocks");
     let shard = blocks.join(&name[name.len() - 3..name.len() - 1]);
     fs::create_dir_all(&shard).unwrap();
     fs::write(shard.join(format!("{name}.data")), on_disk.bytes()).unwrap();
     fs::write(blocks.join("SHARDING"), "/repo/flatfs/shard/v1/next-to-last/2\n").unwrap();
 
     let ipfs = r#"ipfs() { cat "$1-$2-$3"; }"#;
-    run_at_home(node.folder(), &format!("{ipfs}\ncid={exported}\n{}", script.replace(KUBO, &address)));
+    run_at_home(node.dir(), &format!("{ipfs}\ncid={exported}\n{}", script.replace(KUBO, &address)));
     let found = node.run(&["has", &pinned, &exported, &on_disk.cid(Codec::RAW).to_string()]);
     assert_eq!(found.code, 0, "{}", found.text());
     let pins = node.done(&["pin", "ls", "--long"]);
@@ -129,12 +129,12 @@ fn the_replacements_for_ipfs_cluster_ctl_work() {
     for column in [2, 3] {
         let (node, api) = serve_rpc();
         let [cid, block, archived] = ["content", "block", "archived"].map(|text| node.put(text.as_bytes()));
-        fs::write(node.folder().join("report.pdf"), "report").unwrap();
-        fs::write(node.folder().join("site.car"), node.run(&["export", &archived]).stdout).unwrap();
+        fs::write(node.dir().join("report.pdf"), "report").unwrap();
+        fs::write(node.dir().join("site.car"), node.run(&["export", &archived]).stdout).unwrap();
         let pins = || node.done(&["pin", "ls", "--long"]);
         for (theirs, ours) in rows.iter().map(|row| (row[1], row[column])).filter(|(_, ours)| !ours.is_empty()) {
             let (before, variables) = (pins().len(), [("API", &api), ("CID", &cid), ("BLOCK", &block)]);
-            let ran = shell(node.folder()).envs(variables).args(["-uc", ours]).output().unwrap();
+            let ran = shell(node.dir()).envs(variables).args(["-uc", ours]).output().unwrap();
             assert!(ran.status.success(), "{ours}: {ran:?}");
             let has_effect = match theirs.split(' ').collect::<Vec<_>>()[..] {
                 ["pin", "add", "--expire-in", ..] => pins().iter().any(|pin| pin["expires"].is_u64()),

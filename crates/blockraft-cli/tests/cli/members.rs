@@ -24,7 +24,7 @@ fn one_command_replaces_a_dead_node_by_one_that_joined_with_a_token() {
     let (node, token) = trio.invite();
     assert_eq!(node, 4);
     trio.done(&["join", "--token", &token, "--data", "blockraft-data/node-4"]);
-    assert!(!trio.folder().join(&token).exists(), "a token is used once");
+    assert!(!trio.dir().join(&token).exists(), "a token is used once");
     trio.serve(4);
     assert_eq!(
         trio.done(&["members", "replace", "3", "--with", "4", "--timeout", "60"])[0]["outcome"],
@@ -37,7 +37,7 @@ fn one_command_replaces_a_dead_node_by_one_that_joined_with_a_token() {
     trio.done(&["status", "--wait", "60"]);
     let nodes: Vec<Value> = trio.done(&["status"]).iter().map(|node| node["node"].clone()).collect();
     assert_eq!(nodes, [1, 2, 4]);
-    let known = fs::read_to_string(trio.folder().join("blockraft-data/client/client.toml")).unwrap();
+    let known = fs::read_to_string(trio.dir().join("blockraft-data/client/client.toml")).unwrap();
     assert!(!known.contains("node = 3") && known.contains("node = 4"), "{known}");
     let got = trio.run(&["get", &cid, "--node", "4", "--consistency", "local"]);
     assert_eq!((got.code, got.stdout.as_slice()), (0, b"before".as_slice()), "{}", got.stderr);
@@ -91,9 +91,9 @@ fn a_member_moves_to_another_address() {
 }
 
 #[test]
-fn a_stranger_is_not_moved_into_the_cluster() {
+fn an_unknown_node_is_not_moved_into_the_cluster() {
     let (trio, other) = (Trio::start(), Trio::start());
-    let data = other.folder().join("blockraft-data/node-2");
+    let data = other.dir().join("blockraft-data/node-2");
     let address = free_addresses(1).remove(0);
     let refused = trio.run(&["members", "move", "--data", data.to_str().unwrap(), "--address", &address]);
     assert_eq!(refused.code, 1);
@@ -138,15 +138,15 @@ fn the_leader_is_removed_and_ends_and_does_not_start_again() {
 #[test]
 fn a_node_that_lost_its_directory_is_refused_under_its_old_id() {
     let mut trio = Trio::start();
-    let token = fs::read_to_string(trio.folder().join(trio.invite().1)).unwrap();
+    let token = fs::read_to_string(trio.dir().join(trio.invite().1)).unwrap();
     trio.kill(2);
-    fs::remove_dir_all(trio.folder().join("blockraft-data/node-2")).unwrap();
+    fs::remove_dir_all(trio.dir().join("blockraft-data/node-2")).unwrap();
     let refused = trio.run(&["serve", "--data", "blockraft-data/node-2"]);
     assert_eq!(refused.code, 1);
     assert!(refused.stderr.contains("must not come back under its old id"), "{}", refused.stderr);
     let refused = trio.run(&["join", "--token", "node.token", "--data", "blockraft-data/node-1"]);
     assert_eq!(refused.code, 1, "another node lives there");
-    assert_eq!(fs::read_to_string(trio.folder().join("node.token")).unwrap(), token, "it can still be used");
+    assert_eq!(fs::read_to_string(trio.dir().join("node.token")).unwrap(), token, "it can still be used");
     trio.put(b"two of three go on");
 }
 
@@ -188,8 +188,8 @@ fn a_restored_node_that_started_alone_ends_when_one_who_remembers_comes_later_an
     trio.restore(node);
 
     trio.serve(node);
-    let answers = |trio: &Trio| row(&trio.run(&["status", "--json"]).objects(), node)["reachable"] == json!(true);
-    trio.wait_until("starting alone", answers);
+    let is_reachable = |trio: &Trio| row(&trio.run(&["status", "--json"]).objects(), node)["reachable"] == json!(true);
+    trio.wait_until("starting alone", is_reachable);
     trio.serve(leader);
     for again in [false, true] {
         if again {
@@ -211,7 +211,7 @@ fn a_restored_node_that_started_alone_ends_when_one_who_remembers_comes_later_an
     assert!(refused.stderr.contains(&format!("node {leader} has seen this node further")), "{}", refused.stderr);
     trio.done(&["recover", "--data", &data, "--lost", &lost.join(","), "--accept-data-loss"]);
     trio.serve(node);
-    trio.wait_until("starting after a recovery", answers);
+    trio.wait_until("starting after a recovery", is_reachable);
 }
 
 fn row(status: &[Value], node: u64) -> Value {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use xtask::live::ports::free_address;
 
 use crate::cars::{identity, list_of};
-use crate::harness::{SingleNode, Run};
+use crate::harness::{Run, SingleNode};
 
 /// A lone node that answers Kubo's RPC, and the address.
 pub(crate) fn serve_rpc() -> (SingleNode, String) {
@@ -28,9 +28,9 @@ pub(crate) fn sums(run: &Run, code: i32) -> Value {
 fn pins_move_with_their_names_and_blocks_and_nothing_is_fetched_twice() {
     let ((source, address), target) = (serve_rpc(), SingleNode::start());
     let long: Vec<u8> = (0..700_000_u32).flat_map(u32::to_le_bytes).collect();
-    fs::create_dir(source.folder().join("tree")).unwrap();
-    fs::write(source.folder().join("tree/long"), &long).unwrap();
-    fs::write(source.folder().join("tree/short"), b"short").unwrap();
+    fs::create_dir(source.dir().join("tree")).unwrap();
+    fs::write(source.dir().join("tree/long"), &long).unwrap();
+    fs::write(source.dir().join("tree/short"), b"short").unwrap();
     let root = source.run(&["add", "--quiet", "tree"]).text().trim().to_owned();
     let direct = source.put(b"pinned alone");
     source.put(b"not pinned");
@@ -70,26 +70,26 @@ pub(crate) struct Mock {
 }
 
 impl Mock {
-    pub(crate) fn start(answer: impl Fn(&str) -> (u16, Vec<u8>) + Send + Sync + 'static) -> Self {
+    pub(crate) fn start(response: impl Fn(&str) -> (u16, Vec<u8>) + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let (address, asked) = (listener.local_addr().unwrap(), Arc::<Mutex<Vec<String>>>::default());
-        let (heard, answer) = (Arc::clone(&asked), Arc::new(answer));
+        let (heard, response) = (Arc::clone(&asked), Arc::new(response));
         std::thread::spawn(move || {
             for stream in listener.incoming() {
-                let (heard, answer) = (Arc::clone(&heard), Arc::clone(&answer));
-                std::thread::spawn(move || serve(stream.unwrap(), &heard, &*answer));
+                let (heard, response) = (Arc::clone(&heard), Arc::clone(&response));
+                std::thread::spawn(move || serve(stream.unwrap(), &heard, &*response));
             }
         });
         Self { address, asked }
     }
 }
 
-fn serve(stream: TcpStream, heard: &Mutex<Vec<String>>, answer: &dyn Fn(&str) -> (u16, Vec<u8>)) {
+fn serve(stream: TcpStream, heard: &Mutex<Vec<String>>, response: &dyn Fn(&str) -> (u16, Vec<u8>)) {
     let mut stream = BufReader::new(stream);
     let head: Vec<String> = (&mut stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
     let Some(command) = head.first().and_then(|line| line.split(' ').nth(1)) else { return };
     let command = command.trim_start_matches("/api/v0/").to_owned();
-    let (status, body) = answer(&command);
+    let (status, body) = response(&command);
     heard.lock().unwrap().push(command);
     heard.lock().unwrap().extend(head.into_iter().filter(|line| line.starts_with("authorization: ")));
     let head = format!("HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", body.len());
@@ -108,7 +108,7 @@ fn what_cannot_be_taken_over_is_named_and_the_rest_moves() {
         cids.iter().map(|cid| format!("{{\"Cid\":\"{cid}\",\"Type\":\"recursive\",\"Name\":\"\"}}\n")).collect();
     let known = cids.clone();
     let mock = Mock::start(move |command| {
-        let is_about = |place: usize| command.starts_with(&format!("block/get?arg={}", known[place]));
+        let is_about = |index: usize| command.starts_with(&format!("block/get?arg={}", known[index]));
         match command {
             "pin/ls?type=recursive&names=true&stream=true" => (200, lines.clone().into_bytes()),
             "pin/ls?type=direct&names=true&stream=true" => (200, Vec::new()),
@@ -139,7 +139,7 @@ fn what_cannot_be_taken_over_is_named_and_the_rest_moves() {
 #[test]
 fn a_repository_on_the_disk_gives_its_blocks() {
     let node = SingleNode::start();
-    let blocks = node.folder().join("repository/blocks");
+    let blocks = node.dir().join("repository/blocks");
     let shard = |bytes: &[u8], content: &[u8]| {
         let name = Base::Base32Upper.encode(raw(bytes).multihash().unwrap().as_bytes());
         let shard = blocks.join(&name[name.len() - 3..name.len() - 1]);
@@ -196,8 +196,8 @@ fn a_wrong_source_is_explained() {
     let node = SingleNode::start();
     let closed = free_address().unwrap();
     let gateway = Mock::start(|_| (404, b"404 page not found".to_vec()));
-    fs::create_dir(node.folder().join("other")).unwrap();
-    fs::write(node.folder().join("other/SHARDING"), "/repo/flatfs/shard/v9/x\n").unwrap();
+    fs::create_dir(node.dir().join("other")).unwrap();
+    fs::write(node.dir().join("other/SHARDING"), "/repo/flatfs/shard/v9/x\n").unwrap();
     for (source, code, reason) in [
         (format!("http://{closed}"), 1, "ipfs daemon"),
         (format!("http://{}", gateway.address), 1, "ipfs config Addresses.API"),
@@ -205,7 +205,7 @@ fn a_wrong_source_is_explained() {
         ("http://127.0.0.1:5001/ipfs/x".to_owned(), 2, "the address alone"),
         ("/ip4/127.0.0.1/tcp/5001".to_owned(), 2, "http://127.0.0.1:5001"),
         (closed.to_string(), 2, "without http://"),
-        (format!("/unix{}/api.sock", node.folder().display()), 2, "Unix socket"),
+        (format!("/unix{}/api.sock", node.dir().display()), 2, "Unix socket"),
         (format!("http://{closed}#word@{closed}"), 2, "percent-encoded"),
         ("nowhere".to_owned(), 1, "SHARDING is missing"),
         (".".to_owned(), 1, "such as ~/.ipfs"),
@@ -287,7 +287,7 @@ fn a_swarm_key_and_a_filestore_are_reported_for_every_source() {
         ("config", r#"{"Experimental":{"FilestoreEnabled":true}}"#),
         ("swarm.key", ""),
     ] {
-        let path = node.folder().join("kubo").join(path);
+        let path = node.dir().join("kubo").join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, text).unwrap();
     }
@@ -309,7 +309,7 @@ fn the_denylists_of_a_repository_are_migrated_and_no_repetition_lifts_a_takedown
     let (node, http) = SingleNode::start_with_http();
     let [one, two, three] = [&b"one"[..], b"two", b"three"].map(|bytes| node.put(bytes));
     let write = |path: &str, text: &str| {
-        let path = node.folder().join("kubo").join(path);
+        let path = node.dir().join("kubo").join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, text).unwrap();
     };

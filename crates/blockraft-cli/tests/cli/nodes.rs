@@ -5,25 +5,25 @@ use serde_json::json;
 use xtask::live::daemon::Daemon;
 use xtask::live::signal::Signal;
 
-use crate::harness::{SingleNode, PATIENCE, PROGRAM, program, run_in, wait_until};
+use crate::harness::{PROGRAM, SingleNode, TEST_TIMEOUT, program, run_in, wait_until};
 
 #[test]
 fn init_says_what_it_made_and_refuses_to_make_it_twice() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let formed =
-        run_in(folder.path(), &["init", "--dir", "cluster", "--nodes", "3", "--base-port", "4001", "--json"], b"");
+        run_in(dir.path(), &["init", "--dir", "cluster", "--nodes", "3", "--base-port", "4001", "--json"], b"");
     assert_eq!(formed.code, 0, "{}", formed.stderr);
     let [formed] = formed.objects().try_into().unwrap();
     assert_eq!(formed["members"][2]["node"], json!(3));
     assert_eq!(formed["members"][2]["address"], json!("127.0.0.1:4003"));
-    let again = run_in(folder.path(), &["init", "--dir", "cluster"], b"");
+    let again = run_in(dir.path(), &["init", "--dir", "cluster"], b"");
     assert_eq!(again.code, 1);
     assert!(again.stderr.contains("cluster"), "{}", again.stderr);
 }
 
 #[test]
 fn init_refuses_what_is_no_cluster() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     for (arguments, code) in [
         (vec!["init", "--nodes", "2"], 2),
         (vec!["init", "--address", "127.0.0.1:4001", "--address", "127.0.0.1:4001", "--address", "127.0.0.1:4001"], 2),
@@ -37,27 +37,27 @@ fn init_refuses_what_is_no_cluster() {
         (vec!["init", "--address", "10.0.0.256:4001"], 2),
         (vec!["init", "--address", "db:4001", "--address", "db:4001", "--address", "db:4001"], 2),
     ] {
-        let run = run_in(folder.path(), &arguments, b"");
+        let run = run_in(dir.path(), &arguments, b"");
         assert_eq!(run.code, code, "{arguments:?}: {}", run.stderr);
-        assert!(fs::read_dir(folder.path()).unwrap().next().is_none(), "{arguments:?} left something");
+        assert!(fs::read_dir(dir.path()).unwrap().next().is_none(), "{arguments:?} left something");
     }
 }
 
 #[test]
 fn serve_never_makes_a_directory_that_was_named() {
-    let folder = tempfile::tempdir().unwrap();
-    let run = run_in(folder.path(), &["serve", "--data", "nowhere"], b"");
+    let dir = tempfile::tempdir().unwrap();
+    let run = run_in(dir.path(), &["serve", "--data", "nowhere"], b"");
     assert_eq!(run.code, 1);
     for word in ["nowhere", "--new", "blockraft init"] {
         assert!(run.stderr.contains(word), "{word}: {}", run.stderr);
     }
-    assert!(!folder.path().join("nowhere").exists());
+    assert!(!dir.path().join("nowhere").exists());
 }
 
 #[test]
-fn serve_makes_a_lone_node_in_a_new_directory_when_asked_and_serves_it_again() {
+fn serve_makes_a_single_node_in_a_new_directory_when_asked_and_serves_it_again() {
     let mut node = SingleNode::start_with(&["--data", "deep/blocks", "--new"]);
-    let client = node.folder().join("deep/blocks/client");
+    let client = node.dir().join("deep/blocks/client");
     let client = client.to_str().unwrap();
     let put = node.run_with(&["put", "--quiet", "--client", client], b"kept");
     assert_eq!(put.code, 0, "{}", put.stderr);
@@ -74,11 +74,11 @@ fn serve_makes_a_lone_node_in_a_new_directory_when_asked_and_serves_it_again() {
 
 #[test]
 fn new_needs_the_name_of_a_directory() {
-    let folder = tempfile::tempdir().unwrap();
-    let run = run_in(folder.path(), &["serve", "--new"], b"");
+    let dir = tempfile::tempdir().unwrap();
+    let run = run_in(dir.path(), &["serve", "--new"], b"");
     assert_eq!(run.code, 2, "{}", run.stderr);
     assert!(run.stderr.contains("--data"), "{}", run.stderr);
-    assert!(fs::read_dir(folder.path()).unwrap().next().is_none(), "something was left");
+    assert!(fs::read_dir(dir.path()).unwrap().next().is_none(), "something was left");
 }
 
 /// As in `blockraft serve 2>&1 | head`: the traces can't be written, and the node must not fail.
@@ -107,26 +107,26 @@ fn a_node_takes_as_many_open_files_as_it_may_have_and_says_so() {
 fn a_node_that_is_still_starting_stops_as_told() {
     let mut node = SingleNode::start();
     assert_eq!(node.terminate().code(), Some(0));
-    let witness = node.folder().join("blockraft-data/node-1/witness");
+    let witness = node.dir().join("blockraft-data/node-1/witness");
     let _made_by_then = fs::remove_file(&witness);
     assert!(Command::new("mkfifo").arg(&witness).status().unwrap().success());
-    let mut starting = Daemon::spawn(program(node.folder()).arg("serve").stderr(Stdio::null())).unwrap();
+    let mut starting = Daemon::spawn(program(node.dir()).arg("serve").stderr(Stdio::null())).unwrap();
     // Opening the pipe returns once the node has begun to read.
     let held = std::thread::spawn(move || fs::File::options().write(true).open(witness).unwrap());
-    wait_until("the read of the pipe", PATIENCE, || held.is_finished());
+    wait_until("the read of the pipe", TEST_TIMEOUT, || held.is_finished());
     assert_eq!(starting.ended(), None, "it ended by itself");
     starting.signal(Signal::Terminate).unwrap();
-    assert!(starting.end(PATIENCE).is_some(), "it goes on");
+    assert!(starting.end(TEST_TIMEOUT).is_some(), "it goes on");
 }
 
 /// An empty variable in a unit or compose file counts as unset.
 #[test]
 fn an_empty_environment_variable_counts_as_none_where_there_is_a_default() {
     let node = SingleNode::start();
-    let status = program(node.folder()).arg("status").env("BLOCKRAFT_CLIENT", "").output().unwrap();
+    let status = program(node.dir()).arg("status").env("BLOCKRAFT_CLIENT", "").output().unwrap();
     assert_eq!(status.status.code(), Some(0), "{}", String::from_utf8_lossy(&status.stderr));
     // Without a data directory, `serve` would form an unwanted cluster.
-    let serve = program(node.folder()).arg("serve").env("BLOCKRAFT_DATA", "").output().unwrap();
+    let serve = program(node.dir()).arg("serve").env("BLOCKRAFT_DATA", "").output().unwrap();
     assert_eq!(serve.status.code(), Some(2), "{}", String::from_utf8_lossy(&serve.stderr));
 }
 

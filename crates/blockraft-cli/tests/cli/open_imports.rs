@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use signal_hook::consts::{SIGINT, SIGKILL, SIGTERM};
 
-use crate::harness::{SingleNode, PATIENCE, program, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, program, wait_until};
 use crate::uploads::{START_BYTES, file};
 
 #[test]
@@ -17,7 +17,7 @@ fn sigint_and_sigterm_end_the_import_of_add_and_of_import() {
     for (command, input) in [("add", &bytes), ("import", &car)] {
         for signal in [SIGINT, SIGTERM] {
             interrupt(&node, command, input, &first_leaf, signal);
-            assert!(!survives_collection(&node, &first_leaf), "{command} after signal {signal}");
+            assert!(!survives_gc(&node, &first_leaf), "{command} after signal {signal}");
             assert_eq!(node.done(&["imports", "ls"]).len(), 0);
         }
     }
@@ -30,17 +30,17 @@ fn a_broken_upload_ends_its_import() {
     for (command, input) in [("add?cid-version=1", &bytes), ("dag/import", &car)] {
         let mut upload = http.begin_upload(command, input.len());
         upload.send(&input[..START_BYTES]);
-        wait_until("the first put", PATIENCE, || node.run(&["has", &first_leaf]).code == 0);
-        assert!(survives_collection(&node, &first_leaf), "{command} is under way");
+        wait_until("the first put", TEST_TIMEOUT, || node.run(&["has", &first_leaf]).code == 0);
+        assert!(survives_gc(&node, &first_leaf), "{command} is under way");
         drop(upload);
-        wait_until(command, LESS_THAN_A_LEASE, || !survives_collection(&node, &first_leaf));
+        wait_until(command, LESS_THAN_A_LEASE, || !survives_gc(&node, &first_leaf));
         assert_eq!(node.done(&["pin", "ls"]).len(), 0);
         assert_eq!(node.done(&["imports", "ls"]).len(), 0);
     }
 }
 
 #[test]
-fn collection_names_the_import_of_a_killed_add_and_the_operator_ends_the_import() {
+fn gc_names_the_import_of_a_killed_add_and_the_operator_ends_the_import() {
     let (node, (bytes, first_leaf)) = (SingleNode::start(), file(1));
     node.done(&["gc", "--remove"]);
     let older = node.run_with(&["add", "--quiet"], b"an older file").text().trim().to_owned();
@@ -60,27 +60,27 @@ fn collection_names_the_import_of_a_killed_add_and_the_operator_ends_the_import(
 
     assert_eq!(node.run(&["imports", "end", id]).text(), format!("{id}  ended\n"));
     assert_eq!(node.run(&["imports", "end", id]).code, 3);
-    assert!(!survives_collection(&node, &first_leaf) && !survives_collection(&node, &older));
+    assert!(!survives_gc(&node, &first_leaf) && !survives_gc(&node, &older));
 }
 
 #[test]
-fn a_first_collection_that_an_import_holds_up_says_how_to_end_the_import() {
+fn a_first_gc_that_an_import_holds_up_says_how_to_end_the_import() {
     let (node, (bytes, first_leaf)) = (SingleNode::start(), file(1));
     interrupt(&node, "add", &bytes, &first_leaf, SIGKILL);
     let held = node.run(&["gc", "--remove", "--wait", "0"]);
     assert!(held.stderr.contains("blockraft imports end"), "{}", held.stderr);
     assert_eq!(node.done(&["imports", "end", "--all"]).len(), 1);
-    assert!(!survives_collection(&node, &first_leaf));
+    assert!(!survives_gc(&node, &first_leaf));
 }
 
 /// Feeds a command the start of its input, and ends the command by a signal after its first put.
 fn interrupt(node: &SingleNode, name: &str, input: &[u8], first_leaf: &str, signal: i32) {
-    let mut command = program(node.folder());
+    let mut command = program(node.dir());
     let mut process = command.arg(name).stdin(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     // `wait` would close the pipe, and so let the command finish.
     let mut stdin = process.stdin.take().unwrap();
     stdin.write_all(&input[..START_BYTES]).unwrap();
-    wait_until("the first put", PATIENCE, || node.run(&["has", first_leaf]).code == 0);
+    wait_until("the first put", TEST_TIMEOUT, || node.run(&["has", first_leaf]).code == 0);
     assert!(Command::new("kill").args([format!("-{signal}"), process.id().to_string()]).status().unwrap().success());
     assert_eq!(process.wait().unwrap().signal(), Some(signal));
 }
@@ -89,11 +89,11 @@ fn interrupt(node: &SingleNode, name: &str, input: &[u8], first_leaf: &str, sign
 fn car_of(node: &SingleNode, bytes: &[u8]) -> Vec<u8> {
     let added = node.run_with(&["add", "--quiet", "--no-pin"], bytes);
     let car = node.run(&["export", added.text().trim()]).stdout;
-    assert!(!survives_collection(node, added.text().trim()));
+    assert!(!survives_gc(node, added.text().trim()));
     car
 }
 
-fn survives_collection(node: &SingleNode, cid: &str) -> bool {
+fn survives_gc(node: &SingleNode, cid: &str) -> bool {
     node.done(&["gc", "--remove", "--wait", "0"]);
     let found = node.run(&["has", cid]);
     assert!(matches!(found.code, 0 | 3), "{}", found.stderr);

@@ -9,26 +9,29 @@ use blockraft_protocol::client::{PinRow, PinSearch};
 use serde_json::json;
 use tokio::runtime::Runtime;
 
-use crate::harness::{SingleNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, wait_until};
 use crate::http_client::HttpClient;
 use crate::pin_table::{Caller, Holder, REMOVALS, ROLLBACKS, Target};
 
 #[test]
 fn a_removal_takes_only_the_callers_pins_unless_it_names_an_owner() {
-    let scene = OwnerFixture::start();
+    let fixture = OwnerFixture::start();
     for caller in CALLERS {
-        let http = scene.http(caller);
+        let http = fixture.http(caller);
         for &(_, before, target, after) in REMOVALS.iter().filter(|row| row.0 == caller) {
             for front in REMOVAL_FRONTS.into_iter().filter(|front| front.can_express(caller, target)) {
-                let cid = scene.block();
+                let cid = fixture.block();
                 for holder in before {
-                    scene.runtime.block_on(scene.pins(*holder).add(&cid, &PinOptions::default().named("a"))).unwrap();
+                    fixture
+                        .runtime
+                        .block_on(fixture.pins(*holder).add(&cid, &PinOptions::default().named("a")))
+                        .unwrap();
                 }
-                scene.remove(front, caller, &http, &cid, target);
+                fixture.remove(front, caller, &http, &cid, target);
                 let expected = if front == RemovalFront::BlockRm { before } else { after };
                 // A replaced pin may be released after the response.
                 let what = format!("the pins of {expected:?} after {front:?} of {target:?} by {caller:?}");
-                wait_until(&what, PATIENCE, || scene.holders(&cid) == expected);
+                wait_until(&what, TEST_TIMEOUT, || fixture.holders(&cid) == expected);
             }
         }
     }
@@ -36,9 +39,9 @@ fn a_removal_takes_only_the_callers_pins_unless_it_names_an_owner() {
 
 #[test]
 fn a_rollback_keeps_the_tenant_of_the_version() {
-    let scene = OwnerFixture::start();
-    scene.node.done(&["ref", "keep", "www", "3"]);
-    check_rollbacks(&scene, 1);
+    let fixture = OwnerFixture::start();
+    fixture.node.done(&["ref", "keep", "www", "3"]);
+    check_rollbacks(&fixture, 1);
 }
 
 #[test]
@@ -49,67 +52,67 @@ fn a_rollback_keeps_the_tenant_of_a_plain_reference() {
 
 #[test]
 fn a_full_quota_stops_no_rollback_and_the_content_ends_with_the_tenants_pin() {
-    let scene = OwnerFixture::start();
-    let alice = scene.http(Caller::Tenant);
-    let old = scene.deploy(&alice);
-    let new = scene.deploy(&alice);
-    scene.node.done(&["owner", "set", "alice", "--quota", "1"]);
-    scene.node.done(&["ref", "set", "www", &old.to_string()]);
-    assert_eq!(scene.live().as_ref(), Some(&old));
-    scene.node.done(&["ref", "set", "www", &new.to_string()]);
-    assert_eq!(scene.holders(&old), [Holder::Alice]);
+    let fixture = OwnerFixture::start();
+    let alice = fixture.http(Caller::Tenant);
+    let old = fixture.deploy(&alice);
+    let new = fixture.deploy(&alice);
+    fixture.node.done(&["owner", "set", "alice", "--quota", "1"]);
+    fixture.node.done(&["ref", "set", "www", &old.to_string()]);
+    assert_eq!(fixture.live().as_ref(), Some(&old));
+    fixture.node.done(&["ref", "set", "www", &new.to_string()]);
+    assert_eq!(fixture.holders(&old), [Holder::Alice]);
 }
 
 /// Rolls back through each front end. Alice must own all pins, of which the live version has `live_pins`.
-fn check_rollbacks(scene: &OwnerFixture, live_pins: usize) {
-    let alice = scene.http(Caller::Tenant);
+fn check_rollbacks(fixture: &OwnerFixture, live_pins: usize) {
+    let alice = fixture.http(Caller::Tenant);
     for &(caller, is_allowed) in ROLLBACKS {
-        let http = scene.http(caller);
+        let http = fixture.http(caller);
         let mut fronts = vec![RollbackFront::Console];
         if caller == Caller::Operator {
             fronts.extend([RollbackFront::RefSet, RollbackFront::RefSetWithoutPin]);
         }
         for front in fronts {
-            let old = scene.deploy(&alice);
-            let new = scene.deploy(&alice);
+            let old = fixture.deploy(&alice);
+            let new = fixture.deploy(&alice);
             let text = old.to_string();
             match front {
                 RollbackFront::Console => {
                     let reply = http.request(&format!("PUT /references/www?cid={old}&expect={new}"), None);
                     assert_eq!(reply.status, if is_allowed { 200 } else { 401 }, "{caller:?}: {}", reply.text());
                 }
-                RollbackFront::RefSet => drop(scene.node.done(&["ref", "set", "www", &text])),
-                RollbackFront::RefSetWithoutPin => drop(scene.node.done(&["ref", "set", "www", &text, "--no-pin"])),
+                RollbackFront::RefSet => drop(fixture.node.done(&["ref", "set", "www", &text])),
+                RollbackFront::RefSetWithoutPin => drop(fixture.node.done(&["ref", "set", "www", &text, "--no-pin"])),
             }
             let (live, other) = if is_allowed { (&old, &new) } else { (&new, &old) };
-            assert_eq!(scene.live().as_ref(), Some(live), "{front:?} {caller:?}");
-            assert_eq!(scene.holders(live), vec![Holder::Alice; live_pins], "{front:?} {caller:?}");
-            assert_eq!(scene.holders(other), [Holder::Alice], "{front:?} {caller:?}");
+            assert_eq!(fixture.live().as_ref(), Some(live), "{front:?} {caller:?}");
+            assert_eq!(fixture.holders(live), vec![Holder::Alice; live_pins], "{front:?} {caller:?}");
+            assert_eq!(fixture.holders(other), [Holder::Alice], "{front:?} {caller:?}");
         }
     }
 }
 
 #[test]
 fn the_operator_can_roll_back_to_the_version_of_a_tenant_that_may_no_longer_deploy() {
-    let scene = OwnerFixture::start();
-    scene.node.done(&["ref", "keep", "www", "3"]);
-    let alice = scene.http(Caller::Tenant);
-    let old = scene.deploy(&alice);
-    scene.deploy(&alice);
-    scene.node.done(&["owner", "set", "alice", "--no-ref", "www"]);
-    scene.node.done(&["ref", "set", "www", &old.to_string()]);
-    assert_eq!(scene.holders(&old), [Holder::Operator]);
-    assert_eq!(scene.live(), Some(old));
+    let fixture = OwnerFixture::start();
+    fixture.node.done(&["ref", "keep", "www", "3"]);
+    let alice = fixture.http(Caller::Tenant);
+    let old = fixture.deploy(&alice);
+    fixture.deploy(&alice);
+    fixture.node.done(&["owner", "set", "alice", "--no-ref", "www"]);
+    fixture.node.done(&["ref", "set", "www", &old.to_string()]);
+    assert_eq!(fixture.holders(&old), [Holder::Operator]);
+    assert_eq!(fixture.live(), Some(old));
 }
 
 #[test]
 fn a_tenants_pin_outside_the_history_makes_no_rollback() {
-    let scene = OwnerFixture::start();
-    scene.deploy(&scene.http(Caller::Tenant));
-    let cid = scene.block();
-    scene.runtime.block_on(scene.pins(Holder::Alice).add(&cid, &PinOptions::default())).unwrap();
-    scene.node.done(&["ref", "set", "www", &cid.to_string()]);
-    assert_eq!(scene.holders(&cid), [Holder::Operator, Holder::Operator, Holder::Alice]);
+    let fixture = OwnerFixture::start();
+    fixture.deploy(&fixture.http(Caller::Tenant));
+    let cid = fixture.block();
+    fixture.runtime.block_on(fixture.pins(Holder::Alice).add(&cid, &PinOptions::default())).unwrap();
+    fixture.node.done(&["ref", "set", "www", &cid.to_string()]);
+    assert_eq!(fixture.holders(&cid), [Holder::Operator, Holder::Operator, Holder::Alice]);
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -159,7 +162,7 @@ impl OwnerFixture {
         let (node, http) = SingleNode::start_with_http();
         node.done(&["owner", "set", "alice", "--ref", "www"]);
         node.done(&["owner", "set", "bob"]);
-        let config = ClientConfig::load(&node.folder().join("blockraft-data/client")).unwrap();
+        let config = ClientConfig::load(&node.dir().join("blockraft-data/client")).unwrap();
         let runtime = Runtime::new().unwrap();
         let client = runtime.block_on(Client::connect(config)).unwrap();
         Self { client, runtime, node, address: http.address, counter: Cell::new(0) }

@@ -18,7 +18,7 @@ use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
-use crate::harness::{SingleNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, wait_until};
 use crate::http_client::{HttpClient, Reply};
 
 /// A front end. An unforeseen error is a panic.
@@ -114,7 +114,7 @@ impl NodeFront {
             };
             blockraft_node::start(config, parts).await.unwrap()
         });
-        wait_until("the election", PATIENCE, || node.is_leader());
+        wait_until("the election", TEST_TIMEOUT, || node.is_leader());
         Self { node, rules, runtime }
     }
 }
@@ -141,12 +141,12 @@ impl Front for NodeFront {
 
     fn add(&self, root: &Cid, extent: PinExtent, name: &str) -> Said {
         let added = self.runtime.block_on(self.node.pin_set().add(root, &self.rules.pin(extent, name)));
-        added.map_or_else(|error| node_refusal(&error), |answer| pinned(answer.value))
+        added.map_or_else(|error| node_refusal(&error), |response| pinned(response.value))
     }
 
     fn remove(&self, root: &Cid, removal: Removal) -> Said {
         let removed = self.runtime.block_on(self.node.pin_set().remove(root, &self.rules.unpin(removal)));
-        removed.map_or_else(|error| node_refusal(&error), |answer| unpinned(answer.value))
+        removed.map_or_else(|error| node_refusal(&error), |response| unpinned(response.value))
     }
 
     fn list(&self) -> Vec<(Cid, PinExtent, String)> {
@@ -184,7 +184,7 @@ pub(crate) struct ClientFront {
 
 impl ClientFront {
     pub(crate) fn connect(node: &SingleNode, rules: Rules) -> Self {
-        let config = ClientConfig::load(&node.folder().join("blockraft-data/client")).unwrap();
+        let config = ClientConfig::load(&node.dir().join("blockraft-data/client")).unwrap();
         let runtime = Runtime::new().unwrap();
         Self { client: runtime.block_on(Client::connect(config)).unwrap(), rules, runtime }
     }
@@ -247,7 +247,7 @@ impl Front for SingleNode {
     fn put(&self, blocks: Vec<&Block>) {
         let files: Vec<String> = (0..blocks.len()).map(|number| format!("block-{number}")).collect();
         for (file, block) in files.iter().zip(blocks) {
-            fs::write(self.folder().join(file), block.bytes()).unwrap();
+            fs::write(self.dir().join(file), block.bytes()).unwrap();
         }
         self.done(&["put"].into_iter().chain(files.iter().map(String::as_str)).collect::<Vec<_>>());
     }

@@ -49,8 +49,8 @@ fn a_front_end_with_the_wrong_rules_is_found() {
 fn faults(front: &dyn Front, rules: Rules) -> Vec<String> {
     let mut faults = Vec::new();
     for (title, steps) in SCENARIOS {
-        let scene = PinFixture::new(front, rules, title);
-        faults.extend(scene.run(steps).iter().map(|fault| format!("{title}: {fault}")));
+        let fixture = PinFixture::new(front, rules, title);
+        faults.extend(fixture.run(steps).iter().map(|fault| format!("{title}: {fault}")));
     }
     faults
 }
@@ -66,7 +66,7 @@ struct PinFixture<'front> {
 impl<'front> PinFixture<'front> {
     fn new(front: &'front dyn Front, rules: Rules, title: &str) -> Self {
         let (mut blocks, mut cids) = (BTreeMap::new(), BTreeMap::<Name, Cid>::new());
-        for &(name, children) in GRAPH {
+        for &(name, children) in DAG {
             let (codec, bytes) = if children.is_empty() {
                 (Codec::RAW, format!("{title}: {name:?}").into_bytes())
             } else {
@@ -123,7 +123,7 @@ impl<'front> PinFixture<'front> {
                     all => roots.iter().eq(all),
                 })
             }
-            Step::CollectionKeeps(kept) => {
+            Step::GcKeeps(kept) => {
                 front.collect();
                 let present = front.present(blocks.keys().map(|name| cids[name].clone()).collect());
                 let found = sorted(blocks.keys().filter(|name| present.contains(&cids[name])));
@@ -171,7 +171,7 @@ fn dag_pb_link(child: &Cid) -> Vec<u8> {
 }
 
 /// The blocks with their children, children first.
-const GRAPH: &[(Name, &[Name])] = &[
+const DAG: &[(Name, &[Name])] = &[
     (Name::Leaf, &[]),
     (Name::Deep, &[]),
     (Name::Late, &[]),

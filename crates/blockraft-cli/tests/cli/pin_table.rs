@@ -12,7 +12,7 @@ use blockraft_node::PinExtent::{self, Direct, Recursive};
 
 use self::Holder::{Alice, Bob, Operator};
 use self::Name::{Deep, Holed, Identity, Inlined, Late, Leaf, Left, LeftV0, Right, Shared};
-use self::Step::{Add, CollectionKeeps, Covering, Kubo, List, Native, Put, Remove, Rpc};
+use self::Step::{Add, Covering, GcKeeps, Kubo, List, Native, Put, Remove, Rpc};
 use crate::pin_fronts::Removal::{self, DirectOnly, Named, Plain};
 use crate::pin_fronts::Said::{self, AlreadyPinned, Incomplete, NotPinned, Pinned, PinnedRecursively, Unpinned};
 
@@ -44,7 +44,7 @@ pub(crate) enum Step {
     /// The roots of the pins that cover a block.
     Covering(Name, &'static [Name]),
     /// A collection leaves exactly these blocks.
-    CollectionKeeps(&'static [Name]),
+    GcKeeps(&'static [Name]),
     /// Steps under the native rules only.
     Native(&'static [Self]),
     /// Steps under Kubo's rules only.
@@ -62,10 +62,10 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             List(&[(Left, Direct, "")]),
             Covering(Left, &[Left]),
             Covering(Leaf, &[]),
-            CollectionKeeps(&[Left]),
+            GcKeeps(&[Left]),
             Remove(Left, Plain, Unpinned),
             List(&[]),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
         ],
     ),
     (
@@ -76,11 +76,11 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             List(&[(Left, Recursive, "")]),
             Covering(Deep, &[Left]),
             Remove(Shared, Plain, NotPinned),
-            CollectionKeeps(LEFT_GRAPH),
+            GcKeeps(LEFT_DAG),
             Remove(Left, Plain, Unpinned),
             Remove(Left, Plain, NotPinned),
             Covering(Deep, &[]),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
         ],
     ),
     (
@@ -91,8 +91,8 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             Native(&[List(&[(Left, Direct, ""), (Left, Recursive, "")])]),
             Kubo(&[List(&[(Left, Recursive, "")])]),
             Remove(Left, Plain, Unpinned),
-            Native(&[List(&[(Left, Direct, "")]), CollectionKeeps(&[Left])]),
-            Kubo(&[List(&[]), CollectionKeeps(&[])]),
+            Native(&[List(&[(Left, Direct, "")]), GcKeeps(&[Left])]),
+            Kubo(&[List(&[]), GcKeeps(&[])]),
         ],
     ),
     (
@@ -112,7 +112,7 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             Native(&[Add(Left, Direct, "", Pinned), Remove(Left, DirectOnly, Unpinned)]),
             Kubo(&[Add(Left, Direct, "", PinnedRecursively), Remove(Left, DirectOnly, PinnedRecursively)]),
             List(&[(Left, Recursive, "")]),
-            CollectionKeeps(LEFT_GRAPH),
+            GcKeeps(LEFT_DAG),
         ],
     ),
     (
@@ -128,10 +128,10 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
                 Remove(Left, Named("new"), Unpinned),
                 List(&[(Left, Recursive, ""), (Left, Recursive, "old")]),
             ]),
-            CollectionKeeps(LEFT_GRAPH),
+            GcKeeps(LEFT_DAG),
             Remove(Left, Plain, Unpinned),
             List(&[]),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
         ],
     ),
     (
@@ -141,9 +141,9 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             Add(Left, Recursive, "report", Pinned),
             Native(&[List(&[(Left, Recursive, "public/report"), (Left, Recursive, "report")])]),
             Rpc(&[List(&[(Left, Recursive, "report")])]),
-            CollectionKeeps(LEFT_GRAPH),
+            GcKeeps(LEFT_DAG),
             Remove(Left, Plain, Unpinned),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
         ],
     ),
     (
@@ -156,7 +156,7 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             List(&[]),
             Covering(Shared, &[]),
             Put(Late),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
             Remove(Holed, Plain, NotPinned),
         ],
     ),
@@ -168,7 +168,7 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             List(&[(Holed, Direct, "")]),
             Put(Late),
             Add(Holed, Recursive, "", Pinned),
-            CollectionKeeps(&[Holed, Shared, Deep, Late]),
+            GcKeeps(&[Holed, Shared, Deep, Late]),
         ],
     ),
     (
@@ -179,12 +179,12 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             Covering(Deep, &[Left, Right]),
             Remove(Left, Plain, Unpinned),
             Covering(Deep, &[Right]),
-            CollectionKeeps(&[Right, Shared, Deep]),
+            GcKeeps(&[Right, Shared, Deep]),
             Add(Deep, Direct, "", Pinned),
             Remove(Right, Plain, Unpinned),
-            CollectionKeeps(&[Deep]),
+            GcKeeps(&[Deep]),
             Remove(Deep, DirectOnly, Unpinned),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
         ],
     ),
     (
@@ -196,8 +196,8 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             List(&[(LeftV0, Recursive, ""), (Left, Recursive, "")]),
             Covering(Deep, &[Left, LeftV0]),
             Remove(LeftV0, Plain, Unpinned),
-            Native(&[List(&[]), CollectionKeeps(&[])]),
-            Kubo(&[List(&[(Left, Recursive, "")]), CollectionKeeps(LEFT_GRAPH)]),
+            Native(&[List(&[]), GcKeeps(&[])]),
+            Kubo(&[List(&[(Left, Recursive, "")]), GcKeeps(LEFT_DAG)]),
         ],
     ),
     (
@@ -206,8 +206,8 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             Add(LeftV0, Recursive, "named", Pinned),
             List(&[(LeftV0, Recursive, "named")]),
             Covering(Leaf, &[LeftV0]),
-            Native(&[Remove(Left, Plain, Unpinned), CollectionKeeps(&[])]),
-            Kubo(&[Remove(Left, Plain, NotPinned), CollectionKeeps(LEFT_GRAPH)]),
+            Native(&[Remove(Left, Plain, Unpinned), GcKeeps(&[])]),
+            Kubo(&[Remove(Left, Plain, NotPinned), GcKeeps(LEFT_DAG)]),
         ],
     ),
     (
@@ -217,7 +217,7 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             Add(LeftV0, Direct, "", Pinned),
             List(&[(Left, Recursive, ""), (LeftV0, Direct, "")]),
             Remove(Left, Plain, Unpinned),
-            CollectionKeeps(&[Left]),
+            GcKeeps(&[Left]),
         ],
     ),
     (
@@ -226,10 +226,10 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             Add(Identity, Direct, "", Pinned),
             List(&[(Identity, Direct, "")]),
             Remove(Identity, Plain, Unpinned),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
             Add(Identity, Recursive, "hello", Pinned),
             Add(Identity, Recursive, "hello", AlreadyPinned),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
             List(&[(Identity, Recursive, "hello")]),
             Remove(Identity, Plain, Unpinned),
             Remove(Identity, Plain, NotPinned),
@@ -242,9 +242,9 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             Add(Inlined, Recursive, "", Pinned),
             List(&[(Inlined, Recursive, "")]),
             Covering(Deep, &[Inlined]),
-            CollectionKeeps(&[Right, Shared, Deep]),
+            GcKeeps(&[Right, Shared, Deep]),
             Remove(Inlined, Plain, Unpinned),
-            CollectionKeeps(&[]),
+            GcKeeps(&[]),
             Add(Inlined, Recursive, "", Incomplete),
             List(&[]),
         ],
@@ -258,7 +258,7 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             List(&[(Inlined, Recursive, ""), (Right, Direct, "")]),
             Remove(Inlined, Plain, Unpinned),
             List(&[(Right, Direct, "")]),
-            CollectionKeeps(&[Right]),
+            GcKeeps(&[Right]),
         ],
     ),
 ];
@@ -316,4 +316,4 @@ pub(crate) const ROLLBACKS: &[(Caller, bool)] =
 const ALL: &[Holder] = &[Operator, Alice, Bob];
 const TENANTS: &[Holder] = &[Alice, Bob];
 
-const LEFT_GRAPH: &[Name] = &[Left, Leaf, Shared, Deep];
+const LEFT_DAG: &[Name] = &[Left, Leaf, Shared, Deep];

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::harness::SingleNode;
 
 /// The CIDs of "leaf" and of a dag-json block that links there.
-fn graph(node: &SingleNode) -> (String, String) {
+fn dag(node: &SingleNode) -> (String, String) {
     let leaf = node.run_with(&["put", "--quiet"], b"leaf").text().trim().to_owned();
     let root = format!(r#"{{"leaf":{{"/":"{leaf}"}}}}"#);
     let root = node.run_with(&["put", "--quiet", "--codec", "dag-json"], root.as_bytes()).text().trim().to_owned();
@@ -14,9 +14,9 @@ fn graph(node: &SingleNode) -> (String, String) {
 }
 
 #[test]
-fn a_pin_keeps_a_graph_until_the_pin_is_removed() {
+fn a_pin_keeps_a_dag_until_the_pin_is_removed() {
     let node = SingleNode::start();
-    let (leaf, root) = graph(&node);
+    let (leaf, root) = dag(&node);
     node.run_with(&["put"], b"unpinned");
 
     let pinned = node.run(&["pin", "add", &root]);
@@ -44,7 +44,7 @@ fn a_pin_keeps_a_graph_until_the_pin_is_removed() {
 #[test]
 fn the_long_list_has_sizes_times_and_filters() {
     let node = SingleNode::start();
-    let (leaf, _) = graph(&node);
+    let (leaf, _) = dag(&node);
     assert_eq!(node.run(&["owner", "set", "ann", "--quota", "1MiB"]).code, 0);
     node.run(&["pin", "add", "--name", "Photos", &leaf]);
     node.run(&["pin", "add", "--name", "notes", "--owner", "ann", &leaf]);
@@ -63,8 +63,8 @@ fn the_long_list_has_sizes_times_and_filters() {
 #[test]
 fn added_files_are_pinned_unless_told_otherwise() {
     let node = SingleNode::start();
-    fs::create_dir(node.folder().join("folder")).unwrap();
-    fs::write(node.folder().join("folder/long"), vec![7; 600_000]).unwrap();
+    fs::create_dir(node.dir().join("folder")).unwrap();
+    fs::write(node.dir().join("folder/long"), vec![7; 600_000]).unwrap();
     let root = node.run(&["add", "--quiet", "folder"]).text().trim().to_owned();
     node.run_with(&["add", "--no-pin"], b"passing by");
     assert_eq!(node.run(&["pin", "ls"]).text(), format!("{root}  recursive\n"));
@@ -78,9 +78,9 @@ fn added_files_are_pinned_unless_told_otherwise() {
 }
 
 #[test]
-fn pins_with_names_hold_a_graph_until_the_last_is_gone() {
+fn pins_with_names_hold_a_dag_until_the_last_is_gone() {
     let node = SingleNode::start();
-    let (leaf, root) = graph(&node);
+    let (leaf, root) = dag(&node);
     for name in ["backup of May", "site"] {
         let pinned = node.run(&["pin", "add", "--name", name, &root]);
         assert_eq!((pinned.code, pinned.text()), (0, format!("{root}  pinned\n").as_str()), "{}", pinned.stderr);
@@ -104,12 +104,12 @@ fn pins_with_names_hold_a_graph_until_the_last_is_gone() {
 #[test]
 fn a_node_removes_old_blocks_by_itself_if_its_settings_say_so() {
     let mut node = SingleNode::start();
-    let (leaf, root) = graph(&node);
+    let (leaf, root) = dag(&node);
     node.run(&["pin", "add", &root]);
     let unpinned = node.put(b"unpinned");
     assert!(node.terminate().success());
     let settings = "collect = \"continuous\"\ncollect_after_seconds = 0\n";
-    fs::write(node.folder().join("blockraft-data/blockraft.toml"), settings).unwrap();
+    fs::write(node.dir().join("blockraft-data/blockraft.toml"), settings).unwrap();
     node.start_again();
     let begun = std::time::Instant::now();
     while node.run(&["has", &unpinned]).code != 3 {
@@ -123,7 +123,7 @@ fn a_node_removes_old_blocks_by_itself_if_its_settings_say_so() {
 #[test]
 fn a_pin_names_what_is_absent() {
     let node = SingleNode::start();
-    let (leaf, root) = graph(&node);
+    let (leaf, root) = dag(&node);
     node.run(&["rm", &leaf]);
     let refused = node.run(&["pin", "add", &root]);
     assert_eq!(refused.code, 3);
@@ -136,7 +136,7 @@ fn a_missing_file_takes_no_pin_from_the_files_before() {
     let node = SingleNode::start();
     let root = node.run_with(&["add", "--quiet", "--no-pin"], b"kept").text().trim().to_owned();
     let exported = node.run(&["export", &root]);
-    fs::write(node.folder().join("good.car"), exported.stdout).unwrap();
+    fs::write(node.dir().join("good.car"), exported.stdout).unwrap();
     let imported = node.run(&["import", "good.car", "missing.car"]);
     assert_eq!(imported.code, 1, "{}", imported.stderr);
     assert_eq!(node.run(&["pin", "ls", "--quiet"]).text(), format!("{root}\n"));
@@ -146,8 +146,8 @@ fn a_missing_file_takes_no_pin_from_the_files_before() {
 fn an_import_continues_after_a_bad_car_and_leaves_the_reference() {
     let node = SingleNode::start();
     let root = node.put(b"kept");
-    fs::write(node.folder().join("good.car"), node.run(&["export", &root]).stdout).unwrap();
-    fs::write(node.folder().join("bad.car"), [b'x'; 50]).unwrap();
+    fs::write(node.dir().join("good.car"), node.run(&["export", &root]).stdout).unwrap();
+    fs::write(node.dir().join("bad.car"), [b'x'; 50]).unwrap();
     let imported = node.run(&["import", "--ref", "site", "bad.car", "missing.car", "good.car"]);
     let names_both = ["bad.car", "missing.car"].iter().all(|file| imported.stderr.contains(file));
     assert!(imported.code == 1 && names_both, "{}", imported.stderr);
@@ -169,14 +169,14 @@ fn a_car_without_roots_is_stored_and_named() {
 #[test]
 fn an_absent_block_leaves_the_file_behind_a_link_as_it_was() {
     let node = SingleNode::start();
-    let (leaf, _) = graph(&node);
-    fs::write(node.folder().join("target"), "older and longer").unwrap();
-    std::os::unix::fs::symlink("target", node.folder().join("link")).unwrap();
+    let (leaf, _) = dag(&node);
+    fs::write(node.dir().join("target"), "older and longer").unwrap();
+    std::os::unix::fs::symlink("target", node.dir().join("link")).unwrap();
     let absent = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy";
     assert_eq!(node.run(&["get", absent, "--output", "link", "--force"]).code, 3);
-    assert_eq!(fs::read(node.folder().join("target")).unwrap(), b"older and longer");
+    assert_eq!(fs::read(node.dir().join("target")).unwrap(), b"older and longer");
     assert_eq!(node.run(&["get", &leaf, "--output", "link", "--force"]).code, 0);
-    assert_eq!(fs::read(node.folder().join("link")).unwrap(), b"leaf");
+    assert_eq!(fs::read(node.dir().join("link")).unwrap(), b"leaf");
 }
 
 /// An identity CID of a dag-cbor value that is a link to `below`.
@@ -191,7 +191,7 @@ fn inline_above(below: &str) -> String {
 #[test]
 fn a_pin_keeps_the_blocks_below_identity_cids() {
     let node = SingleNode::start();
-    let (leaf, _) = graph(&node);
+    let (leaf, _) = dag(&node);
     let root = format!(r#"[{{"/":"{}"}}]"#, inline_above(&inline_above(&leaf)));
     let root = node.run_with(&["put", "--quiet", "--codec", "dag-json"], root.as_bytes()).text().trim().to_owned();
     assert_eq!(node.run(&["pin", "add", &root]).code, 0);
@@ -202,7 +202,7 @@ fn a_pin_keeps_the_blocks_below_identity_cids() {
 #[test]
 fn a_reference_to_an_identity_root_keeps_the_blocks_below() {
     let node = SingleNode::start();
-    let (leaf, _) = graph(&node);
+    let (leaf, _) = dag(&node);
     let root = inline_above(&inline_above(&leaf));
     node.done(&["ref", "set", "www", &root]);
     node.done(&["gc", "--remove"]);
@@ -217,7 +217,7 @@ fn a_reference_to_an_identity_root_keeps_the_blocks_below() {
 #[test]
 fn a_direct_pin_is_removed_without_a_flag() {
     let node = SingleNode::start();
-    let (leaf, _) = graph(&node);
+    let (leaf, _) = dag(&node);
     node.run(&["pin", "add", "--direct", &leaf]);
     let expected = json!({ "cid": leaf, "type": "direct", "outcome": "unpinned", "error": null });
     assert_eq!(node.run(&["pin", "rm", "--json", &leaf]).objects(), [expected]);
@@ -227,9 +227,9 @@ fn a_direct_pin_is_removed_without_a_flag() {
 #[test]
 fn pins_and_references_take_paths() {
     let node = SingleNode::start();
-    let (leaf, _) = graph(&node);
-    fs::create_dir(node.folder().join("folder")).unwrap();
-    fs::write(node.folder().join("folder/sub"), "leaf").unwrap();
+    let (leaf, _) = dag(&node);
+    fs::create_dir(node.dir().join("folder")).unwrap();
+    fs::write(node.dir().join("folder/sub"), "leaf").unwrap();
     let path = format!("{}/sub", node.run(&["add", "--quiet", "--no-pin", "folder"]).text().trim());
     assert_eq!(node.run(&["pin", "add", &path]).text(), format!("{leaf}  pinned\n"));
     assert_eq!(node.run(&["ref", "set", "site", &path]).text(), format!("{leaf}  site  set, pinned\n"));
@@ -241,7 +241,7 @@ fn pins_and_references_take_paths() {
 #[test]
 fn the_pins_of_a_block_are_listed_with_root_and_metadata() {
     let node = SingleNode::start();
-    let (leaf, root) = graph(&node);
+    let (leaf, root) = dag(&node);
     assert_eq!(node.run(&["pin", "ls", &leaf]).code, 3);
     let add = |meta: &str| node.run(&["pin", "add", "--name", "site", "--meta", meta, &root]).code;
     assert_eq!(["by=me", "by=me", "by=you", "blockraft.order=1", "by"].map(add), [0, 0, 1, 1, 2]);
@@ -252,11 +252,11 @@ fn the_pins_of_a_block_are_listed_with_root_and_metadata() {
 }
 
 #[test]
-fn a_failed_add_holds_up_no_collection() {
+fn a_failed_add_holds_up_no_gc() {
     let node = SingleNode::start();
-    for folder in ["a", "b"].map(|name| node.folder().join(name)) {
-        fs::create_dir(&folder).unwrap();
-        fs::write(folder.join("same"), "").unwrap();
+    for dir in ["a", "b"].map(|name| node.dir().join(name)) {
+        fs::create_dir(&dir).unwrap();
+        fs::write(dir.join("same"), "").unwrap();
     }
     assert_eq!(node.run(&["add", "--wrap-with-directory", "a/same", "b/same"]).code, 2);
     let stray = node.run_with(&["put", "--quiet"], b"stray");

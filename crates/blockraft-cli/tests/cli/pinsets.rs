@@ -12,39 +12,39 @@ use xtask::live::daemon::Daemon;
 use xtask::live::ports::free_address;
 
 use crate::cars::list_of;
-use crate::harness::{SingleNode, Run, program, wait_until};
+use crate::harness::{Run, SingleNode, program, wait_until};
 use crate::migration::{Mock, raw, sums};
 
 /// A Kubo with these blocks, a key, a setting, and a pin of the block `own`. It gives blocks only offline.
 fn kubo(blocks: impl IntoIterator<Item = Block>) -> Mock {
-    Mock::start(answers(blocks.into_iter().collect()))
+    Mock::start(responder(blocks.into_iter().collect()))
 }
 
-fn answers(blocks: Vec<Block>) -> impl Fn(&str) -> (u16, Vec<u8>) {
+fn responder(blocks: Vec<Block>) -> impl Fn(&str) -> (u16, Vec<u8>) {
     move |command| {
         let is_asked = |block: &&Block| {
             let cids = [Codec::RAW, Codec::DAG_JSON].map(|codec| block.cid(codec));
             cids.iter().any(|cid| command == format!("block/get?arg={cid}&offline=true"))
         };
-        let answer = match command.split('&').next().unwrap() {
+        let response = match command.split('&').next().unwrap() {
             "key/list" => json!({ "Keys": [{ "Name": "self" }, { "Name": "site" }] }),
             "config?arg=Import" => json!({ "Value": { "CidVersion": 1, "BatchMaxNodes": 9 } }),
             "pin/ls?type=recursive" => json!({ "Cid": cid("own"), "Type": "recursive" }),
             "pin/ls?type=direct" | "files/stat?arg=/" => return (200, Vec::new()),
             _ => return blocks.iter().find(is_asked).map_or((500, Vec::new()), |block| (200, block.bytes().to_vec())),
         };
-        (200, answer.to_string().into_bytes())
+        (200, response.to_string().into_bytes())
     }
 }
 
 /// As [`kubo`], but the first request for the block `text` gets no answer.
 fn kubo_silent_once(blocks: impl IntoIterator<Item = Block>, text: &str) -> Mock {
-    let (answer, cid, was_asked) = (answers(blocks.into_iter().collect()), cid(text), AtomicBool::new(false));
+    let (response, cid, was_asked) = (responder(blocks.into_iter().collect()), cid(text), AtomicBool::new(false));
     Mock::start(move |command| {
         if command.contains(&cid) && !was_asked.swap(true, Ordering::Relaxed) {
             std::thread::park();
         }
-        answer(command)
+        response(command)
     })
 }
 
@@ -58,7 +58,7 @@ fn cid(text: &str) -> String {
 
 /// Saves a pinset, and returns the command that moves it.
 fn command(node: &SingleNode, pins: &[Value], kubos: &[SocketAddr]) -> String {
-    fs::write(node.folder().join("pins"), pins.iter().map(Value::to_string).collect::<Vec<_>>().join("\n")).unwrap();
+    fs::write(node.dir().join("pins"), pins.iter().map(Value::to_string).collect::<Vec<_>>().join("\n")).unwrap();
     kubos.iter().fold("import --json --pinset pins".to_owned(), |line, kubo| format!("{line} --from http://{kubo}"))
 }
 
@@ -130,7 +130,7 @@ fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
     let (first, last) = (kubo(first), kubo_silent_once(last, "49"));
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let import = command(&node, &pins, &[silent.local_addr().unwrap(), last.address]);
-    let mut moving = Daemon::spawn(program(node.folder()).args(import.split(' ')).stdout(Stdio::null())).unwrap();
+    let mut moving = Daemon::spawn(program(node.dir()).args(import.split(' ')).stdout(Stdio::null())).unwrap();
     let complete = || node.done(&["pin", "ls"]).iter().filter(|pin| pin["complete"] == true).count();
     wait_until("the pins of the other Kubo", TIME_MAX, || complete() == 10);
     moving.kill();

@@ -12,9 +12,9 @@ fn a_secret_that_is_redirected_to_a_file_is_private() {
     let commands = ["secret", "secret --json", "backup keygen -", "token add app --owner app"];
     for (number, command) in commands.into_iter().enumerate() {
         let script = format!("umask 022; blockraft {command} > out-{number}");
-        let ran = shell(node.folder()).args(["-ec", &script]).output().unwrap();
+        let ran = shell(node.dir()).args(["-ec", &script]).output().unwrap();
         assert!(ran.status.success(), "{command}: {ran:?}");
-        let file = fs::metadata(node.folder().join(format!("out-{number}"))).unwrap();
+        let file = fs::metadata(node.dir().join(format!("out-{number}"))).unwrap();
         assert_ne!(file.len(), 0, "{command}");
         assert_eq!(file.permissions().mode() & 0o777, 0o600, "{command}");
     }
@@ -25,7 +25,7 @@ fn the_credentials_for_kubo_come_from_a_file() {
     let node = SingleNode::start();
     let import = |content: &str| {
         let kubo = Mock::start(|_| (403, Vec::new()));
-        fs::write(node.folder().join("login"), content).unwrap();
+        fs::write(node.dir().join("login"), content).unwrap();
         let from = format!("http://{}", kubo.address);
         let run = node.run(&["import", "--from", &from, "--credentials-file", "login"]);
         assert!(!run.stderr.contains("hid"), "{}", run.stderr);

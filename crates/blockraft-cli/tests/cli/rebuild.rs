@@ -6,14 +6,14 @@ use crate::harness::run_in;
 use crate::trio::Trio;
 
 #[test]
-fn serve_rebuilds_a_catalog_in_the_same_process_and_names_the_cure_for_lost_blocks() {
+fn serve_rebuilds_a_catalog_in_the_same_process_and_names_the_fix_for_lost_blocks() {
     let mut trio = Trio::start();
     let bytes: Vec<u8> = (0..600_u32).flat_map(u32::to_le_bytes).collect();
-    let put = run_in(trio.folder(), &["put", "--chunk", "4", "--jobs", "64"], &bytes);
+    let put = run_in(trio.dir(), &["put", "--chunk", "4", "--jobs", "64"], &bytes);
     assert_eq!(put.code, 0, "{}", put.stderr);
     trio.done(&["status", "--wait", "60"]);
     trio.stop(3);
-    let dir = trio.folder().join("blockraft-data/node-3");
+    let dir = trio.dir().join("blockraft-data/node-3");
     let files = fs::read_dir(dir.join("catalog")).unwrap().map(|entry| entry.unwrap().path());
     let tables = files.filter(|path| path.extension().is_some_and(|end| end == "sst"));
     let largest = tables.max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();

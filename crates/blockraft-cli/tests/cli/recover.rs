@@ -97,7 +97,7 @@ fn a_node_that_has_lost_nobody_is_not_recovered() {
     node.put(b"as before");
     node.kill();
     let recover =
-        |words: &[&str]| run_in(node.folder(), &[&["recover", "--data", "blockraft-data/node-1"], words].concat(), b"");
+        |words: &[&str]| run_in(node.dir(), &[&["recover", "--data", "blockraft-data/node-1"], words].concat(), b"");
     let looked = recover(&["--json"]);
     assert_eq!((looked.code, looked.objects().len()), (0, 1), "{}", looked.stderr);
     let refused = recover(&["--accept-data-loss"]);
@@ -110,11 +110,11 @@ fn a_node_that_has_lost_nobody_is_not_recovered() {
 
 /// The database of the log goes back in time, while the watermark beside it and the catalog stay.
 #[test]
-fn a_lone_node_whose_log_lost_its_end_names_the_way_out_and_goes_on() {
+fn a_single_node_whose_log_lost_its_end_names_the_way_out_and_goes_on() {
     let mut node = SingleNode::start();
     let before = node.put(b"before");
     assert!(node.terminate().success());
-    let log = node.folder().join("blockraft-data/node-1/log");
+    let log = node.dir().join("blockraft-data/node-1/log");
     let copy = |from: &str, to: &str| {
         let copied = Command::new("cp").current_dir(&log).args(["-a", from, to]).status().unwrap();
         assert!(copied.success());
@@ -144,11 +144,11 @@ fn a_lone_node_whose_log_lost_its_end_names_the_way_out_and_goes_on() {
 
 /// Without its watermark the log can't be trusted, and no other node has a copy.
 #[test]
-fn a_lone_node_with_a_damaged_watermark_names_the_way_out_and_keeps_all() {
+fn a_single_node_with_a_damaged_watermark_names_the_way_out_and_keeps_all() {
     let mut node = SingleNode::start();
     let blocks = [b"in the log".to_vec(), vec![7; 20_000]].map(|bytes| (node.put(&bytes), bytes));
     node.kill();
-    let data = node.folder().join("blockraft-data/node-1");
+    let data = node.dir().join("blockraft-data/node-1");
     fs::write(data.join("log/watermark-00000000"), [0; 8_192]).unwrap();
     let refused = node.run(&["serve"]);
     assert_eq!(refused.code, 1, "{}", refused.stderr);
@@ -180,18 +180,18 @@ fn a_lone_node_with_a_damaged_watermark_names_the_way_out_and_keeps_all() {
 #[test]
 fn a_short_log_with_a_newer_catalog_is_further_than_a_whole_log() {
     let mut node = SingleNode::start();
-    let folder = node.folder().to_owned();
+    let dir = node.dir().to_owned();
     let (data, db) = ("blockraft-data/node-1", "blockraft-data/node-1/log/db");
     for (from, to) in [(db, "oldest-db"), (data, "whole")] {
         node.put(to.as_bytes());
         assert!(node.terminate().success());
-        assert!(Command::new("cp").current_dir(&folder).args(["-a", from, to]).status().unwrap().success());
+        assert!(Command::new("cp").current_dir(&dir).args(["-a", from, to]).status().unwrap().success());
         node.start_again();
     }
     node.put(b"only in the newest catalog");
     assert!(node.terminate().success());
-    fs::remove_dir_all(folder.join(db)).unwrap();
-    fs::rename(folder.join("oldest-db"), folder.join(db)).unwrap();
+    fs::remove_dir_all(dir.join(db)).unwrap();
+    fs::rename(dir.join("oldest-db"), dir.join(db)).unwrap();
 
     let compared = node.run(&["recover", "--data", data, "--data", "whole", "--json"]);
     assert_eq!(compared.code, 0, "{}", compared.stderr);
@@ -201,13 +201,13 @@ fn a_short_log_with_a_newer_catalog_is_further_than_a_whole_log() {
 }
 
 #[test]
-fn a_lone_node_with_a_flipped_byte_beside_the_record_of_its_log_keeps_its_blocks() {
+fn a_single_node_with_a_flipped_byte_beside_the_record_of_its_log_keeps_its_blocks() {
     let mut node = SingleNode::start();
     let blocks = [b"in the log".to_vec(), vec![7; 20_000]].map(|bytes| (node.put(&bytes), bytes));
     assert!(node.terminate().success());
     // Opening the log moves all entries into a table file.
     assert_eq!(node.run(&["recover", "--data", "blockraft-data/node-1"]).code, 0);
-    let files = fs::read_dir(node.folder().join("blockraft-data/node-1/log/db")).unwrap();
+    let files = fs::read_dir(node.dir().join("blockraft-data/node-1/log/db")).unwrap();
     let files = files.map(|file| file.unwrap().path());
     let table = files.filter(|path| path.extension().is_some_and(|ending| ending == "sst")).max().unwrap();
     let mut content = fs::read(&table).unwrap();
@@ -242,7 +242,7 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
     for node in 1..=3 {
         let traces = trio.traces(node);
         assert!(!traces.contains("as_removed") && !traces.contains("Superseded"), "{traces}");
-        assert!(!trio.folder().join(format!("blockraft-data/node-{node}/fenced")).exists());
+        assert!(!trio.dir().join(format!("blockraft-data/node-{node}/fenced")).exists());
     }
 
     trio.stop(1);
@@ -296,7 +296,7 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
     }
     trio.wait_until("the advice for the running node", advises_wiping);
     trio.line_with(1, "fenced_as_undone_recovery");
-    assert!(trio.folder().join("blockraft-data/node-1/fenced").exists());
+    assert!(trio.dir().join("blockraft-data/node-1/fenced").exists());
     assert_eq!(trio.http(1).request("GET /ready", None).status, 503);
     let put = trio.run_with(&["put", "--node", "2", "--timeout", "60"], b"after the reboot");
     assert_eq!(put.code, 0, "{}", put.stderr);

@@ -92,8 +92,8 @@ fn the_names_of_the_program_belong_to_it() {
 #[test]
 fn an_upload_for_a_reference_warns_of_what_would_break_a_site() {
     let node = SingleNode::start();
-    std::fs::create_dir(node.folder().join("s")).unwrap();
-    symlink("s", node.folder().join("current")).unwrap();
+    std::fs::create_dir(node.dir().join("s")).unwrap();
+    symlink("s", node.dir().join("current")).unwrap();
     let wrong = "/a /b 301!\n/c /d\ne /f\n";
     for (rules, arguments, warnings) in [
         ("/a /b", "--ref www current/", &[][..]),
@@ -102,7 +102,7 @@ fn an_upload_for_a_reference_warns_of_what_would_break_a_site() {
         (wrong, "--ref www -w s", &[]),
         (wrong, "s", &[]),
     ] {
-        std::fs::write(node.folder().join("s/_redirects"), rules).unwrap();
+        std::fs::write(node.dir().join("s/_redirects"), rules).unwrap();
         let run = node.run(&["add"].into_iter().chain(arguments.split(' ')).collect::<Vec<_>>());
         let said = &run.stderr;
         assert_eq!((run.code, said.matches("warning: ").count()), (0, warnings.len()), "{arguments}: {said}");
@@ -113,8 +113,8 @@ fn an_upload_for_a_reference_warns_of_what_would_break_a_site() {
 #[test]
 fn a_reference_gets_what_is_added_and_imported() {
     let node = SingleNode::start();
-    std::fs::write(node.folder().join("a"), "one").unwrap();
-    std::fs::write(node.folder().join("b"), "two").unwrap();
+    std::fs::write(node.dir().join("a"), "one").unwrap();
+    std::fs::write(node.dir().join("b"), "two").unwrap();
     let one = node.run(&["add", "--quiet", "--ref", "site", "a"]);
     assert_eq!((one.code, one.text()), (0, node.run(&["ref", "get", "site"]).text()), "{}", one.stderr);
     // No import is left open.
@@ -156,7 +156,7 @@ fn each_change_has_a_time_that_is_deleted_with_the_reference() {
 #[test]
 fn no_front_end_moves_a_reference_to_a_symbolic_link() {
     let (node, http) = SingleNode::start_with_http();
-    symlink("release", node.folder().join("current")).unwrap();
+    symlink("release", node.dir().join("current")).unwrap();
     let added = node.run(&["add", "--quiet", "current"]);
     let link = added.text().trim();
     let car = node.run(&["export", link]).stdout;

@@ -13,15 +13,15 @@ use lzma_rust2::XzReader;
 use multibase::Base;
 use tempfile::TempDir;
 
+use crate::cid_versions::{CONTENT, add, after_gc, cid_versions};
 use crate::harness::Run;
 use crate::http_client::HttpClient;
-use crate::cid_versions::{CONTENT, add, after_collection, spellings};
 use crate::trio::{Trio, free_addresses};
 
 #[test]
 fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
     let mut trio = Trio::start_two_in(unpack());
-    let stored = fs::read_to_string(trio.folder().join("state.txt")).unwrap();
+    let stored = fs::read_to_string(trio.dir().join("state.txt")).unwrap();
     for node in 1..=2 {
         assert_eq!(state(&trio, node), stored, "node {node}");
     }
@@ -36,14 +36,14 @@ fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
     let stored = stored.replace("\"name\":\"ci\"", "\"name\":\"admin\"\n\"name\":\"ci\"");
     let http = trio.http(1).with_token(&admin);
     for root in [PHOTOS, PLAIN, SITE] {
-        assert_eq!(pinned_spellings(&http, root), [true; 2], "{root}");
+        assert_eq!(pinned_cid_versions(&http, root), [true; 2], "{root}");
     }
 
     let [v0, v1] = add(&http, "");
-    assert_eq!(pinned_spellings(&http, &v0), [true, false]);
+    assert_eq!(pinned_cid_versions(&http, &v0), [true, false]);
     http.rpc(&format!("pin/add?arg={v1}&name=new")).done();
     http.rpc(&format!("pin/rm?arg={v0}")).done();
-    assert_eq!(after_collection(&http, &v1), CONTENT);
+    assert_eq!(after_gc(&http, &v1), CONTENT);
     let changed = state(&trio, 1);
     assert_ne!(changed, stored, "the comparison notices a change");
     let without_blocks = |state: &str| state.split_once("# pin ls").unwrap().1.to_owned();
@@ -59,26 +59,26 @@ fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
     assert_eq!(state(&trio, 3), changed);
     for (node, root) in [(1, PHOTOS), (2, PLAIN), (3, SITE)] {
         let http = trio.http(node).with_token(&admin);
-        assert_eq!(pinned_spellings(&http, &v1), [false, true]);
-        assert_eq!(pinned_spellings(&http, root), [true; 2], "{root}");
+        assert_eq!(pinned_cid_versions(&http, &v1), [false, true]);
+        assert_eq!(pinned_cid_versions(&http, root), [true; 2], "{root}");
         assert_eq!(http.rpc(&format!("dag/export?arg={root}")).status, 200, "{root}");
     }
 
     let http = trio.http(2).with_token(&admin);
     for (root, version) in [(PHOTOS, 0), (PLAIN, 1)] {
-        http.rpc(&format!("pin/rm?arg={}", spellings(root)[version])).done();
-        assert_eq!(pinned_spellings(&http, root), [false; 2], "{root}");
+        http.rpc(&format!("pin/rm?arg={}", cid_versions(root)[version])).done();
+        assert_eq!(pinned_cid_versions(&http, root), [false; 2], "{root}");
     }
-    assert!(after_collection(&http, PLAIN).contains("could not find"));
+    assert!(after_gc(&http, PLAIN).contains("could not find"));
     assert_eq!(trio.run(&["export", SITE]).code, 0, "the site is whole");
     trio.done(&["scrub", "--holds"]);
 }
 
 /// Unpacks the cluster, and gives it free ports.
 fn unpack() -> TempDir {
-    let folder = unpacked("da2c7b6");
-    let data = folder.path().join("blockraft-data");
-    fs::rename(folder.path().join("three"), &data).unwrap();
+    let dir = unpacked("da2c7b6");
+    let data = dir.path().join("blockraft-data");
+    fs::rename(dir.path().join("three"), &data).unwrap();
     let addresses = free_addresses(3);
     for file in ["node-1/node.toml", "node-2/node.toml", "node-3/node.toml", "client/client.toml"] {
         let mut table: toml::Table = fs::read_to_string(data.join(file)).unwrap().parse().unwrap();
@@ -87,15 +87,15 @@ fn unpack() -> TempDir {
         }
         fs::write(data.join(file), table.to_string()).unwrap();
     }
-    folder
+    dir
 }
 
 /// A folder with the archive of a released commit.
 pub(crate) fn unpacked(commit: &str) -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let archive = File::open(format!("{}/../../tests/released/{commit}.tar.xz", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    tar::Archive::new(XzReader::new(BufReader::new(archive), false)).unpack(folder.path()).unwrap();
-    folder
+    tar::Archive::new(XzReader::new(BufReader::new(archive), false)).unpack(dir.path()).unwrap();
+    dir
 }
 
 /// The answers of a node, in the form of `state.txt`.
@@ -137,8 +137,8 @@ pub(crate) fn hashed(title: &str, run: Run) -> String {
 }
 
 /// Whether the RPC finds a recursive pin under the CIDv0, and under the CIDv1.
-fn pinned_spellings(http: &HttpClient, root: &str) -> [bool; 2] {
-    spellings(root).map(|cid| {
+fn pinned_cid_versions(http: &HttpClient, root: &str) -> [bool; 2] {
+    cid_versions(root).map(|cid| {
         let reply = http.rpc(&format!("pin/ls?type=recursive&arg={cid}"));
         !reply.text().contains("is not pinned") && reply.done()[0]["Keys"][&cid]["Type"] == "recursive"
     })

@@ -35,7 +35,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-use crate::harness::{PATIENCE, Run, run_in, wait_until};
+use crate::harness::{Run, TEST_TIMEOUT, run_in, wait_until};
 use crate::http_client::HttpClient;
 use crate::released::{exported, hashed, state_by, unpacked};
 use crate::trio::free_addresses;
@@ -45,7 +45,7 @@ fn the_volumes_of_4f7a993_keep_their_state_token_keys_and_bucket() {
     let archive = Archive::unpack("4f7a993");
     let servers = archive.open_two_then_the_third(|server| {
         assert_eq!(archive.state(server, "client"), archive.text("state.txt"), "node {}", server.id());
-        archive.assert_token_lists_its_order(server);
+        archive.assert_token_lists_its_pin_request(server);
         archive.assert_index_has_the_pins(server, "client");
     });
     assert_eq!(archive.run("key ls --client client").text(), archive.text("keys.txt"));
@@ -64,7 +64,7 @@ fn the_backups_and_checkpoints_of_4f7a993_restore_its_state_and_token() {
         archive.assert_two_are_restorable(source);
         let server = archive.restore(source);
         assert_eq!(archive.state(&server, "restored/client"), archive.text("state.txt"), "{source}");
-        archive.assert_token_lists_its_order(&server);
+        archive.assert_token_lists_its_pin_request(&server);
         archive.assert_index_has_the_pins(&server, "restored/client");
         archive.assert_token_keeps_scope_and_quota(&server, "restored/client");
         archive.run("scrub --holds --client restored/client");
@@ -91,12 +91,12 @@ fn a_backup_of_fb72db49_that_is_restored_without_its_tokens_still_requires_one()
 struct Archive {
     runtime: Runtime,
     network: Network,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Archive {
     fn unpack(commit: &str) -> Self {
-        Self { runtime: Runtime::new().unwrap(), network: Network::new(), folder: unpacked(commit) }
+        Self { runtime: Runtime::new().unwrap(), network: Network::new(), dir: unpacked(commit) }
     }
 
     fn start_with_swarm(&self, builder: ServerBuilder) -> Server {
@@ -194,18 +194,22 @@ impl Archive {
         assert!(verified.len() == 2 && verified.iter().all(|backup| backup["restorable"] == true), "{verified:?}");
     }
 
-    fn assert_token_lists_its_order(&self, server: &Server) {
+    fn assert_token_lists_its_pin_request(&self, server: &Server) {
         let http = HttpClient::at(server.http_api().unwrap());
         assert_eq!(http.request("GET /pins", None).status, 401);
-        let orders = http.with_token(self.text("token.txt").trim()).request("GET /pins?name=ordered", None).done();
-        assert!(orders[0]["count"] == 1 && orders[0]["results"][0]["status"] == "pinned", "{orders:?}");
+        let pin_requests =
+            http.with_token(self.text("token.txt").trim()).request("GET /pins?name=ordered", None).done();
+        assert!(
+            pin_requests[0]["count"] == 1 && pin_requests[0]["results"][0]["status"] == "pinned",
+            "{pin_requests:?}"
+        );
     }
 
     /// The ids and times are those that the release answers.
     fn assert_index_has_the_pins(&self, server: &Server, client: &str) {
         let pins = server.node().pin_set();
         let count = || self.runtime.block_on(pins.count(&PinQuery::default(), Consistency::Linearizable)).unwrap();
-        wait_until("the index of pins", PATIENCE, || count().is_some());
+        wait_until("the index of pins", TEST_TIMEOUT, || count().is_some());
         assert_eq!(count(), Some(6));
         let listed = |command: &str| {
             let lines = self.run(&format!("{command} --json --client {client} --node {}", server.id().0)).objects();
@@ -253,7 +257,7 @@ impl Archive {
 
     /// Runs the program, which must succeed.
     fn run(&self, line: &str) -> Run {
-        let run = run_in(self.folder.path(), &line.split(' ').collect::<Vec<_>>(), b"");
+        let run = run_in(self.dir.path(), &line.split(' ').collect::<Vec<_>>(), b"");
         assert_eq!(run.code, 0, "{line}: {}{}", String::from_utf8_lossy(&run.stdout), run.stderr);
         run
     }
@@ -263,7 +267,7 @@ impl Archive {
     }
 
     fn path(&self, name: impl AsRef<Path>) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 }
 
@@ -286,8 +290,8 @@ struct BucketDirectory(PathBuf);
 #[async_trait]
 impl BucketOpener for BucketDirectory {
     async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
-        let folder = self.0.join(address.strip_prefix("s3://released/").unwrap());
-        folder.to_str().unwrap().parse::<Target>()?.open(&S3Settings::new())
+        let dir = self.0.join(address.strip_prefix("s3://released/").unwrap());
+        dir.to_str().unwrap().parse::<Target>()?.open(&S3Settings::new())
     }
 }
 

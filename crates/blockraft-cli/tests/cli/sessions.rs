@@ -13,8 +13,8 @@ fn long_file() -> Vec<u8> {
 
 /// Begins to put the long file as 128 blocks.
 fn put_long_file(nodes: &Trio, options: &[&str]) -> (Child, Lines<BufReader<ChildStdout>>) {
-    std::fs::write(nodes.folder().join("long"), long_file()).unwrap();
-    let mut command = program(nodes.folder());
+    std::fs::write(nodes.dir().join("long"), long_file()).unwrap();
+    let mut command = program(nodes.dir());
     command.args(["put", "--json", "--chunk", "256KiB", "long"]).args(options);
     let mut putting = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(putting.stdout.take().unwrap()).lines();

@@ -15,7 +15,7 @@ fn car(roots: &[Cid], codec: Codec, block: &Block) -> Vec<u8> {
 }
 
 #[test]
-fn the_parts_of_a_graph_are_judged_together() {
+fn the_parts_of_a_dag_are_checked_together() {
     let node = SingleNode::start();
     for kind in ["repeated", "placeholder", "rootless"] {
         let leaf = Block::hash(HashCode::Sha2_256, kind);
@@ -26,7 +26,7 @@ fn the_parts_of_a_graph_are_judged_together() {
             "placeholder" => vec!["bafkqaaa".parse().unwrap()],
             _ => Vec::new(),
         };
-        fs::write(node.folder().join("first.car"), car(from_ref(&root), Codec::DAG_JSON, &top)).unwrap();
+        fs::write(node.dir().join("first.car"), car(from_ref(&root), Codec::DAG_JSON, &top)).unwrap();
         let run = node.run_with(&["import", "--ref", kind, "first.car", "-"], &car(&roots, Codec::RAW, &leaf));
         assert_eq!(run.code, 0, "{kind}: {}", run.stderr);
         assert_eq!(node.run(&["ref", "get", kind]).text(), format!("{root}\n"));

@@ -21,13 +21,13 @@ fn rot(path: &Path, text: &[u8]) -> bool {
 }
 
 #[test]
-fn a_lone_node_keeps_a_block_that_is_put_over_a_rotten_copy() {
+fn a_single_node_keeps_a_block_that_is_put_over_a_rotten_copy() {
     let node = SingleNode::start();
     let text = b"a stale copy";
     let bytes = text.repeat(2_000);
     let cid = node.put(&bytes);
     assert_eq!(node.run(&["rm", &cid]).code, 0);
-    assert!(rot(node.folder(), text));
+    assert!(rot(node.dir(), text));
     assert_eq!(node.put(&bytes), cid);
     let got = node.run(&["get", &cid]);
     assert_eq!(got.code, 0, "{}", got.stderr);
@@ -40,7 +40,7 @@ fn a_put_by_name_does_not_rely_on_a_fresh_copy_that_has_rotted() {
     let text = b"a fresh copy";
     let bytes = text.repeat(30_000);
     let cid = node.put(&bytes);
-    assert!(rot(node.folder(), text));
+    assert!(rot(node.dir(), text));
     assert_eq!(node.put(&bytes), cid);
     let got = node.run(&["get", &cid]);
     assert!(got.stdout == bytes, "{}", got.stderr);

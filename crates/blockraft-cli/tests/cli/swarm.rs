@@ -28,10 +28,10 @@ const FETCHING: &str = "swarm_fetch = true\nswarm_allow = \"127.0.0.0/8\"\n";
 fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
     let ((origin, address), node, absent) = (origin(), SingleNode::start_with_settings(FETCHING), absent());
     let bytes: Vec<u8> = (0..300_000_u32).flat_map(u32::to_le_bytes).collect();
-    fs::write(origin.folder().join("file"), &bytes).unwrap();
+    fs::write(origin.dir().join("file"), &bytes).unwrap();
     let root = origin.run(&["add", "--quiet", "file"]).text().trim().to_owned();
 
-    let mut command = program(node.folder());
+    let mut command = program(node.dir());
     command.args(["pin", "add", "--origin", &address, "--name", "far", "--meta", "a=b", &absent, &root]);
     let mut adding = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let first = BufReader::new(adding.stdout.take().unwrap()).lines().next().unwrap().unwrap();
@@ -94,11 +94,11 @@ fn a_key_travels_in_files_that_only_their_owner_reads() {
     let id = node.done(&["key", "gen", "site"])[0]["id"].clone();
     assert_eq!(node.run(&["key", "gen", "site"]).code, 1);
     node.done(&["key", "export", "site", "--output", "named"]);
-    let redirected = fs::File::create(node.folder().join("redirected")).unwrap();
+    let redirected = fs::File::create(node.dir().join("redirected")).unwrap();
     redirected.set_permissions(fs::Permissions::from_mode(0o644)).unwrap();
-    assert!(program(node.folder()).args(["key", "export", "site"]).stdout(redirected).status().unwrap().success());
+    assert!(program(node.dir()).args(["key", "export", "site"]).stdout(redirected).status().unwrap().success());
     for file in ["named", "redirected"] {
-        assert_eq!(fs::metadata(node.folder().join(file)).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::metadata(node.dir().join(file)).unwrap().permissions().mode() & 0o777, 0o600);
         node.done(&["key", "rm", "site"]);
         assert_eq!(node.run(&["key", "export", "site"]).code, 3);
         assert_eq!(node.done(&["key", "import", "site", file])[0]["id"], id);
@@ -123,14 +123,14 @@ fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_reque
     assert_eq!(node.done(&["backup", "create", "clear"])[0]["has_keys"], false);
     let refused = backup(&node, "restore clear --data none --address 127.0.0.1:0 --with-keys");
     assert!(refused.code == 1 && refused.stderr.contains("no peer or IPNS keys"), "{}", refused.stderr);
-    assert!(!node.folder().join("none").exists());
+    assert!(!node.dir().join("none").exists());
 
     node.done(&["backup", "keygen", "backup.key"]);
     for line in ["create safe", "create safe", "prune safe --keep-last 1", "verify safe"] {
         let run = backup(&node, &format!("{line} --encryption-key backup.key"));
         assert!(run.code == 0 && !run.stderr.contains("lacks"), "{line}: {}", run.stderr);
     }
-    let objects = fs::read_dir(node.folder().join("safe/catalogs")).unwrap().map(|entry| entry.unwrap().path());
+    let objects = fs::read_dir(node.dir().join("safe/catalogs")).unwrap().map(|entry| entry.unwrap().path());
     let objects: Vec<_> = objects.filter(|path| path.to_str().unwrap().ends_with("keys.age")).collect();
     assert_eq!(objects.len(), 1);
     let restore = "restore safe --encryption-key backup.key --address 127.0.0.1:0 --data";
@@ -141,10 +141,10 @@ fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_reque
     assert_eq!(backup(&node, &format!("{restore} damaged --with-keys")).code, 1);
     let unasked = backup(&node, &format!("{restore} unasked"));
     assert!(unasked.code == 0 && unasked.stderr.contains("--with-keys"), "{}", unasked.stderr);
-    assert!(!node.folder().join("unasked/node-1/swarm").exists());
+    assert!(!node.dir().join("unasked/node-1/swarm").exists());
 
     node.kill();
-    fs::write(node.folder().join("restored/blockraft.toml"), FETCHING).unwrap();
+    fs::write(node.dir().join("restored/blockraft.toml"), FETCHING).unwrap();
     node.start_again_with(&["--data", "restored"]);
     assert_eq!(node.done(&["key", "list", "--client", "restored/client"]), keys);
     assert_eq!(node.done(&["name", "resolve", &id, "--client", "restored/client"])[0]["path"], format!("/ipfs/{cid}"));
@@ -170,8 +170,9 @@ fn create_verify_and_status_tell_that_a_backup_left_a_key_out() {
 
     // Release 0.7.0 wrote no list.
     let id = backup["id"].as_str().unwrap();
-    let manifest = node.folder().join("clear/manifests").join(id);
-    let mut old = blockraft_server::backup::repository::BackupManifest::decode(id, &fs::read(&manifest).unwrap()).unwrap();
+    let manifest = node.dir().join("clear/manifests").join(id);
+    let mut old =
+        blockraft_server::backup::repository::BackupManifest::decode(id, &fs::read(&manifest).unwrap()).unwrap();
     old.missing_keys.clear();
     fs::write(&manifest, old.encode()).unwrap();
     let verified = node.run(&["backup", "verify", "clear", "--json"]);
@@ -206,7 +207,7 @@ fn keys_and_a_peer_id_are_imported_from_a_backup_into_a_running_cluster() {
     assert_eq!(run(&node, "backup create safe").code, 0);
     assert_eq!(run(&node, "backup restore safe --data restored --address 127.0.0.1:0").code, 0);
     node.kill();
-    fs::write(node.folder().join("restored/blockraft.toml"), FETCHING).unwrap();
+    fs::write(node.dir().join("restored/blockraft.toml"), FETCHING).unwrap();
     node.start_again_with(&["--data", "restored"]);
 
     // The newest backup lacks the published key, so the one before stays.
@@ -238,8 +239,8 @@ fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
     let blog = "MCAESQCmMXHqgbiIfLe/Jzgds7AbiRH0dTgf2HQv5Qdk1XQSUEtFe+1OOyZKaPpkSkSIVVM+YNVV4FChAmb+F3GXYMY4=";
     let (node, peer_id) =
         (SingleNode::start_with_settings(FETCHING), "12D3KooWQdCTev3PP9JCV3fnni4mJbzM4Q78P8amsaFb8ntisQvQ");
-    let write = |path: &str, bytes: &[u8]| fs::write(node.folder().join(path), bytes).unwrap();
-    fs::create_dir_all(node.folder().join("kubo/keystore")).unwrap();
+    let write = |path: &str, bytes: &[u8]| fs::write(node.dir().join(path), bytes).unwrap();
+    fs::create_dir_all(node.dir().join("kubo/keystore")).unwrap();
     write("kubo/config", format!(r#"{{"Identity":{{"PrivKey":"{own}"}}}}"#).as_bytes());
     write("kubo/keystore/key_nv4saytmn5tq", &multibase::decode(blog).unwrap().1);
     let import = |options: &[&str], code, outcomes: [&str; 2]| {
@@ -251,7 +252,7 @@ fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
     import(&["--peer-id", "1", "--dry-run"], 0, ["would be stored"; 2]);
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     import(&["--peer-id", "1", "--dry-run", "--client", "guest"], 1, ["stays behind"; 2]);
-    fs::create_dir_all(node.folder().join("broken/keystore")).unwrap();
+    fs::create_dir_all(node.dir().join("broken/keystore")).unwrap();
     write("broken/config", b"{\n,}");
     write(&format!("broken/keystore/{}", "n".repeat(65)), &multibase::decode(blog).unwrap().1);
     let broken = node.run(&["import", "--keys", "broken", "--dry-run"]);
@@ -303,8 +304,8 @@ fn a_published_name_resolves_and_keeps_its_key() {
 /// Three members, of which the first `with_swarm` have a swarm.
 fn trio_with_swarms(with_swarm: u64) -> Trio {
     let mut trio = Trio::start();
-    let settings = fs::read_to_string(trio.folder().join("blockraft-data/node-1/blockraft.toml")).unwrap();
-    fs::write(trio.folder().join("swarm.toml"), [FETCHING, &settings].concat()).unwrap();
+    let settings = fs::read_to_string(trio.dir().join("blockraft-data/node-1/blockraft.toml")).unwrap();
+    fs::write(trio.dir().join("swarm.toml"), [FETCHING, &settings].concat()).unwrap();
     for node in 1..=with_swarm {
         trio.stop(node);
         trio.serve_with(node, node, &["--config", "swarm.toml"]);
@@ -321,7 +322,7 @@ fn key_changes_succeed_with_a_warning_while_a_member_is_down() {
     trio.stop(3);
     trio.put(b"the other members have a leader");
     let holders = |name: &str| {
-        let file = |node| trio.folder().join(format!("blockraft-data/node-{node}/swarm/keys/{name}"));
+        let file = |node| trio.dir().join(format!("blockraft-data/node-{node}/swarm/keys/{name}"));
         (1..=3).filter(|node| file(*node).exists()).count()
     };
     let change = |arguments: &[&str]| {
@@ -367,7 +368,7 @@ fn files_with(directory: &Path, bytes: &[u8]) -> Vec<PathBuf> {
 #[test]
 fn a_key_of_the_kubo_rpc_reaches_all_members_but_no_log_and_stays_deleted() {
     let mut trio = trio_with_swarms(3);
-    let data = trio.folder().join("blockraft-data");
+    let data = trio.dir().join("blockraft-data");
     let file = |node: u64, name: &str| data.join(format!("node-{node}/swarm/keys/{name}"));
     let holders = |name: &str| (1..=3).filter(|node| file(*node, name).exists()).count();
     for name in ["kept", "deleted"] {
@@ -397,7 +398,7 @@ fn the_removal_of_the_only_holder_is_refused_and_a_lost_key_degrades_the_verdict
     let (cid, id) = (trio.put(b"site"), trio.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
     trio.done(&["ref", "set", "www", &cid]);
     trio.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
-    fs::rename(trio.folder().join("blockraft-data/node-1/swarm/keys/site"), trio.folder().join("site.key")).unwrap();
+    fs::rename(trio.dir().join("blockraft-data/node-1/swarm/keys/site"), trio.dir().join("site.key")).unwrap();
     trio.wait_until("the verdict names the lost key", |trio| {
         let status = trio.run(&["status", "--check"]);
         let said = [status.text(), &status.stderr].concat();
@@ -428,7 +429,7 @@ fn the_only_copy_of_a_key_is_guarded_and_its_last_backup_stays_until_the_key_is_
     };
     assert_eq!(kept_backups(&trio), 1);
 
-    fs::remove_file(trio.folder().join("blockraft-data/node-1/swarm/keys/site")).unwrap();
+    fs::remove_file(trio.dir().join("blockraft-data/node-1/swarm/keys/site")).unwrap();
     trio.wait_until("the verdict names the key", |trio| names_key(trio, &["status", "--check"]));
     assert!(trio.run(&["key", "list"]).text().contains(&format!("{id}  (no key)")));
     assert!(names_key(&trio, &["key", "gen", "site"]));

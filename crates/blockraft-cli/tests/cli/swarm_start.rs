@@ -8,7 +8,7 @@ use crate::harness::{SingleNode, program, run_in};
 #[test]
 fn a_node_prints_its_peer_id_and_addresses_and_keeps_the_id() {
     let mut node = SingleNode::start();
-    let data_dir = node.folder().join("blockraft-data/node-1");
+    let data_dir = node.dir().join("blockraft-data/node-1");
     assert!(node.announced.get("swarm").is_none() && data_dir.is_dir() && !data_dir.join("swarm").exists());
     fs::write(data_dir.join("blockraft.toml"), "swarm_listen = '127.0.0.1:0'").unwrap();
     let ids = [(); 2].map(|()| {
@@ -25,15 +25,15 @@ fn a_node_prints_its_peer_id_and_addresses_and_keeps_the_id() {
 
 #[test]
 fn a_wrong_or_taken_address_for_peers_fails_the_start() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let refusal = |address: &str| {
-        fs::write(folder.path().join("swarm.toml"), format!("swarm_listen = '{address}'")).unwrap();
-        let run = run_in(folder.path(), &["serve", "--listen", "127.0.0.1:0", "--config", "swarm.toml"], b"");
+        fs::write(dir.path().join("swarm.toml"), format!("swarm_listen = '{address}'")).unwrap();
+        let run = run_in(dir.path(), &["serve", "--listen", "127.0.0.1:0", "--config", "swarm.toml"], b"");
         assert!(run.code == 1 && run.stdout.is_empty(), "{}", run.stderr);
         run.stderr
     };
     assert!(refusal("nonsense").contains("nonsense"));
-    assert!(!folder.path().join("blockraft-data").exists());
+    assert!(!dir.path().join("blockraft-data").exists());
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let said = refusal(&taken.local_addr().unwrap().to_string());
     assert!(said.contains("joining the IPFS network") && !said.contains("stores_still_open"), "{said}");
@@ -41,12 +41,12 @@ fn a_wrong_or_taken_address_for_peers_fails_the_start() {
 
 #[test]
 fn an_unused_swarm_key_gets_a_warning_and_fails_under_kubos_guard() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let key = format!("/key/swarm/psk/1.0.0/\n/base16/\n{}\n", "5e".repeat(32));
-    fs::write(folder.path().join("swarm.key"), key).unwrap();
+    fs::write(dir.path().join("swarm.key"), key).unwrap();
     let check = |settings: &str, guard: &str| {
-        fs::write(folder.path().join("swarm.toml"), settings).unwrap();
-        let mut command = program(folder.path());
+        fs::write(dir.path().join("swarm.toml"), settings).unwrap();
+        let mut command = program(dir.path());
         command.args(["config", "check", "--config", "swarm.toml"]).env("LIBP2P_FORCE_PNET", guard);
         let ran = command.output().unwrap();
         (ran.status.success(), String::from_utf8_lossy(&ran.stderr).contains("set swarm_key_file"))

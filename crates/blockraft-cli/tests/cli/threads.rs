@@ -25,14 +25,14 @@ fn the_variable_gives_a_trio_both_models() {
 
 #[test]
 fn a_bad_number_of_threads_is_refused_and_an_empty_variable_is_unset() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     for flag in ["--threads=0", "--threads=-1", "--threads=1025", "--threads=many", "--threads="] {
-        let run = run_in(folder.path(), &["serve", "--data", "absent", flag], b"");
+        let run = run_in(dir.path(), &["serve", "--data", "absent", flag], b"");
         assert!(run.code == 2 && run.stderr.contains("from 1 to 1024"), "{flag}: {}", run.stderr);
     }
     // With a good value, the program gets as far as the missing directory.
     for (value, code) in [("0", 2), ("", 1), ("auto", 1), ("2\r", 1)] {
-        let run = program(folder.path()).args(["serve", "--data", "absent"]).env("BLOCKRAFT_THREADS", value).output();
+        let run = program(dir.path()).args(["serve", "--data", "absent"]).env("BLOCKRAFT_THREADS", value).output();
         assert_eq!(run.unwrap().status.code(), Some(code), "{value:?}");
     }
 }

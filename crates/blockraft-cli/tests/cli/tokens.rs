@@ -2,7 +2,7 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::harness::{SingleNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, wait_until};
 use crate::http_client::{HTTP_API, HttpClient};
 
 #[test]
@@ -57,7 +57,7 @@ fn an_owner_is_listed_with_its_garbage_and_a_refused_pin_with_the_usage() {
     );
     let pinned = node.run(&["pin", "ls", "--quiet", "--owner", "alice"]);
     node.done(&["pin", "rm", "--owner", "alice", pinned.text().trim()]);
-    wait_until("the garbage", PATIENCE, || node.done(&["owner", "ls"])[0]["garbage_bytes"] == 5);
+    wait_until("the garbage", TEST_TIMEOUT, || node.done(&["owner", "ls"])[0]["garbage_bytes"] == 5);
     assert_eq!(node.run(&["owner", "ls"]).text(), "alice  0 B of 8 B used  0 pins  5 B garbage\n");
 }
 
@@ -75,7 +75,7 @@ fn loopback_needs_a_token_from_the_first_one_on_even_after_its_removal_and_a_res
     node.done(&["token", "rm", "dashboard"]);
     assert_eq!([reader.rpc("pin/ls").status, http.rpc("pin/ls").status], [401, 401]);
     assert!(node.terminate().success());
-    fs::write(node.folder().join("http.toml"), HTTP_API).unwrap();
+    fs::write(node.dir().join("http.toml"), HTTP_API).unwrap();
     node.start_again_with(&["--config", "http.toml"]);
     assert_eq!(node.http().rpc("repo/gc").status, 401);
 }

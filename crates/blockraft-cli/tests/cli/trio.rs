@@ -10,7 +10,7 @@ use blockraft_types::{BootNonce, NodeId};
 use tempfile::TempDir;
 use xtask::live::ports;
 
-use crate::harness::{Fixture, PATIENCE, program, run_in, wait_until};
+use crate::harness::{Fixture, TEST_TIMEOUT, program, run_in, wait_until};
 use crate::http_client::HTTP_API;
 
 /// A cluster in a temporary folder; its processes are killed when the value is dropped.
@@ -56,8 +56,8 @@ impl Trio {
     }
 
     /// Starts the nodes in `blockraft-data` of a folder.
-    pub(crate) fn start_in(folder: TempDir) -> Self {
-        let mut trio = Self { fixture: Fixture::new(folder) };
+    pub(crate) fn start_in(dir: TempDir) -> Self {
+        let mut trio = Self { fixture: Fixture::new(dir) };
         (1..=3).for_each(|node| trio.serve(node));
         let ready = trio.run(&["status", "--wait", "60"]);
         assert_eq!(ready.code, 0, "{}", ready.stderr);
@@ -65,8 +65,8 @@ impl Trio {
     }
 
     /// Starts nodes 1 and 2 in `blockraft-data` of a directory, and waits until they have upgraded the cluster.
-    pub(crate) fn start_two_in(folder: TempDir) -> Self {
-        let mut trio = Self { fixture: Fixture::new(folder) };
+    pub(crate) fn start_two_in(dir: TempDir) -> Self {
+        let mut trio = Self { fixture: Fixture::new(dir) };
         (1..=2).for_each(|node| trio.serve(node));
         (1..=2).for_each(|node| drop(trio.line_with(node, " serving node=")));
         trio.wait_until("the upgrade", |trio| (1..=2).any(|node| trio.traces(node).contains("all_members_upgraded")));
@@ -87,8 +87,8 @@ impl Trio {
         let data = if number == node { format!("blockraft-data/node-{node}") } else { copy_of(node) };
         // No reserved disk space, for small file systems.
         let settings = [timeouts, "disk_reserve_bytes = 0\n", HTTP_API].concat();
-        fs::write(self.folder().join(&data).join("blockraft.toml"), settings).unwrap();
-        let mut command = program(self.folder());
+        fs::write(self.dir().join(&data).join("blockraft.toml"), settings).unwrap();
+        let mut command = program(self.dir());
         command.args(["serve", "--data", &data]).args(arguments);
         command.env("BLOCKRAFT_THREADS", if node.is_multiple_of(2) { "2" } else { "1" });
         self.spawn(number, command.stdin(Stdio::null()).stdout(Stdio::null()), None);
@@ -106,12 +106,12 @@ impl Trio {
     pub(crate) fn restore(&mut self, node: u64) {
         self.kill(node);
         let data = format!("blockraft-data/node-{node}");
-        fs::remove_dir_all(self.folder().join(&data)).unwrap();
+        fs::remove_dir_all(self.dir().join(&data)).unwrap();
         self.copy(&copy_of(node), &data);
     }
 
     pub(crate) fn copy(&self, from: &str, to: &str) {
-        let copied = Command::new("cp").current_dir(self.folder()).args(["-a", from, to]).status().unwrap();
+        let copied = Command::new("cp").current_dir(self.dir()).args(["-a", from, to]).status().unwrap();
         assert!(copied.success());
     }
 
@@ -125,12 +125,12 @@ impl Trio {
 
     /// Waits until `holds`.
     pub(crate) fn wait_until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
-        wait_until(what, PATIENCE, || holds(self));
+        wait_until(what, TEST_TIMEOUT, || holds(self));
     }
 
     /// The high-water mark of `node` in the data directory of `witness`.
     pub(crate) fn kept_of(&self, witness: u64, node: u64) -> HighWaterMark {
-        let read = |node: u64, file: &str| fs::read(self.folder().join(format!("blockraft-data/node-{node}/{file}")));
+        let read = |node: u64, file: &str| fs::read(self.dir().join(format!("blockraft-data/node-{node}/{file}")));
         let text = String::from_utf8(read(node, "node.toml").unwrap()).unwrap();
         let incarnation = text.lines().find_map(|line| line.strip_prefix("incarnation = ")).unwrap();
         let incarnation = incarnation.trim_matches('"').parse().unwrap();
@@ -156,12 +156,12 @@ impl DerefMut for Trio {
 
 /// Bootstraps a cluster in a new temporary directory.
 fn init(addresses: &[String]) -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let mut arguments = vec!["init"];
     arguments.extend(addresses.iter().flat_map(|address| ["--address", address.as_str()]));
-    let formed = run_in(folder.path(), &arguments, b"");
+    let formed = run_in(dir.path(), &arguments, b"");
     assert_eq!(formed.code, 0, "{}", formed.stderr);
-    folder
+    dir
 }
 
 fn copy_of(node: u64) -> String {

@@ -26,7 +26,7 @@ fn an_upload_to_a_follower_succeeds_without_a_retry_while_the_leader_is_killed()
         let other = trio.http(third);
         other.rpc("repo/gc").done();
         assert!(other.rpc(&format!("cat?arg={root}")).body == bytes);
-        assert_eq!(run_in(trio.folder(), &["add", "--quiet", "--only-hash"], &bytes).text().trim(), root);
+        assert_eq!(run_in(trio.dir(), &["add", "--quiet", "--only-hash"], &bytes).text().trim(), root);
         trio.serve(leader);
         assert_eq!(trio.done(&["imports", "ls"]).len(), 0);
     }

@@ -65,9 +65,9 @@ fn arguments_without_effect_get_a_warning() {
 }
 
 #[test]
-fn an_unreadable_folder_is_named_and_the_rest_is_put() {
+fn an_unreadable_directory_is_named_and_the_rest_is_put() {
     let node = SingleNode::start();
-    let path = |name: &str| node.folder().join(name);
+    let path = |name: &str| node.dir().join(name);
     // Permissions don't stop root, but a path that is too long does.
     fs::create_dir(path("x")).unwrap();
     for _ in 0..17 {
@@ -85,7 +85,7 @@ fn an_unreadable_folder_is_named_and_the_rest_is_put() {
 #[test]
 fn links_in_a_repository_are_followed_or_named() {
     let node = SingleNode::start();
-    let path = |name: &str| node.folder().join(name);
+    let path = |name: &str| node.dir().join(name);
     fs::create_dir(path("blocks")).unwrap();
     fs::create_dir(path("moved")).unwrap();
     fs::write(path("blocks/SHARDING"), "/repo/flatfs/shard/v1/next-to-last/2\n").unwrap();
@@ -101,7 +101,7 @@ fn links_in_a_repository_are_followed_or_named() {
 }
 
 #[test]
-fn mutable_folders_come_along_and_replace_nothing() {
+fn mfs_is_migrated_and_replaces_nothing() {
     let [(source, address), (target, _)] = [serve_rpc(), serve_rpc()];
     let [theirs, ours] = [&source, &target].map(SingleNode::http);
     let write = |side: &HttpClient, path: &str, text: &str| {
@@ -133,12 +133,13 @@ fn mutable_folders_come_along_and_replace_nothing() {
 }
 
 #[test]
-fn a_folder_with_an_absent_block_comes_along_in_few_steps_and_keeps_its_mode() {
-    let mut inner = DirectoryBuilder::with_recipe(UnixFsOptions::default()).with_metadata(Metadata::new(Some(0o700), None));
+fn a_directory_with_an_absent_block_comes_along_in_few_steps_and_keeps_its_mode() {
+    let mut inner =
+        DirectoryBuilder::with_unixfs_options(UnixFsOptions::default()).with_metadata(Metadata::new(Some(0o700), None));
     for name in (0..200).map(|number: u32| number.to_string()) {
         inner.add(Entry { cid: raw(name.as_bytes()), total_size: name.len() as u64, name: name.into() }).unwrap();
     }
-    let (inner, mut top) = (inner.finish().unwrap(), DirectoryBuilder::with_recipe(UnixFsOptions::default()));
+    let (inner, mut top) = (inner.finish().unwrap(), DirectoryBuilder::with_unixfs_options(UnixFsOptions::default()));
     top.add(inner.clone().into_entry("inner")).unwrap();
     let top = top.finish().unwrap();
     let files =
@@ -157,7 +158,7 @@ fn a_folder_with_an_absent_block_comes_along_in_few_steps_and_keeps_its_mode() {
     let run = target.run(&["import", "--json", "--from", &format!("http://{}", mock.address)]);
     assert!(run.code == 1 && run.stderr.contains("/inner/77 of `ipfs files` stayed behind"), "{}", run.stderr);
     assert_eq!(run.objects().pop().unwrap()["paths_left"], 1);
-    let folder = http.rpc("files/stat?arg=/inner").done().remove(0);
-    assert!(folder["Blocks"] == 199 && folder["Mode"].as_str().unwrap().ends_with("700"), "{folder}");
+    let dir = http.rpc("files/stat?arg=/inner").done().remove(0);
+    assert!(dir["Blocks"] == 199 && dir["Mode"].as_str().unwrap().ends_with("700"), "{dir}");
     assert!(target.done(&["ls"]).len() < 250, "a root for each entry would take 400 further blocks");
 }

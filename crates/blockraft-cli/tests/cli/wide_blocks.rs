@@ -12,7 +12,7 @@ use crate::migration::serve_rpc;
 use crate::trio::{Trio, free_addresses};
 
 /// The root, and a CAR file in the order of an export.
-fn wide_graph() -> (String, Vec<u8>) {
+fn wide_dag() -> (String, Vec<u8>) {
     let leaves: Vec<Block> = (0..LEAVES).map(|number| Block::hash(HashCode::Sha2_256, number.to_string())).collect();
     let cids: Vec<Cid> = leaves.iter().map(|leaf| leaf.cid(Codec::RAW)).collect();
     let top = list_of(&cids);
@@ -27,7 +27,7 @@ fn wide_graph() -> (String, Vec<u8>) {
 
 #[test]
 fn the_rpc_pins_walks_and_exports_a_wide_block() {
-    let ((_node, http), (root, car)) = (SingleNode::start_with_http(), wide_graph());
+    let ((_node, http), (root, car)) = (SingleNode::start_with_http(), wide_dag());
     assert_eq!(http.upload("dag/import", &car).done()[0]["Root"]["PinErrorMsg"], "");
     assert_eq!(http.rpc("repo/gc").done().len(), 0);
     assert!(http.rpc(&format!("dag/export?arg={root}")).body == car);
@@ -40,7 +40,7 @@ fn the_rpc_pins_walks_and_exports_a_wide_block() {
 
 #[test]
 fn a_wide_block_is_taken_over() {
-    let (((source, address), target), (root, car)) = ((serve_rpc(), SingleNode::start()), wide_graph());
+    let (((source, address), target), (root, car)) = ((serve_rpc(), SingleNode::start()), wide_dag());
     let imported = source.run_with(&["import"], &car);
     assert_eq!(imported.code, 0, "{}", imported.stderr);
     target.done(&["import", "--from", &address]);
@@ -50,12 +50,12 @@ fn a_wide_block_is_taken_over() {
 
 #[test]
 fn three_nodes_pin_a_wide_block_and_a_backup_restores_the_pin() {
-    let (mut trio, (root, car)) = (Trio::start(), wide_graph());
-    fs::write(trio.folder().join("wide.car"), &car).unwrap();
+    let (mut trio, (root, car)) = (Trio::start(), wide_dag());
+    fs::write(trio.dir().join("wide.car"), &car).unwrap();
     trio.done(&["import", "wide.car"]);
     trio.done(&["backup", "create", "safe"]);
     (1..=3).for_each(|node| trio.kill(node));
-    fs::remove_dir_all(trio.folder().join("blockraft-data")).unwrap();
+    fs::remove_dir_all(trio.dir().join("blockraft-data")).unwrap();
     trio.done(&["backup", "restore", "safe", "--data", "blockraft-data", "--address", &free_addresses(1).remove(0)]);
     trio.serve(1);
     trio.done(&["status", "--wait", "60"]);

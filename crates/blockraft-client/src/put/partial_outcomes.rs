@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation, PutOutcome};
+use blockraft_protocol::client::{GiveUpReason, Operation, OperationResult, PutOutcome};
 use blockraft_types::{NodeId, RequestId};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
@@ -30,22 +30,27 @@ impl<'a> PartialPutOutcomes<'a> {
     }
 
     /// `node` has left the outcome of the batch open, whose first turn is `first`.
-    pub(super) async fn run(self, first: RequestId, blocks: &[Block], node: NodeId) -> Vec<Result<PutOutcome, PutError>> {
+    pub(super) async fn run(
+        self,
+        first: RequestId,
+        blocks: &[Block],
+        node: NodeId,
+    ) -> Vec<Result<PutOutcome, PutError>> {
         let settle = async |(number, block): (u64, Block)| {
-            let settled = timeout(SETTLEMENT_TIME, self.settle(first.plus(number), block)).await;
+            let settled = timeout(OUTCOME_QUERY_TIME, self.settle(first.plus(number), block)).await;
             settled.ok().flatten().unwrap_or(Err(PutError::Unknown { node }))
         };
         join_all((0..).zip(blocks.iter().cloned()).map(settle)).await
     }
 
-    async fn settle(&self, turn: RequestId, block: Block) -> Option<Result<PutOutcome, PutError>> {
-        let put = Operation::PutInSession { turn, blocks: vec![block.into()] };
+    async fn settle(&self, request_id: RequestId, block: Block) -> Option<Result<PutOutcome, PutError>> {
+        let put = Operation::PutInSession { request_id, blocks: vec![block.into()] };
         let mut attempts = RetryState::new(STEP_TIME);
         if let Some(outcome) = self.outcome(&put, &mut attempts).await {
             return Some(Ok(outcome));
         }
         let nothing = Multihash::wrap(HashCode::Sha2_256, &[0; 32]).expect("SHA2-256 has 32 bytes");
-        let void = Operation::DeleteInSession { turn, multihashes: vec![nothing] };
+        let void = Operation::DeleteInSession { request_id, multihashes: vec![nothing] };
         match self.pool.ask(&void, RequestKind::Repeatable, &mut RetryState::new(STEP_TIME)).await {
             Ok(_) => {
                 if let Some(full) = self.pool.full_since(self.started) {
@@ -62,7 +67,7 @@ impl<'a> PartialPutOutcomes<'a> {
     }
 
     async fn outcome(&self, put: &Operation, attempts: &mut RetryState) -> Option<PutOutcome> {
-        match self.pool.ask(put, RequestKind::Repeatable, attempts).await.ok()?.answer {
+        match self.pool.ask(put, RequestKind::Repeatable, attempts).await.ok()?.result {
             OperationResult::Put { outcomes } => outcomes.first().copied(),
             _ => None,
         }
@@ -70,7 +75,7 @@ impl<'a> PartialPutOutcomes<'a> {
 }
 
 /// The most time that a put gets beyond its last attempt.
-pub(super) const SETTLEMENT_TIME: Duration = Duration::from_secs(30);
+pub(super) const OUTCOME_QUERY_TIME: Duration = Duration::from_secs(30);
 
 /// The time for the attempts of one request. After a refusal for lack of room, the last answer may come later.
 const STEP_TIME: Duration = Duration::from_secs(3);

@@ -1,6 +1,6 @@
 //! Requests about the bucket at old, slow and undecided nodes.
 
-use blockraft_protocol::client::{BucketResult, BucketOperation};
+use blockraft_protocol::client::{BucketOperation, BucketResult};
 use blockraft_types::NodeId;
 
 use crate::bucket::BucketError;

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::config::MemberAddress;
-use crate::dial::{Dialer, MemberConnection, Liveness};
+use crate::dial::{Dialer, Liveness, MemberConnection};
 use crate::member_handle::MemberHandle;
 use crate::tests::scripted::{Cluster, Life, block, honest};
 use crate::unavailable::MemberFailureKind;
@@ -43,7 +43,7 @@ async fn dials_that_fail_slowly_end_the_wait_with_their_cause() {
     for millis in (4_000..5_000).step_by(100) {
         let (nodes, begun) = (cluster([Life::FailsAfter(Duration::from_millis(millis)); 3]), Instant::now());
         let error = nodes.client().reach(LIMIT).await.unwrap_err();
-        assert!(error.members.iter().all(|member| matches!(member.trouble, MemberFailureKind::Connect(_))), "{error}");
+        assert!(error.members.iter().all(|member| matches!(member.failure, MemberFailureKind::Connect(_))), "{error}");
         assert!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
     }
 }
@@ -58,11 +58,11 @@ impl Dialer for Congested {
         Ok(Arc::new(*self))
     }
 
-    async fn knock(&self, member: &MemberAddress, patience: Duration) -> Liveness {
+    async fn probe(&self, member: &MemberAddress, timeout: Duration) -> Liveness {
         if member.address.as_str().parse::<SocketAddr>().is_ok() {
             return Liveness::Alive;
         }
-        sleep(patience).await;
+        sleep(timeout).await;
         Liveness::Silent
     }
 
@@ -117,7 +117,7 @@ impl Dialer for EmptyVolumeAt {
         })
     }
 
-    async fn knock(&self, _: &MemberAddress, _: Duration) -> Liveness {
+    async fn probe(&self, _: &MemberAddress, _: Duration) -> Liveness {
         Liveness::Gone
     }
 
@@ -127,15 +127,16 @@ impl Dialer for EmptyVolumeAt {
 #[tokio::test(start_paused = true)]
 async fn an_empty_volume_at_the_former_ip_address_of_a_stopped_member_is_not_taken_for_that_member() {
     let (name, former_ip) = ("db.test:4001", "192.0.2.1:4001");
-    let slot = |empty| MemberHandle::new(MemberAddress { node: NodeId(1), address: name.parse().unwrap() }, Arc::new(empty));
+    let slot =
+        |empty| MemberHandle::new(MemberAddress { node: NodeId(1), address: name.parse().unwrap() }, Arc::new(empty));
 
     let stopped = slot(EmptyVolumeAt(vec![former_ip]));
     stopped.learn(former_ip.parse().unwrap());
-    let trouble = stopped.link(LIMIT).await.unwrap_err();
-    assert!(matches!(trouble, MemberFailureKind::NobodyListens), "{trouble}");
+    let failure = stopped.link(LIMIT).await.unwrap_err();
+    assert!(matches!(failure, MemberFailureKind::NobodyListens), "{failure}");
 
     let wiped = slot(EmptyVolumeAt(vec![name, former_ip]));
     wiped.learn(former_ip.parse().unwrap());
-    let trouble = wiped.link(LIMIT).await.unwrap_err();
-    assert!(matches!(trouble, MemberFailureKind::OtherNode { found: NodeId(0) }), "{trouble}");
+    let failure = wiped.link(LIMIT).await.unwrap_err();
+    assert!(matches!(failure, MemberFailureKind::OtherNode { found: NodeId(0) }), "{failure}");
 }

@@ -9,25 +9,26 @@ use crate::config::{ClientConfig, MemberAddress};
 use crate::credentials_dir::{LoadError, SaveError};
 
 fn saved() -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    config().save(folder.path()).unwrap();
-    folder
+    let dir = tempfile::tempdir().unwrap();
+    config().save(dir.path()).unwrap();
+    dir
 }
 
 fn config() -> ClientConfig {
     let cluster = ClusterId::from_bytes([7; 16]);
     let authority = Authority::generate(cluster).unwrap();
     let credentials = authority.issue(&Subject::Client { cluster, name: "admin".parse().unwrap() }).unwrap();
-    let member = |node: u64| MemberAddress { node: NodeId(node), address: format!("127.0.0.1:400{node}").parse().unwrap() };
+    let member =
+        |node: u64| MemberAddress { node: NodeId(node), address: format!("127.0.0.1:400{node}").parse().unwrap() };
     ClientConfig::new(cluster, vec![member(1), member(2)], credentials)
 }
 
 #[test]
-fn a_folder_is_read_as_it_was_written() {
-    let folder = tempfile::tempdir().unwrap();
+fn a_directory_is_read_as_it_was_written() {
+    let dir = tempfile::tempdir().unwrap();
     let config = config();
-    config.save(folder.path()).unwrap();
-    let loaded = ClientConfig::load(folder.path()).unwrap();
+    config.save(dir.path()).unwrap();
+    let loaded = ClientConfig::load(dir.path()).unwrap();
     assert_eq!((loaded.cluster, &loaded.members), (config.cluster, &config.members));
     assert_eq!(loaded.credentials.key_pem, config.credentials.key_pem);
     assert_eq!(loaded.credentials.subject().unwrap(), config.credentials.subject().unwrap());
@@ -43,27 +44,27 @@ fn the_format_is_the_documented_one() {
 
 #[test]
 fn members_are_brought_up_to_date_in_place_and_nothing_else_is() {
-    let folder = saved();
-    let before = ClientConfig::load(folder.path()).unwrap();
+    let dir = saved();
+    let before = ClientConfig::load(dir.path()).unwrap();
     let members =
         [4, 2].map(|node| MemberAddress { node: NodeId(node), address: format!("10.0.0.{node}:1").parse().unwrap() });
-    before.save_members(folder.path(), &members).unwrap();
-    let after = ClientConfig::load(folder.path()).unwrap();
+    before.save_members(dir.path(), &members).unwrap();
+    let after = ClientConfig::load(dir.path()).unwrap();
     assert_eq!((after.cluster, after.members.as_slice()), (before.cluster, members.as_slice()));
     assert_eq!(after.credentials.key_pem, before.credentials.key_pem);
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 4, "nothing is left beside them");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 4, "nothing is left beside them");
 }
 
 #[test]
-fn a_folder_is_never_written_over() {
-    let folder = saved();
-    assert!(matches!(config().save(folder.path()), Err(SaveError::Io { .. })));
+fn a_directory_is_never_written_over() {
+    let dir = saved();
+    assert!(matches!(config().save(dir.path()), Err(SaveError::Io { .. })));
 }
 
 fn refused(change: impl FnOnce(&Path)) -> (String, LoadError) {
-    let folder = saved();
-    change(folder.path());
-    let error = ClientConfig::load(folder.path()).unwrap_err();
+    let dir = saved();
+    change(dir.path());
+    let error = ClientConfig::load(dir.path()).unwrap_err();
     (error.to_string(), error)
 }
 
@@ -71,7 +72,7 @@ fn refused(change: impl FnOnce(&Path)) -> (String, LoadError) {
 fn each_problem_is_named_with_its_file() {
     let toml = |text: &'static str| move |dir: &Path| fs::write(dir.join("client.toml"), text).unwrap();
     let (text, error) = refused(|dir| fs::remove_file(dir.join("client.toml")).unwrap());
-    assert!(matches!(error, LoadError::NotAClientFolder { .. }), "{text}");
+    assert!(matches!(error, LoadError::NotACredentialsDirectory { .. }), "{text}");
     let (text, error) = refused(|dir| fs::remove_file(dir.join("ca.pem")).unwrap());
     assert!(matches!(error, LoadError::Io { .. }) && text.contains("ca.pem"), "{text}");
     let (text, error) = refused(|dir| {

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation, PutOutcome, Refusal, Request, UnverifiedBlock};
+use blockraft_protocol::client::{
+    GiveUpReason, Operation, OperationResult, PutOutcome, Refusal, Request, UnverifiedBlock,
+};
 use tokio::time::Instant;
 
 use crate::config::ClientOptions;
 use crate::put::OnUnknownOutcome;
-use crate::tests::scripted::{Cluster, Life, Reply, answered, refused};
+use crate::tests::scripted::{Cluster, Life, Reply, refused, success_reply};
 
 /// A node that has some blocks. Responses to deletes are lost.
 fn node(mut has: BTreeSet<Multihash>) -> impl FnMut(&Request) -> Reply + Send + 'static {
@@ -19,9 +21,11 @@ fn node(mut has: BTreeSet<Multihash>) -> impl FnMut(&Request) -> Reply + Send + 
         };
         if blocks.iter().all(UnverifiedBlock::is_name) {
             return match blocks.iter().position(|block| !has.contains(&block.multihash)) {
-                None => answered(1, OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent; blocks.len()] }),
-                Some(place) => {
-                    let reason = GiveUpReason::HashMismatch { number: place as u32 };
+                None => {
+                    success_reply(1, OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent; blocks.len()] })
+                }
+                Some(index) => {
+                    let reason = GiveUpReason::HashMismatch { number: index as u32 };
                     refused(Refusal::GiveUp { reason })
                 }
             };
@@ -30,7 +34,7 @@ fn node(mut has: BTreeSet<Multihash>) -> impl FnMut(&Request) -> Reply + Send + 
             true => PutOutcome::Created,
             false => PutOutcome::AlreadyPresent,
         };
-        answered(1, OperationResult::Put { outcomes: blocks.iter().map(put).collect() })
+        success_reply(1, OperationResult::Put { outcomes: blocks.iter().map(put).collect() })
     }
 }
 
@@ -83,7 +87,7 @@ async fn an_absent_first_block_does_not_end_the_first_question() {
 
 /// The delete may still be under way. A put in the session rules that out; a question would not.
 #[tokio::test(start_paused = true)]
-async fn after_a_write_that_was_given_up_the_next_one_goes_through_the_log() {
+async fn after_a_write_that_was_abandoned_the_next_one_goes_through_the_log() {
     let has = blocks(0..20).iter().map(|block| *block.multihash()).collect();
     let nodes = Cluster::new([node(has)]);
     let client = nodes.client();

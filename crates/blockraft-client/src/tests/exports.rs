@@ -6,9 +6,9 @@ use std::path::Path;
 
 const ROOT: &str = include_str!("../lib.rs");
 
-/// The sources below `folder`, without tests.
-fn sources(folder: &Path) -> Vec<String> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+/// The sources below `dir`, without tests.
+fn sources(dir: &Path) -> Vec<String> {
+    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let paths = paths.filter(|path| path.file_stem().unwrap() != "tests");
     paths
         .flat_map(|path| if path.is_dir() { sources(&path) } else { vec![fs::read_to_string(path).unwrap()] })

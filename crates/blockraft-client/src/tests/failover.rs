@@ -6,7 +6,7 @@ use blockraft_types::NodeId;
 use tokio::time::{Instant, advance};
 
 use crate::put::{OnUnknownOutcome, PutError};
-use crate::tests::scripted::{Cluster, Life, Reply, answered, at, block, honest, refused, scripts};
+use crate::tests::scripted::{Cluster, Life, Reply, at, block, honest, refused, scripts, success_reply};
 
 const FAILOVER_MAX: Duration = Duration::from_millis(300);
 
@@ -65,7 +65,7 @@ async fn nodes_on_another_continent_are_slow_and_not_dead() {
 #[tokio::test(start_paused = true)]
 async fn a_node_that_lives_and_takes_its_time_is_waited_for() {
     let slow = |request: &_| {
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
         Reply::After(Duration::from_secs(20), response)
     };
     let nodes = Cluster::new(scripts([Box::new(slow), Box::new(honest(1, &[]))]));
@@ -76,7 +76,7 @@ async fn a_node_that_lives_and_takes_its_time_is_waited_for() {
 #[tokio::test(start_paused = true)]
 async fn a_node_too_busy_for_new_connections_is_waited_for() {
     let slow = |request: &_| {
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
         Reply::After(Duration::from_secs(20), response)
     };
     let nodes = Cluster::new(scripts([Box::new(slow), Box::new(honest(1, &[]))]));
@@ -88,7 +88,7 @@ async fn a_node_too_busy_for_new_connections_is_waited_for() {
 #[tokio::test(start_paused = true)]
 async fn a_node_that_still_sends_is_waited_for_although_nothing_else_gets_through() {
     let slow = |request: &_| {
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
         Reply::After(Duration::from_secs(20), response)
     };
     let nodes = Cluster::new(scripts([Box::new(slow), Box::new(honest(1, &[]))]));
@@ -100,7 +100,7 @@ async fn a_node_that_still_sends_is_waited_for_although_nothing_else_gets_throug
 #[tokio::test(start_paused = true)]
 async fn a_long_transfer_outlasts_a_short_stall_of_a_shared_line() {
     let slow = |request: &_| {
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
         Reply::After(Duration::from_secs(200), response)
     };
     let long = Block::hash(HashCode::Sha2_256, vec![7; 2 << 20]);
@@ -116,7 +116,7 @@ async fn a_long_transfer_outlasts_a_short_stall_of_a_shared_line() {
 async fn a_long_transfer_goes_on_when_another_request_gives_up_the_connection() {
     let mut is_first = true;
     let nodes = Cluster::new([move |request: &_| {
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
         if core::mem::take(&mut is_first) { Reply::After(Duration::from_secs(100), response) } else { Reply::Lost }
     }]);
     nodes.becomes(1, Life::Drowned);
@@ -136,7 +136,7 @@ async fn a_long_transfer_goes_on_when_another_request_gives_up_the_connection() 
 #[tokio::test(start_paused = true)]
 async fn a_request_goes_on_past_its_time_while_the_line_is_in_use_for_its_blocks() {
     let slow = |request: &_| {
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
         Reply::After(Duration::from_secs(100), response)
     };
     let long = Block::hash(HashCode::Sha2_256, vec![7; 2 << 20]);
@@ -168,7 +168,7 @@ async fn a_put_outside_of_the_session_that_dies_with_its_node_is_unknown_and_not
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_that_dies_with_its_node_is_asked_for_elsewhere_in_its_turn() {
+async fn a_write_that_dies_with_its_node_is_asked_for_elsewhere_with_the_same_request_id() {
     for life in [Life::Killed, Life::Stopped] {
         let nodes = Cluster::new(scripts([Box::new(move |_| Reply::Dies(life)), Box::new(honest(1, &[]))]));
         let client = nodes.client();
@@ -235,7 +235,7 @@ async fn what_never_passes_ends_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_is_gone_is_given_up_in_time_and_by_name() {
+async fn a_cluster_that_is_gone_is_abandoned_in_time_and_by_name() {
     let nodes = Cluster::new([honest(1, &[]), honest(1, &[])]);
     nodes.becomes(1, Life::Killed);
     nodes.becomes(2, Life::Stopped);
@@ -254,9 +254,11 @@ async fn each_request_carries_the_highest_position_seen() {
     let mut index = 10;
     let moving = move |_: &_| {
         index = if index == 10 { 30 } else { 20 };
-        answered(
+        success_reply(
             index,
-            blockraft_protocol::client::OperationResult::Stat { presences: vec![blockraft_protocol::client::BlockPresence::Absent] },
+            blockraft_protocol::client::OperationResult::Stat {
+                presences: vec![blockraft_protocol::client::BlockPresence::Absent],
+            },
         )
     };
     let nodes = Cluster::new(scripts([Box::new(moving), Box::new(honest(5, &[]))]));
@@ -276,15 +278,15 @@ async fn each_request_carries_the_highest_position_seen() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_answer_tells_its_node_and_its_own_position_and_not_the_highest() {
+async fn the_last_response_tells_its_node_and_its_own_position_and_not_the_highest() {
     let nodes = Cluster::new(scripts([Box::new(honest(30, &[])), Box::new(honest(20, &[]))]));
     let client = nodes.client();
     let name = *block("hello").multihash();
-    assert_eq!(client.last_answer(), None);
+    assert_eq!(client.last_response(), None);
     client.stat(name, Consistency::Confirmed).await.unwrap();
-    assert_eq!(client.last_answer(), Some((NodeId(1), at(30))));
+    assert_eq!(client.last_response(), Some((NodeId(1), at(30))));
     nodes.becomes(1, Life::Killed);
     client.stat(name, Consistency::Confirmed).await.unwrap();
-    assert_eq!(client.last_answer(), Some((NodeId(2), at(20))));
+    assert_eq!(client.last_response(), Some((NodeId(2), at(20))));
     assert_eq!(client.position(), at(30));
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_protocol::client::{
-    OperationResult, Consistency, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason,
+    Consistency, Operation, OperationResult, PutOutcome, Refusal, Request, Response, RetryLaterReason,
 };
 use blockraft_types::{NodeId, Term};
 use futures::future::join_all;
@@ -16,7 +16,7 @@ use tokio::time::{Instant, advance};
 use crate::client::Client;
 use crate::config::{ClientOptions, UnlistedMembers};
 use crate::put::OnUnknownOutcome;
-use crate::tests::scripted::{Cluster, Life, Reply, answered, at, honest, status};
+use crate::tests::scripted::{Cluster, Life, Reply, at, honest, status, success_reply};
 
 /// Three nodes. Node 2 leads at first, and the client begins with node 1.
 struct Setting {
@@ -44,7 +44,7 @@ impl Setting {
                         let is_behind = node == 2 || node == 1 && is_cut_off.load(Ordering::Relaxed);
                         let leader = if is_behind { 2 } else { leader.load(Ordering::Relaxed) };
                         (status.groups[0].term, status.groups[0].leader) = (Term(leader), Some(NodeId(leader)));
-                        answered(1, OperationResult::Status(status))
+                        success_reply(1, OperationResult::Status(status))
                     }
                     _ => reply(writes).filter(|_| node == 2).unwrap_or_else(|| rest(request)),
                 }
@@ -89,7 +89,7 @@ impl Setting {
         for _ in 0..10 {
             yield_now().await;
         }
-        self.client.last_answer().unwrap().0.0
+        self.client.last_response().unwrap().0.0
     }
 
     fn writes_at(&self, node: u64) -> Vec<Request> {
@@ -193,8 +193,8 @@ async fn a_write_that_fails_at_the_leader_is_repeated_and_closes_the_route_for_a
 
 /// Answers the first ten writes at once, and later writes after five seconds.
 fn slow(writes: usize) -> Option<Reply> {
-    let answer = OperationResult::Put { outcomes: vec![PutOutcome::Created] };
-    (10 < writes).then_some(Reply::After(Duration::from_secs(5), Response::Answered { position: at(1), answer }))
+    let result = OperationResult::Put { outcomes: vec![PutOutcome::Created] };
+    (10 < writes).then_some(Reply::After(Duration::from_secs(5), Response::Success { position: at(1), result }))
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_protocol::client::{OperationResult, ChangeMembersOutcome, Operation, Request};
+use blockraft_protocol::client::{ChangeMembersOutcome, Operation, OperationResult, Request};
 use blockraft_types::{MembershipChange, NodeId};
 use tokio::task::yield_now;
 use tokio::time::advance;
@@ -10,13 +10,13 @@ use tokio::time::advance;
 use crate::client::Client;
 use crate::config::{ClientOptions, UnlistedMembers};
 use crate::put::PutError;
-use crate::tests::scripted::{Cluster, Life, Reply, answered, block, honest, scripts, status};
+use crate::tests::scripted::{Cluster, Life, Reply, block, honest, scripts, status, success_reply};
 
 /// A node that reports these members as of entry `commit`, and carries out every request.
 fn naming(commit: u64, members: &'static [u64]) -> impl FnMut(&Request) -> Reply + Send + 'static {
     let mut rest = honest(commit, &[]);
     move |request| match request.operation {
-        Operation::Status => answered(commit, status(commit, members)),
+        Operation::Status => success_reply(commit, status(commit, members)),
         _ => rest(request),
     }
 }
@@ -51,11 +51,12 @@ async fn a_client_goes_on_with_members_that_it_was_told_of() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_whose_answer_was_lost_is_none_that_was_there_before() {
+async fn a_change_whose_response_was_lost_is_none_that_was_there_before() {
     let change = || MembershipChange::Reconfigure { promote: [NodeId(4)].into(), remove: [NodeId(3)].into() };
     for (lost, expected) in [(true, ChangeMembersOutcome::Changed), (false, ChangeMembersOutcome::AlreadySo)] {
         let first = move |_: &Request| if lost { Reply::Lost } else { Reply::NotSent };
-        let second = |_: &Request| answered(7, OperationResult::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo });
+        let second =
+            |_: &Request| success_reply(7, OperationResult::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo });
         let nodes = Cluster::new(scripts([Box::new(first), Box::new(second)]));
         assert_eq!(nodes.client().change_members(change()).await.unwrap(), expected);
     }
@@ -79,7 +80,7 @@ async fn members_that_are_named_no_more_are_forgotten_and_an_old_word_undoes_not
     let client = nodes.client_of(&[1], ClientOptions::default());
     let told = |commit, members| {
         let OperationResult::Status(status) = status(commit, members) else { unreachable!() };
-        client.pool.roster.learn(&status);
+        client.pool.known_members.learn(&status);
         known(&client)
     };
     assert_eq!(told(10, &[1, 2, 3]), [1, 2, 3]);

@@ -2,23 +2,25 @@ use std::time::Duration;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Cid, HashCode};
-use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation, PutOutcome, Refusal, Request, RetryLaterReason};
-use blockraft_types::session::UNANSWERED_MAX;
+use blockraft_protocol::client::{
+    GiveUpReason, Operation, OperationResult, PutOutcome, Refusal, Request, RetryLaterReason,
+};
+use blockraft_types::session::PENDING_COMMANDS_MAX;
 use blockraft_types::{NodeId, RequestId};
 use tokio::time::{Instant, timeout};
 
 use crate::config::ClientOptions;
 use crate::delete::{DeleteError, DeleteOutcome};
 use crate::put::{OnUnknownOutcome, PutError};
-use crate::tests::scripted::{Cluster, Reply, answered, block, honest, refused, scripts};
+use crate::tests::scripted::{Cluster, Reply, block, honest, refused, scripts, success_reply};
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_or_unknown_or_senseless_answer_to_a_put_outside_of_the_session_is_unknown() {
+async fn a_lost_or_unknown_or_senseless_response_to_a_put_outside_of_the_session_is_unknown() {
     let doubtful: [fn() -> Reply; 4] = [
         || Reply::Lost,
         || refused(Refusal::OutcomeUnknown),
         || Reply::Garbage,
-        || answered(1, OperationResult::Put { outcomes: vec![PutOutcome::Created; 7] }),
+        || success_reply(1, OperationResult::Put { outcomes: vec![PutOutcome::Created; 7] }),
     ];
     for reply in doubtful {
         let nodes = Cluster::new(scripts([Box::new(move |_| reply()), Box::new(honest(1, &[]))]));
@@ -30,7 +32,7 @@ async fn a_lost_or_unknown_or_senseless_answer_to_a_put_outside_of_the_session_i
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_put_that_is_tried_again_stays_unknown_unless_a_later_attempt_is_answered() {
+async fn a_put_that_is_tried_again_stays_unknown_unless_a_later_attempt_gets_a_response() {
     let mut taken = 0;
     let once_lost = move |_: &Request| {
         taken += 1;
@@ -52,16 +54,16 @@ async fn a_put_that_is_tried_again_stays_unknown_unless_a_later_attempt_is_answe
 }
 
 /// The turn of the first block in each write that a node received.
-fn turns(nodes: &Cluster, node: u64) -> Vec<RequestId> {
-    let turn = |request: &Request| match request.operation {
-        Operation::PutInSession { turn, .. } | Operation::DeleteInSession { turn, .. } => turn,
+fn request_ids(nodes: &Cluster, node: u64) -> Vec<RequestId> {
+    let request_id = |request: &Request| match request.operation {
+        Operation::PutInSession { request_id, .. } | Operation::DeleteInSession { request_id, .. } => request_id,
         _ => panic!("only writes of the session are expected"),
     };
-    nodes.requests(node).iter().map(turn).collect()
+    nodes.requests(node).iter().map(request_id).collect()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_whose_answer_is_lost_or_unknown_or_senseless_is_asked_for_elsewhere_in_its_turn() {
+async fn a_write_whose_response_is_lost_or_unknown_or_senseless_is_asked_for_elsewhere_with_the_same_request_id() {
     let doubtful: [fn() -> Reply; 3] = [|| Reply::Lost, || refused(Refusal::OutcomeUnknown), || Reply::Garbage];
     for reply in doubtful {
         let nodes = Cluster::new(scripts([Box::new(move |_| reply()), Box::new(honest(1, &[]))]));
@@ -69,27 +71,28 @@ async fn a_write_whose_answer_is_lost_or_unknown_or_senseless_is_asked_for_elsew
         assert_eq!(client.put(block("hello")).await.unwrap(), PutOutcome::Created, "{:?}", reply());
         let deleted = client.delete(block("hello").multihash()).await.unwrap();
         assert_eq!(deleted, DeleteOutcome::Deleted, "{:?}", reply());
-        let [first, second] = [1, 2].map(|node| turns(&nodes, node));
+        let [first, second] = [1, 2].map(|node| request_ids(&nodes, node));
         assert_eq!(first.first(), second.first(), "{:?}: it is the same command", reply());
-        let numbers: Vec<_> = second.iter().map(|turn| (turn.sequence.0, turn.first_unanswered.0)).collect();
+        let numbers: Vec<_> =
+            second.iter().map(|request_id| (request_id.sequence.0, request_id.first_unanswered.0)).collect();
         assert_eq!(numbers, [(1, 1), (2, 2)], "{:?}", reply());
         assert_eq!(nodes.sessions(), 1);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_that_nobody_answers_stays_unknown() {
+async fn a_write_that_gets_no_response_stays_unknown() {
     let lost = |_: &Request| Reply::Lost;
     let nodes = Cluster::new([lost, lost]);
     let client = nodes.client();
     let deleted = client.delete(block("hello").multihash()).await;
     assert!(matches!(deleted, Err(DeleteError::Unknown { .. })), "{deleted:?}");
-    let sent = turns(&nodes, 1);
-    assert!(1 < sent.len() && sent.iter().all(|turn| turn == &sent[0]), "{sent:?}");
+    let sent = request_ids(&nodes, 1);
+    assert!(1 < sent.len() && sent.iter().all(|request_id| request_id == &sent[0]), "{sent:?}");
     let put = client.put(block("hello")).await;
     assert!(matches!(put, Err(PutError::Unknown { .. })), "{put:?}");
-    let given_up = turns(&nodes, 1).last().copied().unwrap();
-    assert_eq!((given_up.sequence.0, given_up.first_unanswered.0), (2, 2), "nobody asks for the delete any more");
+    let abandoned = request_ids(&nodes, 1).last().copied().unwrap();
+    assert_eq!((abandoned.sequence.0, abandoned.first_unanswered.0), (2, 2), "nobody asks for the delete any more");
 }
 
 fn expired() -> Reply {
@@ -99,7 +102,7 @@ fn expired() -> Reply {
 /// A node at which the first session has expired.
 fn forgetful(request: &Request) -> Reply {
     match &request.operation {
-        Operation::PutInSession { turn, .. } if turn.session.opened.0 == 1 => expired(),
+        Operation::PutInSession { request_id, .. } if request_id.session.opened.0 == 1 => expired(),
         _ => honest(1, &[])(request),
     }
 }
@@ -110,7 +113,8 @@ async fn a_write_that_finds_its_session_expired_is_done_in_a_new_one() {
     let client = nodes.client();
     assert_eq!(client.put(block("hello")).await.unwrap(), PutOutcome::Created);
     assert_eq!(client.put(block("world")).await.unwrap(), PutOutcome::Created);
-    let sent: Vec<_> = turns(&nodes, 1).iter().map(|turn| (turn.session.opened.0, turn.sequence.0)).collect();
+    let sent: Vec<_> =
+        request_ids(&nodes, 1).iter().map(|request_id| (request_id.session.opened.0, request_id.sequence.0)).collect();
     assert_eq!((sent, nodes.sessions()), (vec![(1, 1), (2, 1), (2, 2)], 2));
 }
 
@@ -123,19 +127,19 @@ async fn a_write_that_may_have_been_done_before_its_session_expired_is_unknown()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_that_is_dropped_is_given_up() {
+async fn a_write_that_is_dropped_is_abandoned() {
     let mut taken = 0;
     let first_hangs = move |request: &Request| {
         taken += 1;
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
-        if taken == 1 { Reply::After(Duration::from_secs(20), response) } else { Reply::Answer(response) }
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        if taken == 1 { Reply::After(Duration::from_secs(20), response) } else { Reply::Respond(response) }
     };
     let nodes = Cluster::new([first_hangs]);
     let client = nodes.client();
     let dropped = timeout(Duration::from_secs(1), client.put(block("hello"))).await;
     assert!(dropped.is_err());
     client.put(block("world")).await.unwrap();
-    assert_eq!(turns(&nodes, 1)[1].first_unanswered.0, 2);
+    assert_eq!(request_ids(&nodes, 1)[1].first_unanswered.0, 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -143,8 +147,8 @@ async fn writes_beyond_the_bound_of_a_session_wait_for_the_oldest_one() {
     let mut taken = 0;
     let first_is_slow = move |request: &Request| {
         taken += 1;
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
-        if taken == 1 { Reply::After(Duration::from_secs(20), response) } else { Reply::Answer(response) }
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        if taken == 1 { Reply::After(Duration::from_secs(20), response) } else { Reply::Respond(response) }
     };
     let nodes = Cluster::new([first_is_slow]);
     let options = ClientOptions { batches_max: 16, ..ClientOptions::default() };
@@ -155,8 +159,8 @@ async fn writes_beyond_the_bound_of_a_session_wait_for_the_oldest_one() {
     let outcomes = client.delete_many(&names).await;
     assert!(outcomes.into_iter().all(|outcome| outcome.is_ok()));
     assert!(Duration::from_secs(20) <= begun.elapsed());
-    for turn in turns(&nodes, 1) {
-        assert!(turn.sequence.since(turn.first_unanswered) < UNANSWERED_MAX, "{turn:?}");
+    for request_id in request_ids(&nodes, 1) {
+        assert!(request_id.sequence.since(request_id.first_unanswered) < PENDING_COMMANDS_MAX, "{request_id:?}");
     }
 }
 
@@ -219,7 +223,12 @@ async fn a_block_longer_than_any_format_is_refused_here() {
 
 #[tokio::test(start_paused = true)]
 async fn a_delete_of_what_a_pin_holds_is_an_error_by_that_name() {
-    let held = || answered(1, OperationResult::Delete { outcomes: vec![blockraft_protocol::client::DeleteOutcome::HeldByPin] });
+    let held = || {
+        success_reply(
+            1,
+            OperationResult::Delete { outcomes: vec![blockraft_protocol::client::DeleteOutcome::HeldByPin] },
+        )
+    };
     let nodes = Cluster::new(scripts([Box::new(move |request| match &request.operation {
         Operation::DeleteInSession { .. } => held(),
         _ => honest(1, &[])(request),

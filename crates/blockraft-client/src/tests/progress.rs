@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_files::BlockAccess;
-use blockraft_protocol::client::{OperationResult, Consistency, GetResult, Operation, PutOutcome, Refusal, Request, Response};
+use blockraft_protocol::client::{
+    Consistency, GetResult, Operation, OperationResult, PutOutcome, Refusal, Request, Response,
+};
 use tokio::time::Instant;
 
 use crate::access::ClientAccess;
@@ -30,8 +32,8 @@ async fn put(delivery: Option<Delivery>, replies: Vec<Reply>) -> Ended {
 }
 
 fn created_after(seconds: u64) -> Reply {
-    let answer = OperationResult::Put { outcomes: vec![PutOutcome::Created] };
-    Reply::After(Duration::from_secs(seconds), Response::Answered { position: at(1), answer })
+    let result = OperationResult::Put { outcomes: vec![PutOutcome::Created] };
+    Reply::After(Duration::from_secs(seconds), Response::Success { position: at(1), result })
 }
 
 #[tokio::test(start_paused = true)]
@@ -46,8 +48,8 @@ async fn a_put_goes_on_while_bytes_reach_the_peers_of_its_node() {
 #[tokio::test(start_paused = true)]
 async fn a_get_goes_on_only_while_its_node_reads_from_the_bucket() {
     let block = Block::hash(HashCode::Sha2_256, "cold");
-    let answer = OperationResult::Get { blocks: vec![GetResult::Present(block.bytes().clone())] };
-    let late = Reply::After(Duration::from_secs(200), Response::Answered { position: at(1), answer });
+    let result = OperationResult::Get { blocks: vec![GetResult::Present(block.bytes().clone())] };
+    let late = Reply::After(Duration::from_secs(200), Response::Success { position: at(1), result });
     let failing = Reply::After(Duration::from_secs(9), Response::Refused(Refusal::OutcomeUnknown));
     let stalling: Delivery = |second| Some(second.min(60) * 20_000);
     for (delivery, reply, seconds) in
@@ -70,7 +72,7 @@ async fn a_put_goes_on_only_while_its_node_waits_for_uploads() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unanswered_read_of_a_reference_is_no_change_with_an_unknown_outcome() {
+async fn a_reference_read_without_a_response_is_no_change_with_an_unknown_outcome() {
     let mut nodes = Cluster::new([|_: &Request| created_after(0)]);
     nodes.delivery = Some(|_| None);
     let read = nodes.client().reference("a", Consistency::Confirmed).await;
@@ -86,8 +88,9 @@ async fn announced_blocks_come_early_only_from_a_node_with_cold_reads() {
         let mut nodes = Cluster::new([move |request: &Request| {
             let Operation::Get { multihashes, .. } = &request.operation else { return created_after(0) };
             let asked = stored.iter().filter(|block| multihashes.contains(block.multihash()));
-            let answer = OperationResult::Get { blocks: asked.map(|block| GetResult::Present(block.bytes().clone())).collect() };
-            Reply::After(Duration::from_secs(2), Response::Answered { position: at(1), answer })
+            let result =
+                OperationResult::Get { blocks: asked.map(|block| GetResult::Present(block.bytes().clone())).collect() };
+            Reply::After(Duration::from_secs(2), Response::Success { position: at(1), result })
         }]);
         nodes.delivery = delivery;
         let access = ClientAccess { client: nodes.client(), consistency: Consistency::Confirmed }.reading_ahead();

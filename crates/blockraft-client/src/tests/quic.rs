@@ -2,7 +2,7 @@ use std::net::UdpSocket;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_protocol::client::{OperationResult, Consistency, Request, Response};
+use blockraft_protocol::client::{Consistency, OperationResult, Request, Response};
 use blockraft_transport::{PeerAddress, Transport};
 use blockraft_transport_quic::{
     AdmitAll, Authority, ClientListener, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject,
@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::client::{Client, ConnectError};
 use crate::config::{ClientConfig, MemberAddress};
 use crate::dial::{Dialer, QuicDialer};
-use crate::tests::scripted::{self, Life, Reply, answered, block, honest, status};
+use crate::tests::scripted::{self, Life, Reply, block, honest, status, success_reply};
 use crate::unavailable::MemberFailureKind;
 
 struct Cluster {
@@ -58,7 +58,8 @@ impl Cluster {
 
     fn config(&self, members: &[(u64, PeerAddress)]) -> ClientConfig {
         let subject = Subject::Client { cluster: self.id, name: "test".parse().unwrap() };
-        let member = |(node, address): &(u64, PeerAddress)| MemberAddress { node: NodeId(*node), address: address.clone() };
+        let member =
+            |(node, address): &(u64, PeerAddress)| MemberAddress { node: NodeId(*node), address: address.clone() };
         let members = members.iter().map(member).collect();
         let mut config = ClientConfig::new(self.id, members, self.authority.issue(&subject).unwrap());
         config.options.connect_time_max = WATCHDOG;
@@ -71,7 +72,7 @@ impl Cluster {
 async fn serve(listener: ClientListener, mut script: impl FnMut(&Request) -> Reply) {
     while let Some(request) = listener.accept().await {
         let asked = Request::decode_parts(request.header, request.body).unwrap();
-        let Reply::Answer(response): Reply = script(&asked) else { panic!("only answers are scripted here") };
+        let Reply::Respond(response): Reply = script(&asked) else { panic!("only answers are scripted here") };
         let response: Response = response;
         let (header, body) = response.encode().unwrap().into_parts();
         let _client_gone = request.responder.respond(header, body).await;
@@ -98,7 +99,7 @@ async fn a_closed_port_is_known_before_the_handshake_times_out() {
     let cluster = Cluster::new(1);
     let error = Client::connect(cluster.config(&[(1, cluster.nobody())])).await.unwrap_err();
     let ConnectError::Unreachable { source, .. } = error else { panic!("{error}") };
-    assert!(matches!(source.members[0].trouble, MemberFailureKind::NobodyListens), "{source}");
+    assert!(matches!(source.members[0].failure, MemberFailureKind::NobodyListens), "{source}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -112,7 +113,7 @@ async fn a_client_does_not_wait_for_a_closed_port() {
     assert_eq!(client.get(hello.multihash(), Consistency::Confirmed).await.unwrap(), Some(hello));
     cluster.becomes(2, Life::Killed);
     let error = cluster.client().reach(Duration::from_secs(5)).await.unwrap_err();
-    assert!(matches!(error.members[0].trouble, MemberFailureKind::NobodyListens), "{error}");
+    assert!(matches!(error.members[0].failure, MemberFailureKind::NobodyListens), "{error}");
     assert!(begun.elapsed() < Duration::from_secs(4), "took {:?}", begun.elapsed());
 }
 
@@ -123,8 +124,8 @@ async fn a_member_that_takes_no_more_handshakes_is_busy() {
     let (transport, _listener) = cluster.start_with(1, limits);
     let config = cluster.config(&[(1, transport.local_address().into())]);
     let dialer = QuicDialer { cluster: config.cluster, credentials: config.credentials };
-    let trouble = dialer.dial(&config.members[0]).await.unwrap_err();
-    assert!(matches!(trouble, MemberFailureKind::Busy), "{trouble}");
+    let failure = dialer.dial(&config.members[0]).await.unwrap_err();
+    assert!(matches!(failure, MemberFailureKind::Busy), "{failure}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -134,7 +135,7 @@ async fn a_busy_member_is_dialled_again_until_the_timeout() {
     let time_max = Duration::from_secs(5);
     let begun = Instant::now();
     let error = cluster.client().reach(time_max).await.unwrap_err();
-    assert!(matches!(error.members[0].trouble, MemberFailureKind::Busy), "{error}");
+    assert!(matches!(error.members[0].failure, MemberFailureKind::Busy), "{error}");
     assert!(time_max <= begun.elapsed(), "the client gave up after {:?}", begun.elapsed());
 
     let client = cluster.client();
@@ -151,7 +152,7 @@ async fn another_node_at_the_address_is_not_asked() {
     let (transport, _listener) = cluster.start(2);
     let error = Client::connect(cluster.config(&[(1, transport.local_address().into())])).await.unwrap_err();
     let ConnectError::Unreachable { source, .. } = error else { panic!("{error}") };
-    assert!(matches!(source.members[0].trouble, MemberFailureKind::OtherNode { found: NodeId(2) }), "{source}");
+    assert!(matches!(source.members[0].failure, MemberFailureKind::OtherNode { found: NodeId(2) }), "{source}");
 }
 
 #[tokio::test]
@@ -175,7 +176,7 @@ async fn a_member_that_moved_is_found_where_another_one_says_that_it_listens() {
     let names_it = move |_: &Request| {
         let OperationResult::Status(mut status) = status(7, &[1, 2]) else { unreachable!() };
         status.groups[0].members[0].address = Some(moved);
-        answered(7, OperationResult::Status(status))
+        success_reply(7, OperationResult::Status(status))
     };
     let serving = [tokio::spawn(serve(of_first, names_it)), tokio::spawn(serve(of_second, names_it))];
     let client =

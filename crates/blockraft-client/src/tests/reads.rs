@@ -1,17 +1,22 @@
 use blockraft_blocks::{Block, Cid, HashCode, Multihash};
-use blockraft_protocol::client::{OperationResult, Consistency, ListCursor, GetResult, ListedBlock, Operation, Request};
+use blockraft_protocol::client::{
+    Consistency, GetResult, ListCursor, ListedBlock, Operation, OperationResult, Request,
+};
 use bytes::Bytes;
 use futures::TryStreamExt;
 
 use crate::config::ClientOptions;
 use crate::get::GetError;
 use crate::list::ListError;
-use crate::tests::scripted::{Cluster, Reply, answered, at, block, honest, scripts};
+use crate::tests::scripted::{Cluster, Reply, at, block, honest, scripts, success_reply};
 use crate::unavailable::MemberFailureKind;
 
 fn lying(request: &Request) -> Reply {
     let Operation::Get { multihashes, .. } = &request.operation else { panic!("only gets are expected") };
-    answered(1, OperationResult::Get { blocks: vec![GetResult::Present(Bytes::from_static(b"wrong")); multihashes.len()] })
+    success_reply(
+        1,
+        OperationResult::Get { blocks: vec![GetResult::Present(Bytes::from_static(b"wrong")); multihashes.len()] },
+    )
 }
 
 #[tokio::test(start_paused = true)]
@@ -29,7 +34,7 @@ async fn when_every_node_lies_there_is_an_error_and_no_bytes() {
     let got = nodes.client().get(block("hello").multihash(), Consistency::Local).await;
     let Err(GetError::Unavailable(unavailable)) = got else { panic!("{got:?}") };
     assert!(!unavailable.is_unreachable());
-    assert!(unavailable.members.iter().all(|member| matches!(member.trouble, MemberFailureKind::WrongBytes)));
+    assert!(unavailable.members.iter().all(|member| matches!(member.failure, MemberFailureKind::WrongBytes)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -40,8 +45,9 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
     let mut all = honest(1, &blocks);
     let partly = move |request: &Request| {
         let reply = all(request);
-        let Reply::Answer(blockraft_protocol::client::Response::Answered {
-            answer: OperationResult::Get { mut blocks }, ..
+        let Reply::Respond(blockraft_protocol::client::Response::Success {
+            result: OperationResult::Get { mut blocks },
+            ..
         }) = reply
         else {
             panic!("only gets are expected")
@@ -51,7 +57,7 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
                 *found = GetResult::Unreadable;
             }
         }
-        answered(1, OperationResult::Get { blocks })
+        success_reply(1, OperationResult::Get { blocks })
     };
     let nodes = Cluster::new(scripts([Box::new(partly), Box::new(honest(1, &blocks))]));
     let got = nodes.client().get_many(&names, Consistency::Confirmed).await;
@@ -64,19 +70,20 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
 fn terse(blocks: &[Block]) -> impl FnMut(&Request) -> Reply + Send + 'static + use<> {
     let mut all = honest(1, blocks);
     move |request| {
-        let Reply::Answer(blockraft_protocol::client::Response::Answered {
-            answer: OperationResult::Get { mut blocks }, ..
+        let Reply::Respond(blockraft_protocol::client::Response::Success {
+            result: OperationResult::Get { mut blocks },
+            ..
         }) = all(request)
         else {
             panic!("only gets are expected")
         };
         blocks.iter_mut().skip(1).for_each(|found| *found = GetResult::LeftOut);
-        answered(1, OperationResult::Get { blocks })
+        success_reply(1, OperationResult::Get { blocks })
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_an_answer_left_out_is_asked_for_again() {
+async fn what_a_response_left_out_is_asked_for_again() {
     let blocks = ["a", "b", "c", "d"].map(block);
     let names = blocks.each_ref().map(|block| *block.multihash());
     let nodes = Cluster::new([terse(&blocks)]);
@@ -88,10 +95,10 @@ async fn what_an_answer_left_out_is_asked_for_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_leaves_out_everything_ends_in_time() {
+async fn a_response_that_leaves_out_everything_ends_in_time() {
     let empty = |request: &Request| {
         let Operation::Get { multihashes, .. } = &request.operation else { panic!("only gets are expected") };
-        answered(1, OperationResult::Get { blocks: vec![GetResult::LeftOut; multihashes.len()] })
+        success_reply(1, OperationResult::Get { blocks: vec![GetResult::LeftOut; multihashes.len()] })
     };
     let nodes = Cluster::new([empty]);
     let got = nodes.client().get(block("hello").multihash(), Consistency::Local).await;
@@ -100,7 +107,7 @@ async fn an_answer_that_leaves_out_everything_ends_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn identity_cids_are_answered_here() {
+async fn identity_cids_are_resolved_locally() {
     let nodes = Cluster::new([honest(1, &[])]);
     let client = nodes.client();
     let inline = Cid::from_bytes(&[0x01, 0x55, 0x00, 0x02, b'h', b'i']).unwrap();
@@ -138,7 +145,7 @@ async fn a_listing_goes_through_all_pages() {
 async fn a_listing_that_stands_still_is_no_endless_one() {
     let name = *block("hello").multihash();
     let next = Some(ListCursor { after: name, position: at(1) });
-    let nodes = Cluster::new([move |_: &_| answered(1, OperationResult::List { blocks: vec![], next })]);
+    let nodes = Cluster::new([move |_: &_| success_reply(1, OperationResult::List { blocks: vec![], next })]);
     let client = nodes.client();
     let listed: Result<Vec<_>, _> = client.list_all(Consistency::Confirmed).try_collect().await;
     assert!(matches!(listed, Err(ListError::Unavailable(_))), "{listed:?}");
@@ -150,12 +157,12 @@ async fn a_copy_that_can_not_be_read_is_told_although_silence_came_later() {
     let damaged = move |_: &Request| {
         asked += 1;
         match asked {
-            1 => answered(1, OperationResult::Get { blocks: vec![GetResult::Unreadable] }),
+            1 => success_reply(1, OperationResult::Get { blocks: vec![GetResult::Unreadable] }),
             _ => Reply::Lost,
         }
     };
     let name = *block("hello").multihash();
     let got = Cluster::new([damaged]).client().get(name, Consistency::Confirmed).await;
     let Err(GetError::Unavailable(unavailable)) = got else { panic!("{got:?}") };
-    assert!(matches!(unavailable.members[0].trouble, MemberFailureKind::Unreadable), "{unavailable}");
+    assert!(matches!(unavailable.members[0].failure, MemberFailureKind::Unreadable), "{unavailable}");
 }

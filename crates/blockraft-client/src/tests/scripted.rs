@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
-use blockraft_protocol::client::swarm::{SwarmResult, SwarmOperation};
+use blockraft_protocol::client::swarm::{SwarmOperation, SwarmResult};
 use blockraft_protocol::client::{
-    OperationResult, BucketResult, BucketOperation, BucketStatus, Connection, GetResult, GiveUpReason, DagRequest, GroupStatus,
-    InspectionRequest, InspectionResult, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome, PutProgress,
-    PutProgressRequest, Refusal, Request, Response,
+    BucketOperation, BucketResult, BucketStatus, Connection, DagRequest, GetResult, GiveUpReason, GroupStatus,
+    InspectionRequest, InspectionResult, MemberKind, MemberStatus, NodeStatus, Operation, OperationResult, PutOutcome,
+    PutProgress, PutProgressRequest, Refusal, Request, Response,
 };
 use blockraft_transport_quic::{ConnectError, RequestError};
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
 use crate::config::{ClientOptions, MemberAddress, UnlistedMembers};
-use crate::dial::{Dialer, MemberConnection, Liveness};
+use crate::dial::{Dialer, Liveness, MemberConnection};
 use crate::unavailable::MemberFailureKind;
 
 /// Whether a node lives.
@@ -50,7 +50,7 @@ pub(super) enum Life {
 }
 
 impl Life {
-    const fn answers(self) -> bool {
+    const fn responds(self) -> bool {
         matches!(
             self,
             Self::Up | Self::Distant(_) | Self::Drowned | Self::Crowded | Self::SlowName(_) | Self::RefusesHandshakes
@@ -61,7 +61,7 @@ impl Life {
 /// A node's reaction to a request.
 #[derive(Clone, Debug)]
 pub(super) enum Reply {
-    Answer(Response),
+    Respond(Response),
     After(Duration, Response),
     Lost,
     NotSent,
@@ -150,7 +150,8 @@ impl Cluster {
 
     /// A client with these nodes in its configuration.
     pub(super) fn client_of(&self, nodes: &[u64], options: ClientOptions) -> Client {
-        let member = |&node: &u64| MemberAddress { node: NodeId(node), address: format!("node-{node}:4001").parse().unwrap() };
+        let member =
+            |&node: &u64| MemberAddress { node: NodeId(node), address: format!("node-{node}:4001").parse().unwrap() };
         let members = nodes.iter().map(member).collect();
         Client::over(Arc::new(self.clone()), members, Some(NodeId(1)), options).unwrap()
     }
@@ -201,10 +202,10 @@ impl Dialer for Cluster {
         }
     }
 
-    async fn knock(&self, member: &MemberAddress, patience: Duration) -> Liveness {
+    async fn probe(&self, member: &MemberAddress, timeout: Duration) -> Liveness {
         match self.life(member.node) {
             Life::Up | Life::RefusesHandshakes => Liveness::Alive,
-            Life::Distant(trip) if trip <= patience => {
+            Life::Distant(trip) if trip <= timeout => {
                 sleep(trip).await;
                 Liveness::Alive
             }
@@ -215,7 +216,7 @@ impl Dialer for Cluster {
             | Life::Crowded
             | Life::SlowName(_)
             | Life::FailsAfter(_) => {
-                sleep(patience).await;
+                sleep(timeout).await;
                 Liveness::Silent
             }
         }
@@ -256,18 +257,18 @@ impl MemberConnection for Scripted {
         if let Some(script) = self.cluster.bucket
             && BucketOperation::decode_parts(header.clone(), body.clone()).is_ok()
         {
-            let (answer, seconds) = script(self.node);
+            let (result, seconds) = script(self.node);
             sleep(Duration::from_secs(seconds)).await;
-            return Ok(answer.encode().unwrap().into_parts());
+            return Ok(result.encode().unwrap().into_parts());
         }
         if let Some(script) = &self.cluster.swarm
             && let Ok(operation) = SwarmOperation::decode_parts(header.clone(), body.clone())
         {
-            if !self.cluster.life(self.node).answers() {
+            if !self.cluster.life(self.node).responds() {
                 std::future::pending::<()>().await;
             }
-            if let Some(answer) = script(self.node.0, operation) {
-                return Ok(answer.encode(Position::ZERO).unwrap().into_parts());
+            if let Some(result) = script(self.node.0, operation) {
+                return Ok(result.encode(Position::ZERO).unwrap().into_parts());
             }
         }
         if self.cluster.delivery.is_some() && DagRequest::decode_parts(header.clone(), body.clone()).is_ok() {
@@ -284,10 +285,10 @@ impl MemberConnection for Scripted {
         let reply = {
             let mut nodes = self.cluster.nodes.lock().unwrap();
             let node = nodes.get_mut(&self.node).unwrap();
-            if node.life.answers() && request.operation == Operation::OpenSession {
+            if node.life.responds() && request.operation == Operation::OpenSession {
                 let opened = LogIndex(self.cluster.sessions.fetch_add(1, Ordering::Relaxed) + 1);
-                Some(answered(1, OperationResult::SessionOpened { session: SessionId { opened, number: 0 } }))
-            } else if node.life.answers() {
+                Some(success_reply(1, OperationResult::SessionOpened { session: SessionId { opened, number: 0 } }))
+            } else if node.life.responds() {
                 node.requests.push(request.clone());
                 Some((node.script)(&request))
             } else {
@@ -297,7 +298,7 @@ impl MemberConnection for Scripted {
         let encoded = |response: Response| Ok(response.encode().unwrap().into_parts());
         match reply {
             None => std::future::pending().await,
-            Some(Reply::Answer(response)) => encoded(response),
+            Some(Reply::Respond(response)) => encoded(response),
             Some(Reply::After(pause, response)) => {
                 sleep(pause).await;
                 encoded(response)
@@ -348,22 +349,22 @@ pub(super) fn at(index: u64) -> Position {
     Position { term: Term(1), index: LogIndex(index) }
 }
 
-pub(super) fn answered(index: u64, answer: OperationResult) -> Reply {
-    Reply::Answer(Response::Answered { position: at(index), answer })
+pub(super) fn success_reply(index: u64, result: OperationResult) -> Reply {
+    Reply::Respond(Response::Success { position: at(index), result })
 }
 
 pub(super) fn refused(refusal: Refusal) -> Reply {
-    Reply::Answer(Response::Refused(refusal))
+    Reply::Respond(Response::Refused(refusal))
 }
 
 /// Creates every block, deletes every block, finds every block that `blocks` holds.
 pub(super) fn honest(index: u64, blocks: &[Block]) -> impl FnMut(&Request) -> Reply + Send + 'static + use<> {
     let blocks: BTreeMap<_, _> = blocks.iter().map(|block| (*block.multihash(), block.bytes().clone())).collect();
-    move |request| answered(index, answer(&request.operation, &blocks))
+    move |request| success_reply(index, result_of(&request.operation, &blocks))
 }
 
-fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, Bytes>) -> OperationResult {
-    use blockraft_protocol::client::{DeleteOutcome, ListedBlock, BlockPresence};
+fn result_of(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, Bytes>) -> OperationResult {
+    use blockraft_protocol::client::{BlockPresence, DeleteOutcome, ListedBlock};
     let find = |multihash| blocks.get(multihash).cloned();
     match operation {
         Operation::Put { blocks } | Operation::PutInSession { blocks, .. } => {
@@ -373,8 +374,9 @@ fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, 
             blocks: multihashes.iter().map(|name| find(name).map_or(GetResult::Absent, GetResult::Present)).collect(),
         },
         Operation::Stat { multihashes, .. } => {
-            let presence =
-                |name| find(name).map_or(BlockPresence::Absent, |bytes| BlockPresence::Present { length: bytes.len() as u32 });
+            let presence = |name| {
+                find(name).map_or(BlockPresence::Absent, |bytes| BlockPresence::Present { length: bytes.len() as u32 })
+            };
             OperationResult::Stat { presences: multihashes.iter().map(presence).collect() }
         }
         Operation::Delete { multihashes } | Operation::DeleteInSession { multihashes, .. } => {
@@ -389,10 +391,13 @@ fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, 
             };
             let page: Vec<_> = rest.by_ref().take((*limit).min(2) as usize).map(listed).collect();
             let next = rest.peek().and(page.last());
-            let next = next.map(|last| blockraft_protocol::client::ListCursor { after: last.multihash, position: at(1) });
+            let next =
+                next.map(|last| blockraft_protocol::client::ListCursor { after: last.multihash, position: at(1) });
             OperationResult::List { blocks: page, next }
         }
-        Operation::OpenSession => OperationResult::SessionOpened { session: SessionId { opened: LogIndex(1), number: 0 } },
+        Operation::OpenSession => {
+            OperationResult::SessionOpened { session: SessionId { opened: LogIndex(1), number: 0 } }
+        }
         Operation::Status => status(1, &[]),
         Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_) => {
             panic!("no script of these tests is asked for this")

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use blockraft_protocol::client::dag::PinId;
 use blockraft_protocol::client::swarm::{
-    FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation,
+    FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmFailureKind, SwarmOperation, SwarmResult,
 };
 use blockraft_protocol::client::{PinOptions, Request};
 use blockraft_types::{LogIndex, NodeId};
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::key_set::{KeySet, RecordTimes};
 use crate::swarm::SwarmError;
-use crate::tests::scripted::{self, Cluster, Life, answered, honest};
+use crate::tests::scripted::{self, Cluster, Life, honest, success_reply};
 
 const PIN: PinId = PinId { opened: LogIndex(7), number: 0 };
 
@@ -29,16 +29,16 @@ fn off() -> Option<SwarmResult> {
     Some(SwarmResult::failed(SwarmFailureKind::Off, "set swarm_fetch"))
 }
 
-async fn order(nodes: &Cluster) -> Result<PinId, SwarmError> {
-    nodes.client().pin_set().order_fetch(&"bafkqaaa".parse().unwrap(), &PinOptions::default(), &[]).await
+async fn request_fetch(nodes: &Cluster) -> Result<PinId, SwarmError> {
+    nodes.client().pin_set().request_fetch(&"bafkqaaa".parse().unwrap(), &PinOptions::default(), &[]).await
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_order_goes_to_the_member_that_fetches_also_if_that_is_far_away() {
+async fn a_fetch_request_goes_to_the_member_that_fetches_also_if_that_is_far_away() {
     let nodes = cluster(|node, _| [off(), off(), Some(SwarmResult::Ordered(PIN))][node as usize - 1].clone());
-    assert_eq!(order(&nodes).await.unwrap(), PIN);
+    assert_eq!(request_fetch(&nodes).await.unwrap(), PIN);
     nodes.becomes(3, Life::Distant(Duration::from_secs(1)));
-    assert_eq!(order(&nodes).await.unwrap(), PIN);
+    assert_eq!(request_fetch(&nodes).await.unwrap(), PIN);
 }
 
 #[tokio::test(start_paused = true)]
@@ -46,7 +46,7 @@ async fn without_a_member_that_fetches_each_reason_is_told_at_once() {
     let (nodes, begun) = (cluster(|_, _| off()), Instant::now());
     nodes.becomes(3, Life::Killed);
     let reasons = "node 1: set swarm_fetch; node 2: set swarm_fetch; node 3: nobody listens there";
-    assert_eq!(order(&nodes).await.unwrap_err().to_string(), format!("no member can do this ({reasons})"));
+    assert_eq!(request_fetch(&nodes).await.unwrap_err().to_string(), format!("no member can do this ({reasons})"));
     assert!(begun.elapsed() < Duration::from_secs(1));
 }
 
@@ -163,7 +163,7 @@ async fn a_new_key_reaches_an_absent_member_by_a_later_copy() {
 async fn a_new_member_gets_no_peer_key_and_no_key_that_was_removed_at_another_voter() {
     let (holders, held) =
         key_holders(&[(1, "self", 1), (1, "site", 7), (2, "site", 7), (2, "removed", 8), (2, "published", 9)]);
-    let voter = |_: &Request| answered(1, scripted::status(1, &[1, 2, 3]));
+    let voter = |_: &Request| success_reply(1, scripted::status(1, &[1, 2, 3]));
     let mut nodes = Cluster::new([voter, voter, voter]);
     nodes.swarm = holders.swarm.clone();
     let warnings = nodes.client().copy_keys_to(NodeId(3)).await;

@@ -21,8 +21,8 @@ fn slow(
 ) -> impl FnMut(&Request) -> Reply + Send + 'static {
     let mut times = times.into_iter();
     move |request| {
-        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
-        times.next().map_or(Reply::Answer(response.clone()), |time| Reply::After(time, response))
+        let Reply::Respond(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        times.next().map_or(Reply::Respond(response.clone()), |time| Reply::After(time, response))
     }
 }
 
@@ -80,14 +80,14 @@ async fn a_write_that_is_dropped_while_it_waits_is_never_sent() {
 
 /// Otherwise a block that was put, abandoned and deleted could reappear.
 #[tokio::test(start_paused = true)]
-async fn a_write_begins_behind_those_that_were_given_up_and_go_on_for_others() {
+async fn a_write_begins_behind_those_that_were_abandoned_and_go_on_for_others() {
     let nodes = Cluster::new([slow([Duration::ZERO, 5 * MS, 5 * MS, 3_000 * MS])]);
     let client = client(&nodes).await;
     let begun = Instant::now();
     let kept = join_all((0..3).map(|number| client.put(block(number))));
-    let given_up = timeout(100 * MS, client.put(block(3)));
+    let abandoned = timeout(100 * MS, client.put(block(3)));
     let deleting = async {
-        assert!(given_up.await.is_err());
+        assert!(abandoned.await.is_err());
         client.delete(*block(3).multihash()).await.unwrap();
         begun.elapsed()
     };
@@ -99,14 +99,14 @@ async fn a_write_begins_behind_those_that_were_given_up_and_go_on_for_others() {
 
 /// The same when the abandoned write had a request of its own, and an older write of another block is unanswered.
 #[tokio::test(start_paused = true)]
-async fn a_write_begins_behind_older_ones_if_its_block_was_given_up() {
+async fn a_write_begins_behind_older_ones_if_its_block_was_abandoned() {
     let nodes = Cluster::new([slow([Duration::ZERO, 3_000 * MS, 2_000 * MS])]);
     let client = client(&nodes).await;
     let begun = Instant::now();
     let long = client.put(Block::hash(HashCode::Sha2_256, vec![7; 100_000]));
-    let given_up = timeout(100 * MS, client.put(block(1)));
+    let abandoned = timeout(100 * MS, client.put(block(1)));
     let deleting = async {
-        assert!(given_up.await.is_err());
+        assert!(abandoned.await.is_err());
         client.put(block(2)).await.unwrap();
         let other = begun.elapsed();
         client.delete(*block(1).multihash()).await.unwrap();
@@ -201,7 +201,7 @@ fn a_runtime_ends_while_writes_wait() {
 #[tokio::test(start_paused = true)]
 async fn callers_of_a_shared_request_learn_that_nothing_was_written() {
     let refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
-    let nodes = Cluster::new([move |_: &Request| Reply::Answer(Response::Refused(refusal))]);
+    let nodes = Cluster::new([move |_: &Request| Reply::Respond(Response::Refused(refusal))]);
     let client = nodes.client();
     for outcome in join_all((0..5).map(|number| client.put(block(number)))).await {
         assert!(matches!(outcome, Err(PutError::Unavailable(_))), "{outcome:?}");
@@ -209,7 +209,7 @@ async fn callers_of_a_shared_request_learn_that_nothing_was_written() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_after_a_lack_of_room_the_last_attempt_waits_for_its_answer() {
+async fn only_after_a_lack_of_space_the_last_attempt_waits_for_its_response() {
     for (reason, is_refused) in [(RetryLaterReason::DiskFull, true), (RetryLaterReason::NoLeader, false)] {
         let refusal = Response::Refused(Refusal::RetryLater { reason });
         // The fourth answer comes after the deadline of 30 s.
@@ -228,7 +228,7 @@ async fn only_after_a_lack_of_room_the_last_attempt_waits_for_its_answer() {
 async fn writes_that_wait_until_their_deadline_do_not_call_the_cluster_unreachable() {
     let full = Response::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull });
     let nodes = Cluster::new([move |request: &Request| match request.operation {
-        Operation::PutInSession { .. } => Reply::Answer(full.clone()),
+        Operation::PutInSession { .. } => Reply::Respond(full.clone()),
         _ => honest(1, &[])(request),
     }]);
     let client = nodes.client();

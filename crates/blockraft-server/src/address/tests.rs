@@ -16,7 +16,7 @@ fn names_and_ip_addresses_are_taken_as_they_are() {
 }
 
 #[test]
-fn what_is_no_address_is_answered_with_what_to_type() {
+fn an_invalid_address_gets_a_hint_on_what_to_type() {
     let said = |text| parse(text).unwrap_err().to_string();
     for text in
         ["", "10.0.0.1", "node-1", "node-1:", "node-1:0", "node-1:65536", "node 1:4001", "[::1]", "http://a:4001"]

@@ -11,7 +11,7 @@ use crate::certificates::CaDirectory;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::init::form;
 
-fn whereabouts<const N: usize>(addresses: [(u64, &str); N]) -> MemberAddresses {
+fn member_addresses<const N: usize>(addresses: [(u64, &str); N]) -> MemberAddresses {
     addresses.into_iter().map(|(node, address)| (NodeId(node), parse(address).unwrap())).collect()
 }
 
@@ -30,7 +30,7 @@ fn listening(file: &NodeFile) -> Vec<String> {
 #[test]
 fn host_names_stand_beside_what_older_releases_read() {
     let (_parent, dir) = formed(["db-1:4001", "db-2:4002", "[::1]:4003"]);
-    let told = whereabouts([(1, "db-1:4001"), (2, "db-2:4002"), (3, "[::1]:4003")]);
+    let told = member_addresses([(1, "db-1:4001"), (2, "db-2:4002"), (3, "[::1]:4003")]);
     assert_eq!(read(&dir).unwrap(), told);
     let opened = DataDir::open(&dir).unwrap();
     assert_eq!(listening(&opened.identity), ["0.0.0.0:4001", "0.0.0.0:4002", "[::1]:4003"]);
@@ -43,10 +43,10 @@ fn host_names_stand_beside_what_older_releases_read() {
 fn members_that_moved_are_told_of_without_forgetting_the_others() {
     let (_parent, dir) = formed(["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"]);
     for _ in 0..2 {
-        tell(&dir, &whereabouts([(1, "10.1.0.1:1"), (2, "db-2:2")])).unwrap();
+        tell(&dir, &member_addresses([(1, "10.1.0.1:1"), (2, "db-2:2")])).unwrap();
     }
-    tell(&dir, &whereabouts([(1, "[::1]:7")])).unwrap();
-    assert_eq!(read(&dir).unwrap(), whereabouts([(1, "[::1]:7"), (2, "db-2:2")]));
+    tell(&dir, &member_addresses([(1, "[::1]:7")])).unwrap();
+    assert_eq!(read(&dir).unwrap(), member_addresses([(1, "[::1]:7"), (2, "db-2:2")]));
     assert_eq!(listening(&NodeFile::read(&dir).unwrap()), ["[::1]:7", "0.0.0.0:2", "10.0.0.3:1"]);
 }
 
@@ -60,11 +60,11 @@ fn what_the_cluster_knows_is_struck_out_and_the_last_line_takes_the_file_along()
     let left = |before: &Membership, now: &Membership| -> BTreeSet<u64> {
         strike_out(&dir, NodeId(1), before, now).unwrap().keys().map(|node| node.0).collect()
     };
-    let old = known(whereabouts([(1, "10.0.0.1:1"), (2, "10.0.0.2:1")]));
+    let old = known(member_addresses([(1, "10.0.0.1:1"), (2, "10.0.0.2:1")]));
     assert_eq!(left(&old, &old), [1, 2, 3].into(), "that was known when the directory was told");
-    let newer = known(whereabouts([(1, "10.9.0.1:1"), (2, "10.9.0.2:1")]));
+    let newer = known(member_addresses([(1, "10.9.0.1:1"), (2, "10.9.0.2:1")]));
     assert_eq!(left(&old, &newer), [1, 3].into(), "a newer word counts, except for where this node is itself");
-    assert_eq!(left(&old, &known(whereabouts([(1, "db-1:1")]))), [3].into());
+    assert_eq!(left(&old, &known(member_addresses([(1, "db-1:1")]))), [3].into());
     assert_eq!(left(&old, &Membership { removed_through: Some(NodeId(3)), ..Membership::default() }), BTreeSet::new());
     assert!(!dir.join("addresses.toml").exists());
 }

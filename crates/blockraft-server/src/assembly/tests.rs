@@ -12,13 +12,13 @@ use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{GroupId, Incarnation};
 
 use crate::data_dir::DataDir;
-use crate::init::{InitializedCluster, InitOptions, run};
-use crate::location::{LONE_ADDRESS, free_port};
+use crate::init::{InitOptions, InitializedCluster, run};
+use crate::location::{SINGLE_NODE_ADDRESS, free_port};
 use crate::tests::settle::{WATCHDOG, eventually};
 use crate::{ErrorKind, RaftConfig, Server};
 
 fn form(dir: &Path) -> InitializedCluster {
-    let anywhere = SocketAddr::new(LONE_ADDRESS.ip(), 0);
+    let anywhere = SocketAddr::new(SINGLE_NODE_ADDRESS.ip(), 0);
     let addresses = (0..3).map(|_| free_port(anywhere).expect("loopback has free ports")).collect();
     run(InitOptions { dir: dir.to_owned(), addresses }).expect("formed")
 }
@@ -54,27 +54,27 @@ fn wipe_and_reissue(cluster: &Path, formed: &InitializedCluster) {
     DataDir::format(&first.data_dir, &identity, &credentials, &[3; 64]).expect("formatted");
 }
 
-/// Checks that the two others serve requests, while `stranger` reaches no member.
-async fn gets_nowhere(stranger: &Node, others: [&Node; 2]) {
+/// Checks that the two others serve requests, while `outsider` reaches no member.
+async fn gets_nowhere(outsider: &Node, others: [&Node; 2]) {
     let block = Block::hash(HashCode::Blake3, vec![7; 50_000]);
     others[0].put(block.clone()).await.expect("two of three take a put");
     let read = others[1].get(*block.multihash(), Consistency::Linearizable).await.expect("two of three confirm");
     assert_eq!(read.value.as_ref(), Some(&block));
 
     let unwanted = Block::hash(HashCode::Blake3, vec![1; 10]);
-    let refused = stranger.put(unwanted.clone()).await.expect_err("no leader takes it");
+    let refused = outsider.put(unwanted.clone()).await.expect_err("no leader takes it");
     // The outcome is unknown if the timeout expires during an attempt, so the members confirm that it had no effect.
     let is_leaderless = matches!(refused, WriteError::NotProposed { reason: NotProposedReason::NoLeader, .. });
     assert!(is_leaderless || matches!(refused, WriteError::Unknown { .. }), "{refused:?}");
-    assert_eq!(stranger.current_leader(), None);
+    assert_eq!(outsider.current_leader(), None);
     let read = others[0].get(*unwanted.multihash(), Consistency::Linearizable).await.expect("two of three confirm");
     assert_eq!(read.value, None);
-    for (peer, node) in stranger.status().peers.iter().map(|peer| (peer, stranger)) {
+    for (peer, node) in outsider.status().peers.iter().map(|peer| (peer, outsider)) {
         assert_eq!(peer.connected, None, "{node:?} got through");
     }
-    let stranger = stranger.status().node();
+    let outsider = outsider.status().node();
     for other in others {
-        let connected = other.status().peers.iter().any(|peer| peer.node == stranger && peer.connected.is_some());
+        let connected = other.status().peers.iter().any(|peer| peer.node == outsider && peer.connected.is_some());
         assert!(!connected, "{other:?} let it in");
     }
 }
@@ -119,10 +119,10 @@ async fn a_node_of_another_cluster_at_a_members_address_is_refused() {
     // The same ids at the same addresses, under another authority.
     let addresses = ours.members.iter().map(|member| member.address).collect();
     let theirs = run(InitOptions { dir: parent.path().join("theirs"), addresses }).expect("formed");
-    let stranger = serve_outsider(&theirs.members[0].data_dir).await;
+    let outsider = serve_outsider(&theirs.members[0].data_dir).await;
     let (second, third) = (serve(&ours.members[1].data_dir).await, serve(&ours.members[2].data_dir).await);
-    gets_nowhere(&stranger.node, [&second.node, &third.node]).await;
-    for running in [stranger, second, third] {
+    gets_nowhere(&outsider.node, [&second.node, &third.node]).await;
+    for running in [outsider, second, third] {
         running.shutdown().await.expect("stopped");
     }
 }
@@ -186,17 +186,17 @@ async fn a_node_whose_write_ahead_log_was_cut_makes_that_good_and_its_vote_count
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lone_node_whose_write_ahead_log_was_cut_refuses_each_time_and_keeps_the_evidence() {
+async fn a_single_node_whose_write_ahead_log_was_cut_refuses_each_time_and_keeps_the_evidence() {
     let parent = tempfile::tempdir().expect("a temporary directory");
-    let anywhere = SocketAddr::new(LONE_ADDRESS.ip(), 0);
+    let anywhere = SocketAddr::new(SINGLE_NODE_ADDRESS.ip(), 0);
     let addresses = vec![free_port(anywhere).expect("loopback has free ports")];
     let formed = run(InitOptions { dir: parent.path().join("cluster"), addresses }).expect("formed");
     let data_dir = &formed.members[0].data_dir;
-    let lone = serve(data_dir).await;
+    let single_node = serve(data_dir).await;
     for seed in 0..40 {
-        lone.node.put(Block::hash(HashCode::Blake3, vec![seed; 300])).await.expect("put");
+        single_node.node.put(Block::hash(HashCode::Blake3, vec![seed; 300])).await.expect("put");
     }
-    lone.shutdown().await.expect("stopped");
+    single_node.shutdown().await.expect("stopped");
     cut_write_ahead_log(&data_dir.join("log"));
     let files = || -> Vec<(PathBuf, Vec<u8>)> {
         let files =

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{anyhow, ensure};
 use blockraft_catalog::settings_records::{KeyRecord, PART_BYTES, SETTINGS, StoredChunk, cid_of};
 use blockraft_catalog::{
-    BatchBuilder, BatchLimits, ClusterVersion, DagCommand, Label, ReferenceChange, RequestCommand, ReferenceTarget,
+    BatchBuilder, BatchLimits, ClusterVersion, DagCommand, Label, ReferenceChange, ReferenceTarget, RequestCommand,
 };
 use blockraft_log::Anchor;
 

@@ -1,6 +1,6 @@
 //! The cluster's record that its last backup left keys out: a reference with their number, which exists only then.
 
-use blockraft_catalog::{Reserved, ReferenceTarget};
+use blockraft_catalog::{ReferenceTarget, Reserved};
 use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
 
 use crate::backup::repository::BackupManifest;

@@ -8,18 +8,18 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
-use blockraft_catalog::{Catalog, ReferenceChange, Reserved, Table, ReferenceTarget};
+use blockraft_catalog::{Catalog, ReferenceChange, ReferenceTarget, Reserved, Table};
 use blockraft_client::SELF_KEY;
 use blockraft_log::Anchor;
 use blockraft_transport_quic::pki::files::write_secret;
 
 use crate::backup::repository::source::SwarmKey;
-use crate::data_dir::SWARM_FOLDER;
+use crate::data_dir::SWARM_DIR;
 use crate::expiry_pause::reference_entry;
 
 /// Writes the key files into a data directory that has none.
 pub(super) fn write_keys(data_dir: &Path, keys: &[SwarmKey]) -> Result<(), anyhow::Error> {
-    let swarm = data_dir.join(SWARM_FOLDER);
+    let swarm = data_dir.join(SWARM_DIR);
     let directory = swarm.join("keys");
     DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
     for (name, key) in by_file_name(keys) {

@@ -6,10 +6,12 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{BlockTotals, BackfillProgress, ColdChange, ColdCommand, Epoch, BlockOffsets, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{
+    BackfillProgress, BlockOffsets, BlockTotals, BucketTier, ColdChange, ColdCommand, CommandPosition, Epoch,
+};
 use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};
 use blockraft_node::BucketOpener;
-use blockraft_node_core::tiering::{ColdError, BucketPrefix, TakeoverWait, TieringHost, PackUploader, inherit};
+use blockraft_node_core::tiering::{BucketPrefix, ColdError, PackUploader, TakeoverWait, TieringHost, inherit};
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
 use futures::FutureExt;
@@ -32,8 +34,8 @@ pub struct BucketTakeover {
 impl BucketTakeover {
     /// The takeover of the folder with this name.
     #[must_use]
-    pub fn new(folder: impl Into<String>) -> Self {
-        Self { folder: folder.into(), wait: Duration::from_secs(45) }
+    pub fn new(prefix: impl Into<String>) -> Self {
+        Self { folder: prefix.into(), wait: Duration::from_secs(45) }
     }
 
     /// Lets the original cluster attach to this prefix of `bucket` again.
@@ -42,8 +44,8 @@ impl BucketTakeover {
     /// The bucket fails, or the new cluster is running, has adopted the prefix, or has writes whose loss isn't accepted.
     #[doc(hidden)]
     pub async fn undo(&self, opener: &dyn BucketOpener, bucket: &str, accepts_loss: bool) -> Result<(), anyhow::Error> {
-        let folder = BucketPrefix::new(opener.open(bucket).await?, self.folder.clone(), None);
-        Ok(folder.undo_takeover(self.hearing(), accepts_loss).await?)
+        let prefix = BucketPrefix::new(opener.open(bucket).await?, self.folder.clone(), None);
+        Ok(prefix.undo_takeover(self.hearing(), accepts_loss).await?)
     }
 
     fn hearing(&self) -> TakeoverWait {
@@ -62,15 +64,15 @@ impl NewBucket {
     pub(super) async fn open(
         opener: &dyn BucketOpener,
         address: &str,
-        patience: &OutageRetry,
+        retry: &OutageRetry,
     ) -> Result<Self, anyhow::Error> {
         let label = Label::new(address).context("the address of a bucket has at most 255 bytes")?;
         let store = opener.open(address).await?;
         ensure!(
-            !Repository::new(Arc::clone(&store)).is_cluster_folder().await?,
+            !Repository::new(Arc::clone(&store)).is_cluster_prefix().await?,
             "{address} is the folder of a cluster: name the bucket and the prefix without that folder"
         );
-        Ok(Self { store: patience.around(store), address: label })
+        Ok(Self { store: retry.around(store), address: label })
     }
 
     /// Copies the blocks into a folder of the cluster's own, whose address is returned. Packs of earlier attempts stay.
@@ -79,20 +81,20 @@ impl NewBucket {
         (dir, cluster): (&Path, ClusterId),
         catalog: RestoredCatalog,
         source: (&Repository, &BackupManifest),
-        on_lack: OnMissingBlocks,
+        on_missing: OnMissingBlocks,
     ) -> Result<(MissingBlocks, String), anyhow::Error> {
         let unfinished = UnfinishedRestore::open(dir, cluster, &self.store, |name| self.address_of(name)).await?;
-        let host = Arc::new(OfflineHost::new(catalog, unfinished.folder.clone(), Some(unfinished.journal()?)));
+        let host = Arc::new(OfflineHost::new(catalog, unfinished.prefix.clone(), Some(unfinished.journal()?)));
         let tier = self.attach(&host, unfinished.id).await.context("attaching the bucket")?;
         let address = self.address_of(&BucketPrefix::name(cluster, tier.id));
         let filling = async {
             inherit(&*host, &tier, CommandPosition::ZERO, &|key| unfinished.packs.contains(key)).await?;
-            let lack = pack_queue(host, tier, source, on_lack).await?;
-            unfinished.end(&self.store).await.map(|()| lack)
+            let missing = pack_queue(host, tier, source, on_missing).await?;
+            unfinished.end(&self.store).await.map(|()| missing)
         };
-        let lack =
+        let missing =
             filling.await.with_context(|| format!("uploading to {address} (a retry reuses the uploaded packs)"))?;
-        Ok((lack, address))
+        Ok((missing, address))
     }
 
     /// Takes the folder of the checkpoint, and returns its address. Only blocks without a usable index are copied.
@@ -101,16 +103,16 @@ impl NewBucket {
         (takeover, cluster): (&BucketTakeover, ClusterId),
         catalog: RestoredCatalog,
         (repository, backup): (&Repository, &BackupManifest),
-        on_lack: OnMissingBlocks,
+        on_missing: OnMissingBlocks,
     ) -> Result<(MissingBlocks, String), anyhow::Error> {
         let epoch = Epoch(rand::random());
         let holder = Label::new(format!("{cluster}-{:08x}", epoch.0))?;
-        let folder = BucketPrefix::new(Arc::clone(&self.store), takeover.folder.clone(), Some(&holder));
-        let offline = Arc::new(OfflineHost::new(catalog, folder.clone(), None));
+        let prefix = BucketPrefix::new(Arc::clone(&self.store), takeover.folder.clone(), Some(&holder));
+        let offline = Arc::new(OfflineHost::new(catalog, prefix.clone(), None));
         let tier = self.attach(&offline, rand::random()).await.context("attaching the bucket")?;
         offline.apply(RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into())?;
         let (host, address): (&dyn TieringHost, _) = (&*offline, self.address_of(&takeover.folder));
-        let taken = folder.take_over(&backup.id, epoch, takeover.hearing()).await;
+        let taken = prefix.take_over(&backup.id, epoch, takeover.hearing()).await;
         ensure!(
             !matches!(taken, Err(ColdError::Outdated)),
             "{address} lacks {}: if its cluster has just replaced that checkpoint, stop the cluster and repeat the restore",
@@ -120,18 +122,18 @@ impl NewBucket {
         let filling = async {
             host.change(&tier, change).await?;
             inherit(host, &tier, CommandPosition::end_of(backup.position.index), &|_| true).await?;
-            let lack = pack_queue(Arc::clone(&offline), tier, (repository, backup), on_lack).await?;
-            folder.check_marker().await?;
-            Ok::<_, anyhow::Error>(lack)
+            let missing = pack_queue(Arc::clone(&offline), tier, (repository, backup), on_missing).await?;
+            prefix.check_marker().await?;
+            Ok::<_, anyhow::Error>(missing)
         };
-        let lack = filling
+        let missing = filling
             .await
             .with_context(|| format!("taking over {address} (the original cluster can no longer use it)"))?;
-        Ok((lack, address))
+        Ok((missing, address))
     }
 
-    fn address_of(&self, folder: &str) -> String {
-        format!("{}/{folder}", self.address.as_str().trim_end_matches('/'))
+    fn address_of(&self, prefix: &str) -> String {
+        format!("{}/{prefix}", self.address.as_str().trim_end_matches('/'))
     }
 
     /// Does what an attachment does on a running cluster, except for the [`backfill`].
@@ -150,7 +152,7 @@ async fn pack_queue(
     host: Arc<OfflineHost>,
     tier: BucketTier,
     (repository, backup): (&Repository, &BackupManifest),
-    on_lack: OnMissingBlocks,
+    on_missing: OnMissingBlocks,
 ) -> Result<MissingBlocks, anyhow::Error> {
     backfill(&*host, &tier).await?;
     if host.rows().tier()?.value.is_some_and(|tier| tier.queued.blocks == 0) {
@@ -158,12 +160,12 @@ async fn pack_queue(
     }
     let packer = RestorePacker::new(Arc::<OfflineHost>::clone(&host), tier.clone());
     let packing = async {
-        let lack = repository.restore_blocks(backup, &packer, on_lack).await?;
+        let missing = repository.restore_blocks(backup, &packer, on_missing).await?;
         packer.finish().await?;
-        if QUEUED_LOSSES_MAX < lack.blocks {
+        if QUEUED_LOSSES_MAX < missing.blocks {
             record_as_damaged(&*host, &tier).await?;
         }
-        Ok(lack)
+        Ok(missing)
     };
     let packed = packing.await;
     packer.close().await;
@@ -181,10 +183,15 @@ async fn backfill(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyho
     loop {
         let page = rows.list(after, LIST_LIMIT_MAX)?.value;
         let names: Vec<_> = page.rows.iter().map(|(name, _)| *name).collect();
-        let places = rows.places(&names)?;
-        let names =
-            Names::new(names.into_iter().zip(places).filter_map(|(name, at)| at.is_none().then_some(name)).collect())?;
-        host.change(tier, ColdChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through))).await?;
+        let locations = rows.locations(&names)?;
+        let names = Names::new(
+            names.into_iter().zip(locations).filter_map(|(name, at)| at.is_none().then_some(name)).collect(),
+        )?;
+        host.change(
+            tier,
+            ColdChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through)),
+        )
+        .await?;
         after = page.next;
         if after.is_none() {
             return Ok(());

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
-use blockraft_catalog::tiering::{ColdChange, ColdCommand, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, ColdChange, ColdCommand, CommandPosition};
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, DagCommand, DagOutcome, Request, Table,
 };
-use blockraft_node_core::tiering::{ColdError, ColdPolicy, BucketPrefix, TieringHost, TieringCatalog, pack_key};
+use blockraft_node_core::tiering::{BucketPrefix, ColdError, ColdPolicy, TieringCatalog, TieringHost, pack_key};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
@@ -21,19 +21,19 @@ pub(super) type RestoredCatalog = Catalog<Arc<dyn Table>>;
 pub(super) struct OfflineHost {
     catalog: Mutex<RestoredCatalog>,
     rows: TieringCatalog,
-    folder: BucketPrefix,
+    prefix: BucketPrefix,
     /// Takes the key of each sealed pack.
     journal: Option<File>,
 }
 
 impl OfflineHost {
-    pub(super) fn new(catalog: RestoredCatalog, folder: BucketPrefix, journal: Option<File>) -> Self {
-        Self { rows: catalog.reader(), catalog: Mutex::new(catalog), folder, journal }
+    pub(super) fn new(catalog: RestoredCatalog, prefix: BucketPrefix, journal: Option<File>) -> Self {
+        Self { rows: catalog.reader(), catalog: Mutex::new(catalog), prefix, journal }
     }
 
     pub(super) fn apply(&self, command: AnyCommand) -> Result<Option<AnyOutcome>, anyhow::Error> {
         let mut batch = BatchBuilder::new(BatchLimits::default());
-        batch.push(Request { turn: None, command })?;
+        batch.push(Request { request_id: None, command })?;
         let (body, mut catalog) = (batch.finish(), self.catalog.lock());
         let state = catalog.state();
         let position = Position { index: state.position.index.next(), ..state.position };
@@ -75,13 +75,13 @@ impl TieringHost for OfflineHost {
             noted.map_err(|error| ColdError::Local(format!("noting a stored pack: {error}")))?;
         }
         match self.apply(DagCommand::Cold(command).into()) {
-            Ok(Some(AnyOutcome::Graph(DagOutcome::ColdDone { stamp }))) => Ok(Some(stamp)),
+            Ok(Some(AnyOutcome::Dag(DagOutcome::ColdDone { stamp }))) => Ok(Some(stamp)),
             Ok(_) => Ok(None),
             Err(error) => Err(ColdError::Local(format!("writing the catalog: {error:#}"))),
         }
     }
 
-    async fn folder(&self, _: &BucketTier) -> Result<BucketPrefix, ColdError> {
-        Ok(self.folder.clone())
+    async fn prefix(&self, _: &BucketTier) -> Result<BucketPrefix, ColdError> {
+        Ok(self.prefix.clone())
     }
 }

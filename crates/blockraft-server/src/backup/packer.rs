@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
 use blockraft_catalog::tiering::{BlockTotals, BucketTier};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node_core::tiering::{ColdError, TieringHost, PackUploader};
+use blockraft_node_core::tiering::{ColdError, PackUploader, TieringHost};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 

@@ -51,6 +51,7 @@
 //!
 //! In S3, a key with control characters, `//` or `..` under one of the backup's own prefixes makes a listing fail.
 
+mod bootstrap_id;
 mod bucket;
 mod catalog_chunks;
 mod clock;
@@ -59,7 +60,6 @@ mod dry_import;
 mod encryption;
 mod entries;
 mod error;
-mod bootstrap_id;
 mod histories;
 mod intact;
 mod inventory;
@@ -68,9 +68,9 @@ mod lock;
 mod named_blocks;
 mod omitted_keys;
 mod opened;
+mod outage_retry;
 mod pack_reader;
 mod pack_writer;
-mod outage_retry;
 mod points;
 mod prune;
 mod recheck;
@@ -82,11 +82,11 @@ mod verify;
 
 pub use blockraft_node_core::packs::manifest::BackupManifest;
 pub use blockraft_objects_age::EncryptionKey;
+pub use bootstrap_id::BOOTSTRAP_ID_REFERENCE;
 pub use create::CreatedBackup;
 pub use error::{BackupError, ErrorSource};
-pub use bootstrap_id::FORMATION_REFERENCE;
 pub use histories::HistoryForks;
-pub use intact::{NewestIntactState, IntactSearchOptions};
+pub use intact::{IntactSearchOptions, NewestIntactState};
 pub(crate) use lineage::ANCESTOR_REFERENCES;
 pub use opened::{Listing, Repository};
 pub use outage_retry::OutageRetry;

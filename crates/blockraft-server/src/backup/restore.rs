@@ -14,7 +14,7 @@ use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::dump::DumpImporter;
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{CatalogState, Label, OnRestore, ReferenceChange, Reserved, Table, ReferenceTarget};
+use blockraft_catalog::{CatalogState, Label, OnRestore, ReferenceChange, ReferenceTarget, Reserved, Table};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_files::StoreAccess;
 use blockraft_log::{Anchor, Batch, LogStore};
@@ -27,18 +27,20 @@ use futures::TryStreamExt;
 
 use crate::address::{ip_of, listening_for};
 use crate::backup::denylists;
-use crate::backup::new_bucket::{NewBucket, BucketTakeover};
+use crate::backup::new_bucket::{BucketTakeover, NewBucket};
 use crate::backup::offline_host::RestoredCatalog;
-use crate::backup::repository::{ANCESTOR_REFERENCES, BackupManifest, FORMATION_REFERENCE, MissingBlocks, OnMissingBlocks, Repository};
+use crate::backup::repository::{
+    ANCESTOR_REFERENCES, BOOTSTRAP_ID_REFERENCE, BackupManifest, MissingBlocks, OnMissingBlocks, Repository,
+};
 use crate::backup::{left_out_keys, names, unfinished};
 use crate::bucket::opener::DefaultOpener;
-use crate::data_dir::{DataDirError, NodeFile, SWARM_FOLDER, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
+use crate::data_dir::{DataDirError, NodeFile, SWARM_DIR, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
 use crate::durable_file;
 use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::expiry_pause;
 use crate::file_access::{check_owner, is_directory, is_present};
-use crate::init::{form_with, lone_data_dir};
-use crate::location::{LONE_ADDRESS, free_port};
+use crate::init::{form_with, single_node_data_dir};
+use crate::location::{SINGLE_NODE_ADDRESS, free_port};
 use crate::open_files::OpenFiles;
 
 /// The options of [`restore`].
@@ -53,7 +55,7 @@ pub struct RestoreOptions {
     /// since. With a swarm, it then publishes the original cluster's names, so that cluster must be stopped.
     pub with_keys: bool,
     /// What to do about blocks without a good copy. The node lists such blocks as damaged.
-    pub on_lack: OnMissingBlocks,
+    pub on_missing: OnMissingBlocks,
     /// The address of a bucket that the new cluster starts with. All blocks then go there, and none to the disk.
     pub bucket: Option<String>,
     /// Opens that bucket, as for [a server](crate::ServerBuilder::bucket_opener). By default, the keys come from
@@ -74,13 +76,13 @@ pub struct RestoreOutcome {
     /// The address of the new cluster's folder in its bucket.
     pub bucket_folder: Option<String>,
     /// The address of the folder that the attempt before has left in a bucket. The new cluster doesn't use it.
-    pub abandoned_folder: Option<String>,
+    pub abandoned_prefix: Option<String>,
     /// Whether the cluster setting `pin_expiry_paused` is on. A restore sets it if any pin expires, because the backup
     /// lacks later renewals.
     pub is_pin_expiry_paused: bool,
 }
 
-/// Forms a cluster of one node in `folder`, with new keys and the state of `backup`.
+/// Forms a cluster of one node in `directory`, with new keys and the state of `backup`.
 ///
 /// The folder must hold no files of a node, or else an unfinished restore, whose blocks and packs are then kept.
 /// Other files, such as settings, stay. The call blocks its thread at times.
@@ -91,10 +93,10 @@ pub struct RestoreOutcome {
 pub async fn restore(
     repository: &Repository,
     backup: &BackupManifest,
-    folder: &Path,
+    directory: &Path,
     options: &RestoreOptions,
 ) -> Result<RestoreOutcome, ServerError> {
-    restore_through(repository, backup, folder, options, &|table| Arc::new(table)).await
+    restore_through(repository, backup, directory, options, &|table| Arc::new(table)).await
 }
 
 /// Wraps the table of the new catalog, so that tests can count its work.
@@ -103,23 +105,23 @@ type WrapTable = dyn Fn(RocksTable) -> Arc<dyn Table> + Sync;
 pub(crate) async fn restore_through(
     repository: &Repository,
     backup: &BackupManifest,
-    folder: &Path,
+    directory: &Path,
     options: &RestoreOptions,
     wrap: &WrapTable,
 ) -> Result<RestoreOutcome, ServerError> {
-    let default_opener = DefaultOpener::new(&lone_data_dir(folder));
+    let default_opener = DefaultOpener::new(&single_node_data_dir(directory));
     let opener = options.bucket_opener.as_deref().unwrap_or(&default_opener);
     let restoring = async {
         denylists::check(&options.denylists).or_kind(ErrorKind::Configuration)?;
         check_options(backup, options).or_kind(ErrorKind::Configuration)?;
         let bucket = match &options.bucket {
             Some(address) => {
-                let opened = NewBucket::open(opener, address, repository.patience()).await;
+                let opened = NewBucket::open(opener, address, repository.outage_retry()).await;
                 Some(opened.context("opening the new cluster's bucket").or_kind(ErrorKind::Configuration)?)
             }
             None => None,
         };
-        write_node((repository, backup), folder, options, bucket, wrap).await.or_kind(ErrorKind::Storage)
+        write_node((repository, backup), directory, options, bucket, wrap).await.or_kind(ErrorKind::Storage)
     };
     let restored = restoring.await;
     default_opener.stop().await;
@@ -140,66 +142,66 @@ fn check_options(backup: &BackupManifest, options: &RestoreOptions) -> Result<()
 
 async fn write_node(
     (repository, backup): (&Repository, &BackupManifest),
-    folder: &Path,
+    directory: &Path,
     options: &RestoreOptions,
     bucket: Option<NewBucket>,
     wrap: &WrapTable,
 ) -> Result<RestoreOutcome, anyhow::Error> {
-    let dir = lone_data_dir(folder);
+    let dir = single_node_data_dir(directory);
     let keys = if options.with_keys { Some(repository.swarm_keys(backup).await?) } else { None };
-    let (identity, _lock) = begin(folder, options.address.clone())?;
+    let (identity, _lock) = begin(directory, options.address.clone())?;
     keys.map(|keys| names::write_keys(&dir, &keys)).transpose().context("writing the peer and IPNS keys")?;
-    let last_folder = unfinished::last_folder(&dir)?;
+    let last_prefix = unfinished::last_prefix(&dir)?;
     let catalog = write_catalog(repository, backup, &dir.join("catalog"), &identity, options, wrap).await?;
     let (rows, flusher) = (catalog.reader(), catalog.flusher());
-    let (source, on_lack) = ((repository, backup), options.on_lack);
-    let (lack, bucket_folder) = match bucket {
+    let (source, on_missing) = ((repository, backup), options.on_missing);
+    let (missing, bucket_prefix) = match bucket {
         Some(bucket) => {
-            let (lack, address) = match &options.takeover {
-                Some(takeover) => bucket.take_over((takeover, identity.cluster), catalog, source, on_lack).await?,
-                None => bucket.copy((&dir, identity.cluster), catalog, source, on_lack).await?,
+            let (missing, address) = match &options.takeover {
+                Some(takeover) => bucket.take_over((takeover, identity.cluster), catalog, source, on_missing).await?,
+                None => bucket.copy((&dir, identity.cluster), catalog, source, on_missing).await?,
             };
-            (lack, Some(address))
+            (missing, Some(address))
         }
-        None => (write_blocks(repository, backup, &dir.join("blocks"), on_lack).await?, None),
+        None => (write_blocks(repository, backup, &dir.join("blocks"), on_missing).await?, None),
     };
-    let abandoned_folder = last_folder.filter(|last| bucket_folder.as_ref() != Some(last));
+    let abandoned_prefix = last_prefix.filter(|last| bucket_prefix.as_ref() != Some(last));
     flusher.flush().context("writing the catalog")?;
     write_log(&dir.join("log"), rows.state()).context("creating the log")?;
     let is_pin_expiry_paused = rows.is_expiry_paused()?.value;
     unfinished::forget(&dir)?;
     rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
-    Ok(RestoreOutcome { lack, bucket_folder, abandoned_folder, is_pin_expiry_paused })
+    Ok(RestoreOutcome { lack: missing, bucket_folder: bucket_prefix, abandoned_prefix, is_pin_expiry_paused })
 }
 
 async fn write_blocks(
     repository: &Repository,
     backup: &BackupManifest,
     path: &Path,
-    on_lack: OnMissingBlocks,
+    on_missing: OnMissingBlocks,
 ) -> Result<MissingBlocks, anyhow::Error> {
     // The node's own settings decide about the reserve of the disk.
     let segments = SegmentOptions { reserve_bytes: 0, ..SegmentOptions::default() };
     let blocks = SegmentStore::open_existing_bounded(path, segments, OpenFiles::claim().store());
     let blocks: Arc<dyn BlockStore> = Arc::new(blocks.context("opening the block store")?);
-    let restored = repository.restore_blocks(backup, &StoreAccess(Arc::clone(&blocks)), on_lack).await;
+    let restored = repository.restore_blocks(backup, &StoreAccess(Arc::clone(&blocks)), on_missing).await;
     let closed = blocks.close().await;
-    let lack = restored?;
+    let missing = restored?;
     closed.context("closing the block store")?;
-    Ok(lack)
+    Ok(missing)
 }
 
 /// Forms the node, or finds the node of an unfinished restore. Returns the lock of a directory without log and catalog.
-fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File), anyhow::Error> {
-    let dir = lone_data_dir(folder);
-    check_owner(folder)?;
+fn begin(directory: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File), anyhow::Error> {
+    let dir = single_node_data_dir(directory);
+    check_owner(directory)?;
     if !is_present(&dir.join(UNFINISHED_RESTORE))? {
-        let address = address.clone().unwrap_or_else(|| LONE_ADDRESS.into());
+        let address = address.clone().unwrap_or_else(|| SINGLE_NODE_ADDRESS.into());
         let address = ip_of(&address).map(free_port).transpose()?.map_or(address, PeerAddress::from);
-        form_with(folder.to_owned(), &[address], mark)?;
+        form_with(directory.to_owned(), &[address], mark)?;
         rename(&dir, "node.toml", UNFINISHED_RESTORE)?;
     }
-    durable_file::remove(&folder.join(UNFORMED_RESTORE))?;
+    durable_file::remove(&directory.join(UNFORMED_RESTORE))?;
     let lock = File::options().write(true).open(dir.join("LOCK")).context("locking the folder")?;
     lock.try_lock().context("another restore is writing into the folder")?;
     let identity: NodeFile = toml::from_str(&fs::read_to_string(dir.join(UNFINISHED_RESTORE))?)?;
@@ -210,7 +212,7 @@ fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File)
         "the folder holds an unfinished restore for the address {formed}: use that address, or empty the \
          folder except for your own files"
     );
-    for store in ["log", "catalog", SWARM_FOLDER].map(|name| dir.join(name)) {
+    for store in ["log", "catalog", SWARM_DIR].map(|name| dir.join(name)) {
         if is_present(&store)? {
             fs::remove_dir_all(&store).with_context(|| format!("removing {}", store.display()))?;
         }
@@ -219,14 +221,14 @@ fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File)
 }
 
 /// Makes and marks the folder, or removes the half-formed node from a marked one.
-fn mark(folder: &Path) -> Result<(), DataDirError> {
-    let marker = folder.join(UNFORMED_RESTORE);
-    let failed = |source| DataDirError::Io { attempt: "preparing", path: folder.to_owned(), source };
+fn mark(directory: &Path) -> Result<(), DataDirError> {
+    let marker = directory.join(UNFORMED_RESTORE);
+    let failed = |source| DataDirError::Io { attempt: "preparing", path: directory.to_owned(), source };
     if !is_present(&marker).map_err(failed)? {
-        match make_new(folder) {
+        match make_new(directory) {
             // A directory with other files isn't ours alone, so it keeps its permissions.
-            Err(DataDirError::Exists { .. }) if is_directory(folder).map_err(failed)? => {
-                if let Some(path) = own_file(folder).map_err(failed)? {
+            Err(DataDirError::Exists { .. }) if is_directory(directory).map_err(failed)? => {
+                if let Some(path) = own_file(directory).map_err(failed)? {
                     return Err(DataDirError::Exists { path });
                 }
             }
@@ -234,15 +236,15 @@ fn mark(folder: &Path) -> Result<(), DataDirError> {
         }
     }
     let formed =
-        ["node-1", "client", "ca.pem", "ca.key", "cluster.toml", "addresses.toml"].map(|name| folder.join(name));
+        ["node-1", "client", "ca.pem", "ca.key", "cluster.toml", "addresses.toml"].map(|name| directory.join(name));
     let remove = |path: &Path| if is_directory(path)? { fs::remove_dir_all(path) } else { durable_file::remove(path) };
     let marked = File::create(marker).and_then(|_| formed.iter().try_for_each(|path| remove(path)));
     marked.map_err(failed)
 }
 
-/// An entry of `folder` with a name that a volume or a data directory uses.
-fn own_file(folder: &Path) -> io::Result<Option<PathBuf>> {
-    for entry in fs::read_dir(folder)? {
+/// An entry of `directory` with a name that a volume or a data directory uses.
+fn own_file(directory: &Path) -> io::Result<Option<PathBuf>> {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         // Some file systems ignore case, and there `mark` would remove a user's `Client` directory.
         let name = entry.file_name().to_string_lossy().to_ascii_lowercase();
@@ -320,7 +322,7 @@ fn change_reference(catalog: &mut RestoredCatalog, change: ReferenceChange) -> R
 
 /// Lets the new cluster's backups continue those of the original. Without a formation, there are none to continue.
 fn record_ancestor(catalog: &mut RestoredCatalog, backup: &BackupManifest) -> Result<(), anyhow::Error> {
-    if catalog.reader().reference(&Label::new(FORMATION_REFERENCE)?)?.value.is_none() {
+    if catalog.reader().reference(&Label::new(BOOTSTRAP_ID_REFERENCE)?)?.value.is_none() {
         return Ok(());
     }
     let name = Label::new(format!("{ANCESTOR_REFERENCES}{}", backup.cluster))?;

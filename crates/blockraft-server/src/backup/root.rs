@@ -13,12 +13,12 @@ use blockraft_files::dag::car::CarOptions;
 use blockraft_files::{
     BlockRecord, ExportError, ImportError, PinningImport, WriteProgress, Written, export, export_large, import,
 };
-use blockraft_node::ORDER_NOTE;
+use blockraft_node::PIN_REQUEST_NOTE;
 use blockraft_node::swarm::SHARED_PREFIX;
 use futures::TryStreamExt;
 use thiserror::Error;
 
-use crate::backup::repository::{BackupManifest, BackupError, Repository};
+use crate::backup::repository::{BackupError, BackupManifest, Repository};
 
 /// The restore of one root: [`plan`](Self::plan) finds the pins, and [`run`](Self::run) copies the blocks and pins them.
 ///
@@ -112,7 +112,7 @@ impl<'a> RootRestore<'a> {
         repository: &'a Repository,
         id: Option<&str>,
         root: Cid,
-        whose: OwnerFilter,
+        owner_filter: OwnerFilter,
     ) -> Result<Self, RootRestoreError> {
         let (backups, mut skipped) = if id.is_some() {
             (vec![repository.find(id).await?], Vec::new())
@@ -123,11 +123,11 @@ impl<'a> RootRestore<'a> {
         if backups.is_empty() && skipped.is_empty() {
             return Err(BackupError::Empty.into());
         }
-        let found = newest_pins(repository, &backups, (&root, &whose), &mut skipped).await?;
+        let found = newest_pins(repository, &backups, (&root, &owner_filter), &mut skipped).await?;
         // Only a move makes a version, and a failed move would remove a pin with such a name.
         let (versions, pins): (Vec<_>, Vec<_>) = found.iter().partition(|pin| pin.name.kept_reference().is_some());
         let pins = pins.into_iter().map(|pin| request_of(pin, &root)).collect();
-        let owner = if let OwnerFilter::Chosen(owner) = whose { owner } else { None };
+        let owner = if let OwnerFilter::Chosen(owner) = owner_filter { owner } else { None };
         let plan = Self { repository, root, pins, owner, publishes: false, was_pinned: !found.is_empty(), skipped };
         Ok(if plan.pins.is_empty() || !versions.is_empty() { plan.recursive() } else { plan })
     }
@@ -196,7 +196,7 @@ impl<'a> RootRestore<'a> {
         report: &mut (dyn FnMut(&RestoredPin, PinOutcome) + Send),
     ) -> Result<Written, RootRestoreError> {
         // A raw block has no links, so a direct pin gets its block alone.
-        let alone = Cid::v1(Codec::RAW, PinRoot::for_cid(&self.root).vertex().multihash);
+        let alone = Cid::v1(Codec::RAW, PinRoot::for_cid(&self.root).dag_node().multihash);
         let roots = vec![if self.is_direct() { alone } else { self.root.clone() }];
         let blocks = self.repository.blocks().await?;
         let (writer, reader) = tokio::io::duplex(PIPE_BYTES);
@@ -224,7 +224,7 @@ impl<'a> RootRestore<'a> {
     async fn pin(&self, client: &Client, report: PinReportCallback<'_>) -> Result<(), RootRestoreError> {
         let (mut refused, time) = (Vec::new(), client.cluster_time().await);
         for pin in &self.pins {
-            let mut pin = pin.clone().judged_at(time);
+            let mut pin = pin.clone().evaluated_at(time);
             if let Some(rest) = pin.options.name.strip_prefix(SHARED_PREFIX)
                 && !self.publishes
                 && pin.existing(client).await?.is_none()
@@ -269,7 +269,7 @@ impl RestoredPin {
     }
 
     /// Drops the expiry if it has passed at `time`.
-    fn judged_at(self, time: ClusterTime) -> Self {
+    fn evaluated_at(self, time: ClusterTime) -> Self {
         let expires = self.saved_expiry.filter(|expiry| time.expiry_after(Duration::ZERO) < *expiry);
         Self { expires, has_expired: expires != self.saved_expiry, ..self }
     }
@@ -287,7 +287,7 @@ impl RestoredPin {
 
     async fn existing(&self, client: &Client) -> Result<Option<PinRow>, DagError> {
         let root = PinRoot::for_cid(&self.root);
-        let root = if self.options.is_exact { root } else { PinRoot::any(root.vertex()) };
+        let root = if self.options.is_exact { root } else { PinRoot::any(root.dag_node()) };
         let is_same = |row: &PinRow| {
             (row.extent, &row.name) == (self.options.extent, &self.options.name)
                 && row.owner.as_deref() == self.owner.as_ref().map(Owner::as_str)
@@ -320,7 +320,7 @@ enum OwnerFilter {
 async fn newest_pins(
     repository: &Repository,
     backups: &[BackupManifest],
-    (root, whose): (&Cid, &OwnerFilter),
+    (root, owner_filter): (&Cid, &OwnerFilter),
     skipped: &mut Vec<BackupError>,
 ) -> Result<Vec<DumpedPin>, RootRestoreError> {
     let (mut newest, mut owners) = (Vec::new(), BTreeSet::new());
@@ -334,7 +334,7 @@ async fn newest_pins(
             pins => pins?,
         };
         owners.extend(pins.iter().map(|pin| pin.owner.clone()));
-        if let OwnerFilter::Chosen(owner) = whose {
+        if let OwnerFilter::Chosen(owner) = owner_filter {
             pins.retain(|pin| pin.owner == *owner);
             if !pins.is_empty() {
                 return Ok(pins);
@@ -343,18 +343,22 @@ async fn newest_pins(
             newest = pins;
         }
     }
-    match whose {
+    match owner_filter {
         OwnerFilter::TheOnly if 1 < owners.len() => Err(RootRestoreError::SeveralOwners(Vec::from_iter(owners))),
         OwnerFilter::Chosen(Some(owner)) => Err(RootRestoreError::NotPinnedBy(owner.clone())),
         OwnerFilter::TheOnly | OwnerFilter::Chosen(None) => Ok(newest),
     }
 }
 
-async fn pins_in(repository: &Repository, backup: &BackupManifest, root: &Cid) -> Result<Vec<DumpedPin>, RootRestoreError> {
-    let (mut pins, vertex) = (Vec::new(), PinRoot::for_cid(root).vertex());
+async fn pins_in(
+    repository: &Repository,
+    backup: &BackupManifest,
+    root: &Cid,
+) -> Result<Vec<DumpedPin>, RootRestoreError> {
+    let (mut pins, dag_node) = (Vec::new(), PinRoot::for_cid(root).dag_node());
     let mut pages = repository.catalog(backup);
     while let Some(page) = pages.try_next().await? {
-        pins.extend(page.pins()?.into_iter().filter(|pin| pin.root.vertex() == vertex));
+        pins.extend(page.pins()?.into_iter().filter(|pin| pin.root.dag_node() == dag_node));
     }
     Ok(pins)
 }
@@ -366,15 +370,15 @@ fn listed(owners: &[Option<Owner>]) -> String {
 
 fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {
     let extent = if pin.mode == PinMode::Direct { PinExtent::Direct } else { PinExtent::Recursive };
-    let meta = pin.notes.as_map().iter().filter(|(key, _)| key.as_str() != ORDER_NOTE);
+    let meta = pin.notes.as_map().iter().filter(|(key, _)| key.as_str() != PIN_REQUEST_NOTE);
     let mut options = PinOptions::new(extent).named(pin.name.as_str());
-    options.is_exact = pin.root != PinRoot::any(pin.root.vertex());
-    let root = if pin.root.is_stand_in() { asked.clone() } else { pin.root.cid() };
+    options.is_exact = pin.root != PinRoot::any(pin.root.dag_node());
+    let root = if pin.root.is_placeholder() { asked.clone() } else { pin.root.cid() };
     let options = meta.fold(options, |options, (key, value)| options.with_meta(key.as_str(), value.as_str()));
     let restored =
         RestoredPin { options, saved_expiry: pin.expires, ..RestoredPin::nameless(root, extent, pin.owner.clone()) };
     // A plan has no client. The run decides again, by the cluster's time.
-    restored.judged_at(ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap_or_default()))
+    restored.evaluated_at(ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap_or_default()))
 }
 
 /// As long as `public/`, so that every name still fits.

@@ -7,14 +7,14 @@ use blockraft_catalog::ReferenceTarget;
 use blockraft_catalog::dump::LAST_BACKUP;
 use blockraft_client::status::furthest;
 use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
-use blockraft_protocol::client::{DumpResult, DumpOperation};
+use blockraft_protocol::client::{DumpOperation, DumpResult};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
 use crate::backup::left_out_keys;
 use crate::backup::repository::source::SwarmKey;
-use crate::backup::repository::{BackupManifest, ErrorSource, FORMATION_REFERENCE, BackupSource, SourcePage};
+use crate::backup::repository::{BOOTSTRAP_ID_REFERENCE, BackupManifest, BackupSource, ErrorSource, SourcePage};
 
 /// A cluster as the [`BackupSource`] of backups.
 #[derive(Debug)]
@@ -56,7 +56,11 @@ impl ClusterSource {
     }
 
     /// Fills the gaps with the copies of any member. Tells whether all members have denied the other blocks.
-    async fn ask_each_member(&self, wanted: &[(Multihash, u32)], blocks: &mut [Option<Block>]) -> Result<bool, ErrorSource> {
+    async fn ask_each_member(
+        &self,
+        wanted: &[(Multihash, u32)],
+        blocks: &mut [Option<Block>],
+    ) -> Result<bool, ErrorSource> {
         let statuses = self.client.status_all().await;
         let group = furthest(&statuses).and_then(|status| status.groups.first());
         let Some(group) = group.filter(|group| group.leader.is_some()) else { return Ok(false) };
@@ -80,14 +84,15 @@ impl ClusterSource {
         Ok(true)
     }
 
-    /// Sets [`FORMATION_REFERENCE`] unless it exists.
-    async fn name_formation(&self) -> Result<(), DagError> {
-        if self.client.reference(FORMATION_REFERENCE, Consistency::Linearizable).await?.is_none() {
+    /// Sets [`BOOTSTRAP_ID_REFERENCE`] unless it exists.
+    async fn ensure_bootstrap_id(&self) -> Result<(), DagError> {
+        if self.client.reference(BOOTSTRAP_ID_REFERENCE, Consistency::Linearizable).await?.is_none() {
             let last = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;
             // Beyond all times, and exact in every reader of JSON.
-            let drawn = ReferenceTarget::of_record(&rand::random_range(1_u64 << 52..1 << 53)).ok().map(|target| target.0);
+            let drawn =
+                ReferenceTarget::of_record(&rand::random_range(1_u64 << 52..1 << 53)).ok().map(|target| target.0);
             let target = last.map(|reference| reference.current.target).or(drawn);
-            let change = ReferenceChange { name: FORMATION_REFERENCE.into(), expected: None, target };
+            let change = ReferenceChange { name: BOOTSTRAP_ID_REFERENCE.into(), expected: None, target };
             // Another backup may be first, and a cluster that takes no writes still needs its backup.
             let _seen_in_the_dump = self.client.change_reference(change).await;
         }
@@ -118,10 +123,10 @@ impl BackupSource for ClusterSource {
             self.node = None;
             let dump = std::mem::replace(&mut self.dump, rand::random());
             self.client.dump(&DumpOperation::Close { dump }).await?;
-            self.name_formation().await?;
+            self.ensure_bootstrap_id().await?;
         }
-        let (node, answer) = self.client.dump(&DumpOperation::Page { dump: self.dump, number }).await?;
-        Ok(match answer {
+        let (node, response) = self.client.dump(&DumpOperation::Page { dump: self.dump, number }).await?;
+        Ok(match response {
             _ if *self.node.get_or_insert(node) != node => SourcePage::Lost,
             DumpResult::Page(page) if page.is_empty() => SourcePage::End,
             DumpResult::Page(page) => SourcePage::Next(page),
@@ -131,8 +136,9 @@ impl BackupSource for ClusterSource {
 
     async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, ErrorSource> {
         let names: Vec<Multihash> = wanted.iter().map(|(name, _)| *name).collect();
-        let (_, answer) = self.client.dump(&DumpOperation::Blocks { dump: self.dump, blocks: wanted.clone() }).await?;
-        let DumpResult::Blocks(copies) = answer else { return Err("the node sent no blocks".into()) };
+        let (_, response) =
+            self.client.dump(&DumpOperation::Blocks { dump: self.dump, blocks: wanted.clone() }).await?;
+        let DumpResult::Blocks(copies) = response else { return Err("the node sent no blocks".into()) };
         let mut blocks = verified(&wanted, copies).await?;
         if blocks.iter().all(Option::is_some) || self.ask_each_member(&wanted, &mut blocks).await? {
             return Ok(blocks);

@@ -21,7 +21,7 @@ use crate::durable_file;
 pub(super) struct UnfinishedRestore {
     /// The attachment.
     pub(super) id: u64,
-    pub(super) folder: BucketPrefix,
+    pub(super) prefix: BucketPrefix,
     /// The keys of the packs that earlier attempts have read back.
     pub(super) packs: BTreeSet<String>,
     name: String,
@@ -41,23 +41,23 @@ impl UnfinishedRestore {
         store: &Arc<dyn ObjectStore>,
         address_of: impl Fn(&str) -> String,
     ) -> Result<Self, anyhow::Error> {
-        let (last, journal) = (last_folder(dir)?.unwrap_or_default(), dir.join(JOURNAL));
+        let (last, journal) = (last_prefix(dir)?.unwrap_or_default(), dir.join(JOURNAL));
         if let Some(id) = last.rsplit('-').next().and_then(|digits| u64::from_str_radix(digits, 16).ok()) {
             let name = BucketPrefix::name(cluster, id);
-            let folder = BucketPrefix::new(Arc::clone(store), name.clone(), None);
-            if address_of(&name) == last && folder.read(FLAG, 0..1).await?.is_some() {
+            let prefix = BucketPrefix::new(Arc::clone(store), name.clone(), None);
+            if address_of(&name) == last && prefix.read(FLAG, 0..1).await?.is_some() {
                 // A lost line only costs the upload of its pack.
                 let lines = fs::read(&journal).unwrap_or_default();
                 let packs = String::from_utf8_lossy(&lines).lines().map(str::to_owned).collect();
-                return Ok(Self { id, folder, packs, name, journal });
+                return Ok(Self { id, prefix, packs, name, journal });
             }
         }
         let id = rand::random();
         let name = BucketPrefix::name(cluster, id);
-        let folder = BucketPrefix::create(Arc::clone(store), name.clone()).await?;
+        let prefix = BucketPrefix::create(Arc::clone(store), name.clone()).await?;
         durable_file::replace_toml(&dir.join(NOTE), &RestoreNote { folder: address_of(&name) })?;
         store.put(&format!("{name}/{FLAG}"), Bytes::from_static(b"\n")).await?;
-        Ok(Self { id, folder, packs: BTreeSet::new(), name, journal })
+        Ok(Self { id, prefix, packs: BTreeSet::new(), name, journal })
     }
 
     /// The file that takes a line with the key of each pack that was read back.
@@ -68,13 +68,13 @@ impl UnfinishedRestore {
 
     /// Keeps all later attempts out of the folder.
     pub(super) async fn end(&self, store: &Arc<dyn ObjectStore>) -> Result<(), anyhow::Error> {
-        ensure!(self.folder.read(FLAG, 0..1).await?.is_some(), "a copy of this directory has completed the restore");
+        ensure!(self.prefix.read(FLAG, 0..1).await?.is_some(), "a copy of this directory has completed the restore");
         Ok(store.delete(&format!("{}/{FLAG}", self.name)).await?)
     }
 }
 
 /// The address of the folder that an interrupted restore into `dir` has left in a bucket.
-pub(super) fn last_folder(dir: &Path) -> Result<Option<String>, anyhow::Error> {
+pub(super) fn last_prefix(dir: &Path) -> Result<Option<String>, anyhow::Error> {
     let file = dir.join(NOTE);
     let attempt = || format!("reading {}", file.display());
     match fs::read_to_string(&file) {

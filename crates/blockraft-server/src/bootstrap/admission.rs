@@ -67,8 +67,8 @@ pub enum AdmitError {
 /// # Errors
 /// See [`AdmitError`].
 pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<AdmittedMember, AdmitError> {
-    let answer = ask(address, &config.credentials, config.cluster).await;
-    let (incarnation, address) = match answer.map_err(|error| AdmitError::NoNewcomer(error.into()))? {
+    let response = ask(address, &config.credentials, config.cluster).await;
+    let (incarnation, address) = match response.map_err(|error| AdmitError::NoNewcomer(error.into()))? {
         // The member's own spelling of its address is the one in the configuration.
         InquiryResponse::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
         InquiryResponse::Running(running) => (running.incarnation, None),
@@ -151,9 +151,9 @@ async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarna
 /// The configuration may be outdated. The leader then refuses its next id, unless that id is still free.
 async fn newest(client: &Client, config: &ClientConfig) -> Option<RunningMember> {
     let members = client.members();
-    let answers =
+    let responses =
         join_all(members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster))).await;
-    let running = answers.iter().flatten().filter_map(InquiryResponse::running);
+    let running = responses.iter().flatten().filter_map(InquiryResponse::running);
     running.filter(|running| running.is_committed).max_by_key(|running| running.index).cloned()
 }
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_peers::bootstrap::{BootstrapResponse, Bootstrap, BootstrapDecision};
+use blockraft_peers::bootstrap::{Bootstrap, BootstrapDecision, BootstrapResponse};
 use blockraft_types::{Incarnation, NodeId};
 
 use crate::address::listening_for;
-use crate::data_dir::{FORMAT, MemberEntry, NodeFile};
+use crate::address_file::MemberAddresses;
 use crate::bootstrap::inquiry::{InquiryResponse, RunningMember};
 use crate::bootstrap::plan::ClusterPlan;
-use crate::address_file::MemberAddresses;
+use crate::data_dir::{FORMAT, MemberEntry, NodeFile};
 
 /// The answers of the other members in one round, by name, or the reason for a missing answer.
 pub(crate) type InquiryRound = BTreeMap<String, Result<InquiryResponse, String>>;
@@ -30,15 +30,15 @@ pub(crate) enum BootstrapStep {
 pub(crate) struct BootstrapDecider<'a> {
     plan: &'a ClusterPlan,
     incarnation: Incarnation,
-    founding: Bootstrap<String>,
+    bootstrap: Bootstrap<String>,
     /// Why this member takes part in no bootstrap.
     pub(crate) veto: Option<String>,
 }
 
 impl<'a> BootstrapDecider<'a> {
     pub(crate) fn new(plan: &'a ClusterPlan, incarnation: Incarnation) -> Self {
-        let founding = Bootstrap::new(plan.name.clone(), incarnation, plan.members.keys().cloned().collect());
-        Self { plan, incarnation, founding, veto: None }
+        let bootstrap = Bootstrap::new(plan.name.clone(), incarnation, plan.members.keys().cloned().collect());
+        Self { plan, incarnation, bootstrap, veto: None }
     }
 
     /// Takes a round, which must have begun after the end of the previous round.
@@ -49,7 +49,7 @@ impl<'a> BootstrapDecider<'a> {
             None => self.incarnation_of(name, round).ok().map(BootstrapResponse::Empty),
         };
         let found = round.keys().filter_map(|name| Some((name.clone(), found(name)?))).collect();
-        match self.founding.decide(&found) {
+        match self.bootstrap.decide(&found) {
             BootstrapDecision::Join(name) => {
                 running(&name).and_then(|running| self.identity_in(running)).expect("that answer names this volume")
             }
@@ -57,11 +57,12 @@ impl<'a> BootstrapDecider<'a> {
                 let newest = round.keys().filter_map(running).max_by_key(|running| running.index);
                 BootstrapStep::AwaitAdmission(newest.expect("a member runs").clone())
             }
-            BootstrapDecision::Found(founders) if self.has_usual_size() && self.veto.is_none() => {
+            BootstrapDecision::Found(initial_members) if self.has_usual_size() && self.veto.is_none() => {
                 let addresses: MemberAddresses = (1..).map(NodeId).zip(self.plan.members.values().cloned()).collect();
-                let genesis = addresses.iter().zip(founders.into_values()).map(|((node, address), incarnation)| {
-                    MemberEntry { node: *node, incarnation, address: listening_for(address) }
-                });
+                let genesis =
+                    addresses.iter().zip(initial_members.into_values()).map(|((node, address), incarnation)| {
+                        MemberEntry { node: *node, incarnation, address: listening_for(address) }
+                    });
                 self.format(NodeId(1), genesis.collect(), addresses)
             }
             BootstrapDecision::Found(_) => BootstrapStep::AwaitMembers(self.obstacles(round, &[])),
@@ -71,17 +72,17 @@ impl<'a> BootstrapDecider<'a> {
 
     /// The identity that the first configuration, or a committed one, has for this volume.
     pub(crate) fn identity_in(&self, running: &RunningMember) -> Option<BootstrapStep> {
-        let founder =
+        let initial_member =
             running.genesis.iter().find(|member| member.incarnation == self.incarnation).map(|member| member.node);
-        let node = founder.or(running.member(self.incarnation).map(|member| member.node))?;
+        let node = initial_member.or(running.member(self.incarnation).map(|member| member.node))?;
         Some(self.format(node, running.genesis.clone(), running.addresses()))
     }
 
     fn format(&self, node: NodeId, mut members: Vec<MemberEntry>, mut addresses: MemberAddresses) -> BootstrapStep {
         let listen = listening_for(&self.plan.address);
         let mut joined = Some(listen);
-        if let Some(founder) = members.iter_mut().find(|member| member.node == node) {
-            (founder.address, joined) = (listen, None);
+        if let Some(initial_member) = members.iter_mut().find(|member| member.node == node) {
+            (initial_member.address, joined) = (listen, None);
         }
         addresses.insert(node, self.plan.address.clone());
         let (cluster, incarnation) = (self.plan.secret.cluster(), self.incarnation);
@@ -120,7 +121,7 @@ impl<'a> BootstrapDecider<'a> {
                 Err(format!("has another list of members ({})", listed.join(",")))
             }
             Some(Ok(InquiryResponse::Empty(empty))) => empty.veto.clone().map_or(Ok(empty.incarnation), Err),
-            Some(Err(trouble)) => Err(trouble.clone()),
+            Some(Err(problem)) => Err(problem.clone()),
             Some(Ok(InquiryResponse::Running(_))) | None => Err("is not known to be empty".to_owned()),
         }
     }

@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use anyhow::{Context, anyhow};
-use blockraft_node::{ActiveMembership, Node, MembershipStatus};
+use blockraft_node::{ActiveMembership, MembershipStatus, Node};
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::{ClientConnection, ConnectError, Credentials};
 use blockraft_types::{ClusterId, Incarnation, NodeId};
@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::data_dir::{DataDir, MemberEntry, hex};
-use crate::bootstrap::volume::MemberVolume;
 use crate::address_file::{self, MemberAddresses};
+use crate::bootstrap::volume::MemberVolume;
+use crate::data_dir::{DataDir, MemberEntry, hex};
 
 /// A member's answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,10 +109,10 @@ pub(crate) async fn ask(
         ConnectError::Handshake { .. } => anyhow!(error).context("no handshake; compare the secrets and the clocks"),
         _ => anyhow!(error),
     })?;
-    let answered = timeout(ANSWER_TIMEOUT, connection.request(Bytes::from_static(QUESTION), Bytes::new())).await;
+    let result = timeout(RESPONSE_TIMEOUT, connection.request(Bytes::from_static(QUESTION), Bytes::new())).await;
     connection.close().await;
-    let answered = answered.ok().with_context(|| format!("no answer from {address} in time"))?;
-    toml::from_slice(&answered?.0)
+    let result = result.ok().with_context(|| format!("no answer from {address} in time"))?;
+    toml::from_slice(&result?.0)
         .ok()
         .with_context(|| format!("the response from {address} is unreadable: is it a blockraft node?"))
 }
@@ -120,7 +120,7 @@ pub(crate) async fn ask(
 /// Answers for a running node, if the head of a request is the question.
 ///
 /// The function runs in the loop that accepts all native requests, so it reads no file.
-pub(crate) fn answerer(
+pub(crate) fn responder(
     directory: &DataDir,
     node: &Node,
     pending_addresses: watch::Receiver<MemberAddresses>,
@@ -132,7 +132,7 @@ pub(crate) fn answerer(
         if head != QUESTION {
             return None;
         }
-        let ActiveMembership { membership, standing, index, .. } = memberships.borrow().clone();
+        let ActiveMembership { membership, membership_status: status, index, .. } = memberships.borrow().clone();
         let addresses = address_file::of_members_with(pending_addresses.borrow().clone(), &file, &membership);
         let known = |(node, incarnation)| KnownMember {
             node,
@@ -143,7 +143,7 @@ pub(crate) fn answerer(
         let running = RunningMember {
             incarnation: file.incarnation,
             index: index.0,
-            is_committed: standing == MembershipStatus::Committed,
+            is_committed: status == MembershipStatus::Committed,
             next_id: membership.next_id(),
             genesis: file.members.clone(),
             members: membership.members().map(known).collect(),
@@ -156,4 +156,4 @@ pub(crate) fn answerer(
 /// The head of the request.
 pub(crate) const QUESTION: &[u8] = b"blockraft inquiry 1";
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);

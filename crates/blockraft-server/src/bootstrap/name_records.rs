@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use blockraft_catalog::{Reserved, ReferenceTarget};
+use blockraft_catalog::{ReferenceTarget, Reserved};
 use blockraft_client::Client;
 use blockraft_node::{Consistency, Node};
 use blockraft_protocol::health::NodeNames;

@@ -12,10 +12,10 @@ use blockraft_transport::PeerAddress;
 use blockraft_types::{Membership, NodeId};
 use futures::future::join_all;
 
-use crate::data_dir::NodeFile;
+use crate::address_file::{self, MemberAddresses};
 use crate::bootstrap::inquiry::{InquiryResponse, ask};
 use crate::bootstrap::volume::MemberVolume;
-use crate::address_file::{self, MemberAddresses};
+use crate::data_dir::NodeFile;
 
 /// The names in the members' lists, in lower case. Lists that differ can give a name several meanings.
 #[derive(Clone, Debug, Default)]
@@ -31,8 +31,8 @@ impl MemberNames {
     /// Asks the members of `config`. Those that don't answer, or have no list, add nothing.
     pub async fn ask(config: &ClientConfig) -> Self {
         let asking = config.members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster));
-        let answers = join_all(asking).await;
-        let running = || answers.iter().flatten().filter_map(InquiryResponse::running);
+        let responses = join_all(asking).await;
+        let running = || responses.iter().flatten().filter_map(InquiryResponse::running);
         let mut names = Self::default();
         let Some(newest) = running().max_by_key(|running| running.index) else { return names };
         for running in running() {

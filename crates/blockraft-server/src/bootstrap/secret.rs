@@ -73,8 +73,8 @@ impl ClusterSecret {
 
     /// The secret of an existing cluster.
     #[must_use]
-    pub fn of(folder: CaDirectory) -> Self {
-        Self { cluster: folder.birth.cluster, authority: Arc::new(folder.into_authority()) }
+    pub fn of(dir: CaDirectory) -> Self {
+        Self { cluster: dir.bootstrap_record.cluster, authority: Arc::new(dir.into_authority()) }
     }
 
     /// Reads the secret in a file. Any permissions are accepted, since container engines choose those of mounted files.

@@ -16,14 +16,14 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{debug, info};
 
-use crate::bucket::key_file::KEY_FILE;
-use crate::data_dir::{DataDir, DataDirError, NO_CONTENTS, NodeFile, SWARM_FOLDER, holds_only, make_new};
-use crate::file_access::{is_absent, is_present, with_owner};
+use crate::address_file::MemberAddresses;
 use crate::bootstrap::secret::ClusterSecret;
+use crate::bucket::key_file::KEY_FILE;
+use crate::data_dir::{DataDir, DataDirError, NO_CONTENTS, NodeFile, SWARM_DIR, holds_only, make_new};
+use crate::file_access::{is_absent, is_present, with_owner};
 use crate::init::{draw_reset_key, first_validity};
 use crate::location::{ON_VOLUME, SETTINGS};
-use crate::address_file::MemberAddresses;
-use crate::{durable_file, address_file};
+use crate::{address_file, durable_file};
 
 /// The unfinished data directory of a volume, locked until the value is dropped.
 #[derive(Debug)]
@@ -88,7 +88,7 @@ impl UnfinishedDataDir {
             let entry = entry?;
             match entry.path() {
                 kept if kept.ends_with(FILE) || PREPARED.iter().any(|name| kept.ends_with(name)) => {}
-                folder if entry.file_type()?.is_dir() => fs::remove_dir_all(folder)?,
+                dir if entry.file_type()?.is_dir() => fs::remove_dir_all(dir)?,
                 file => fs::remove_file(file)?,
             }
         }
@@ -136,7 +136,7 @@ pub(crate) async fn become_voter(node: Node, id: NodeId, data_dir: PathBuf) {
 }
 
 /// What an operator may put into the data directory before the first start: a peer key to keep, and settings.
-const PREPARED: [&str; 3] = [SWARM_FOLDER, KEY_FILE, SETTINGS];
+const PREPARED: [&str; 3] = [SWARM_DIR, KEY_FILE, SETTINGS];
 
 const FILE: &str = "newcomer";
 const FIRST_LINE: &str = "# blockraft newcomer 1\n";

@@ -10,9 +10,9 @@ use anyhow::Context;
 use blockraft_transport_quic::{QuicLimits, QuicTransport, Refusal};
 use tokio::time::{Instant, sleep};
 
+use crate::bootstrap::plan::ClusterPlan;
 use crate::durable_file;
 use crate::file_access::is_present;
-use crate::bootstrap::plan::ClusterPlan;
 
 /// Why this member must not take part in a bootstrap, with advice. `unfinished` is its unfinished data directory.
 pub(crate) fn find(unfinished: &Path, plan: &ClusterPlan) -> Result<Option<String>, anyhow::Error> {

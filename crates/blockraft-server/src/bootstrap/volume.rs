@@ -21,17 +21,19 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use crate::address_file::MemberAddresses;
+use crate::bootstrap::plan::ClusterPlan;
+use crate::bootstrap::secret::ClusterSecret;
 use crate::bootstrap_record::BootstrapRecord;
-use crate::certificates::{ADMIN_FOLDER, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, CaDirectory, BIRTH, leads_back};
+use crate::certificates::{
+    ADMIN_DIR, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, BOOTSTRAP_RECORD_FILE, CaDirectory, leads_back,
+};
 use crate::data_dir::{DataDir, FORMAT, NodeFile, read_credentials};
 use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::file_access::{is_present, with_owner};
-use crate::bootstrap::plan::ClusterPlan;
-use crate::bootstrap::secret::ClusterSecret;
 use crate::location::{self, ON_VOLUME};
 use crate::shown_certificate::{INVALID_CHECK_INTERVAL, RENEWAL_DAYS, is_from_the_future};
-use crate::address_file::MemberAddresses;
-use crate::{durable_file, address_file};
+use crate::{address_file, durable_file};
 
 /// The folder of a member.
 #[derive(Clone, Debug)]
@@ -108,7 +110,7 @@ impl MemberVolume {
             CaDirectory::open(&self.0)?.renew_node(directory.path())?;
             directory.credentials = read_credentials(directory.path())?;
         }
-        let mut addresses = match ClientConfig::load(&self.0.join(ADMIN_FOLDER)) {
+        let mut addresses = match ClientConfig::load(&self.0.join(ADMIN_DIR)) {
             Ok(client) if client.cluster == file.cluster => {
                 client.members.into_iter().map(|member| (member.node, member.address)).collect()
             }
@@ -138,17 +140,17 @@ impl MemberVolume {
 
     /// Writes the authority of `secret` unless the volume has a later one, and returns the volume's authority.
     fn take_authority(&self, file: &NodeFile, secret: &ClusterSecret) -> Result<ClusterSecret, anyhow::Error> {
-        let birth = BootstrapRecord { format: FORMAT, cluster: file.cluster, members: file.members.clone() };
+        let bootstrap_record = BootstrapRecord { format: FORMAT, cluster: file.cluster, members: file.members.clone() };
         // Missing or damaged files are replaced below. Unreadable ones may hold a later CA than the secret.
-        for path in [BIRTH, AUTHORITY_CERTIFICATE, AUTHORITY_KEY].map(|name| self.0.join(name)) {
+        for path in [BOOTSTRAP_RECORD_FILE, AUTHORITY_CERTIFICATE, AUTHORITY_KEY].map(|name| self.0.join(name)) {
             if is_present(&path)? {
                 let read = fs::read(&path).map_err(|error| with_owner(&path, error));
                 read.with_context(|| format!("reading {}", path.display()))?;
             }
         }
-        let kept = CaDirectory::open(&self.0).ok().filter(|kept| kept.birth.cluster == file.cluster);
-        if kept.as_ref().is_none_or(|kept| kept.birth != birth) {
-            durable_file::replace_toml(&self.0.join(BIRTH), &birth)?;
+        let kept = CaDirectory::open(&self.0).ok().filter(|kept| kept.bootstrap_record.cluster == file.cluster);
+        if kept.as_ref().is_none_or(|kept| kept.bootstrap_record != bootstrap_record) {
+            durable_file::replace_toml(&self.0.join(BOOTSTRAP_RECORD_FILE), &bootstrap_record)?;
         }
         let offered = secret.authority.certificate_pem();
         if let Some(kept) = kept.map(ClusterSecret::of) {
@@ -179,7 +181,7 @@ impl MemberVolume {
     }
 
     fn write_client(&self, secret: &ClusterSecret, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
-        let path = self.0.join(ADMIN_FOLDER);
+        let path = self.0.join(ADMIN_DIR);
         if is_present(&path)? {
             let is_ours = ClientConfig::load(&path)?.cluster == secret.cluster();
             ensure!(is_ours, "{} belongs to another cluster: remove the folder, and restart", path.display());
@@ -195,7 +197,7 @@ impl MemberVolume {
     }
 
     fn save_members(&self, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
-        let path = self.0.join(ADMIN_FOLDER);
+        let path = self.0.join(ADMIN_DIR);
         let (client, members) = (ClientConfig::load(&path)?, members(addresses));
         if client.members != members {
             client.save_members(&path, &members)?;
@@ -204,11 +206,11 @@ impl MemberVolume {
     }
 
     fn renew_client_if_due(&self) -> Result<(), anyhow::Error> {
-        let (path, folder) = (self.0.join(ADMIN_FOLDER), CaDirectory::open(&self.0)?);
+        let (path, volume_dir) = (self.0.join(ADMIN_DIR), CaDirectory::open(&self.0)?);
         let held = ClientConfig::load(&path)?.credentials;
         let is_due = held.validity()?.days_left() < RENEWAL_DAYS || is_from_the_future(&held);
-        if is_due || held.authority_pem != folder.authority().certificate_pem() {
-            folder.renew_client(&path)?;
+        if is_due || held.authority_pem != volume_dir.authority().certificate_pem() {
+            volume_dir.renew_client(&path)?;
         }
         Ok(())
     }
@@ -217,7 +219,7 @@ impl MemberVolume {
     async fn until_client_is_from_the_future(&self) {
         loop {
             sleep(INVALID_CHECK_INTERVAL).await;
-            let path = self.0.join(ADMIN_FOLDER);
+            let path = self.0.join(ADMIN_DIR);
             let check = move || ClientConfig::load(&path).is_ok_and(|client| is_from_the_future(&client.credentials));
             if matches!(spawn_blocking(check).await, Ok(true)) {
                 return;
@@ -275,9 +277,13 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
          `blockraft secret --ca DIR` prints from a folder with ca.key, such as a restored volume"
     );
     // The folder of a restored or lone node is a volume too. No other folder may get the authority's key.
-    let is_own = |folder: &Path| last.is_some() || BootstrapRecord::read(folder).is_ok_and(|birth| birth.cluster == found);
+    let is_own = |volume_dir: &Path| {
+        last.is_some()
+            || BootstrapRecord::read(volume_dir).is_ok_and(|bootstrap_record| bootstrap_record.cluster == found)
+    };
     ensure!(
-        directory.ends_with(ON_VOLUME) || (location::is_lone(directory) && directory.parent().is_some_and(is_own)),
+        directory.ends_with(ON_VOLUME)
+            || (location::is_single_node(directory) && directory.parent().is_some_and(is_own)),
         "{path} was not made with a secret: start without one, or move the directory to `{ON_VOLUME}` in a folder of its own"
     );
     if let Some(PlanFile { name, .. }) = last {
@@ -318,9 +324,9 @@ mod tests {
         let client = init::run(InitOptions { dir: dir.clone(), addresses }).unwrap().client_dir;
         let held = || ClientConfig::load(&client).unwrap().credentials;
         let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
-        let (folder, validity) =
+        let (volume_dir, validity) =
             (CaDirectory::open(&dir).unwrap(), Validity { from: in_days(2_200), until: in_days(4_000) });
-        let early = folder.authority().issue_for(&held().subject().unwrap(), validity).unwrap();
+        let early = volume_dir.authority().issue_for(&held().subject().unwrap(), validity).unwrap();
         fs::write(client.join("client.pem"), &early.certificate_pem).unwrap();
         fs::write(client.join("client.key"), &early.key_pem).unwrap();
         assert!(held().check_time().is_err());

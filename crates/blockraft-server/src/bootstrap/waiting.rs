@@ -20,18 +20,18 @@ use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use crate::address::{NO_PEERS, listening_for};
-use crate::certificates::ADMIN_FOLDER;
-use crate::data_dir::NodeFile;
-use crate::error::{ErrorKind, OrKind, ServerError, blocking};
-use crate::bootstrap::decision::{BootstrapDecider, InquiryRound, BootstrapStep};
-use crate::bootstrap::inquiry::{self, InquiryResponse, EmptyMember, QUESTION, RunningMember};
-use crate::bootstrap::unfinished_data_dir::UnfinishedDataDir;
+use crate::address_file::MemberAddresses;
+use crate::bootstrap::decision::{BootstrapDecider, BootstrapStep, InquiryRound};
+use crate::bootstrap::inquiry::{self, EmptyMember, InquiryResponse, QUESTION, RunningMember};
 use crate::bootstrap::plan::ClusterPlan;
+use crate::bootstrap::unfinished_data_dir::UnfinishedDataDir;
 use crate::bootstrap::vetoes;
 use crate::bootstrap::volume::MemberVolume;
+use crate::certificates::ADMIN_DIR;
+use crate::data_dir::NodeFile;
+use crate::error::{ErrorKind, OrKind, ServerError, blocking};
 use crate::init::draw_reset_key;
 use crate::settings::Settings;
-use crate::address_file::MemberAddresses;
 
 /// Waits for an identity, formats the data directory on the volume `dir`, and returns the directory's path.
 pub(crate) async fn until_formatted(
@@ -47,17 +47,19 @@ pub(crate) async fn until_formatted(
         let veto = blocking(move || vetoes::find(&path, &own_plan).or_kind(ErrorKind::Storage)).await?;
         let mut decider = BootstrapDecider::new(plan, incarnation);
         decider.veto.clone_from(&veto);
-        let own = InquiryResponse::Empty(EmptyMember { name: plan.name.clone(), incarnation, listed: plan.listed(), veto });
+        let own =
+            InquiryResponse::Empty(EmptyMember { name: plan.name.clone(), incarnation, listed: plan.listed(), veto });
         let (endpoint, questions) = listen(plan, NodeId(0), incarnation, settings).or_kind(ErrorKind::Network)?;
         info!(name = plan.name, address = %endpoint.local_address(), "started_on_empty_volume");
         let deciding = ask_until_decided(&volume, plan, decider);
-        let AssignedIdentity { file, addresses, is_bootstrap } = answer_during(&endpoint, questions, &own, deciding).await??;
+        let AssignedIdentity { file, addresses, is_bootstrap } =
+            respond_during(&endpoint, questions, &own, deciding).await??;
         if !is_bootstrap {
             break (file, addresses);
         }
         let (endpoint, questions) = listen(plan, file.node, incarnation, settings).or_kind(ErrorKind::Network)?;
         info!(name = plan.name, "listening_for_existing_cluster");
-        if !answer_during(&endpoint, questions, &own, vetoes::is_dialled(&endpoint)).await? {
+        if !respond_during(&endpoint, questions, &own, vetoes::is_dialled(&endpoint)).await? {
             break (file, addresses);
         }
         let path = unfinished.path.clone();
@@ -104,7 +106,7 @@ fn listen(
 }
 
 /// Answers questions until `work` is done, and then closes the endpoint.
-async fn answer_during<T>(
+async fn respond_during<T>(
     endpoint: &QuicTransport,
     questions: ClientListener,
     own: &InquiryResponse,
@@ -113,13 +115,13 @@ async fn answer_during<T>(
     let done = tokio::select! {
         done = work => Ok(done),
         failed = endpoint.failed() => Err(ErrorKind::Network.because(failed)),
-        () = answer(questions, own) => Err(ErrorKind::Network.because(anyhow!("the socket was closed"))),
+        () = respond(questions, own) => Err(ErrorKind::Network.because(anyhow!("the socket was closed"))),
     };
     endpoint.close().await;
     done
 }
 
-async fn answer(questions: ClientListener, own: &InquiryResponse) {
+async fn respond(questions: ClientListener, own: &InquiryResponse) {
     while let Some(ClientRequest { header, responder, .. }) = questions.accept().await {
         match own.encode().filter(|_| header == QUESTION) {
             Some(head) => drop(responder.respond(head, Bytes::new()).await),
@@ -145,7 +147,7 @@ async fn ask_until_decided(
         }
         match step {
             BootstrapStep::Format(file, addresses) => {
-                let is_bootstrap = !round.values().any(|answer| matches!(answer, Ok(InquiryResponse::Running(_))));
+                let is_bootstrap = !round.values().any(|response| matches!(response, Ok(InquiryResponse::Running(_))));
                 return Ok(AssignedIdentity { file, addresses, is_bootstrap });
             }
             _ if is_told => {}
@@ -176,9 +178,10 @@ async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &Bootst
         asking.push(async move { (name, inquiry::ask(address, credentials, plan.secret.cluster()).await) });
     }
     let mut round = InquiryRound::new();
-    while let Some((name, answer)) = asking.next().await {
-        let is_enough = matches!(&answer, Ok(InquiryResponse::Running(running)) if decider.identity_in(running).is_some());
-        round.insert(name.clone(), answer.map_err(|error| format!("{error:#}")));
+    while let Some((name, response)) = asking.next().await {
+        let is_enough =
+            matches!(&response, Ok(InquiryResponse::Running(running)) if decider.identity_in(running).is_some());
+        round.insert(name.clone(), response.map_err(|error| format!("{error:#}")));
         if is_enough {
             break;
         }
@@ -191,7 +194,7 @@ fn advice(volume: &MemberVolume, plan: &ClusterPlan, running: &RunningMember, ro
         "`{}`",
         ShellCommand::new("blockraft members admit")
             .operand(&plan.address)
-            .option("--client", volume.path().join(ADMIN_FOLDER).display())
+            .option("--client", volume.path().join(ADMIN_DIR).display())
     );
     let Some(old) = running.at(plan.address.as_str()).next() else {
         let mut unlisted = running.addresses();

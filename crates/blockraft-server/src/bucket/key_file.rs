@@ -72,8 +72,8 @@ impl KeyFile {
         };
         let mut file = read.map_err(|problem| format!("{}: {problem}", path.display()))?;
         for name in [CA_BUNDLE, IDENTITY_FILE, CONTAINER_FILE] {
-            if let Some((value, folder)) = file.0.get_mut(name).zip(path.parent()) {
-                *value = folder.join(&value).to_string_lossy().into_owned();
+            if let Some((value, dir)) = file.0.get_mut(name).zip(path.parent()) {
+                *value = dir.join(&value).to_string_lossy().into_owned();
             }
         }
         Ok(file)

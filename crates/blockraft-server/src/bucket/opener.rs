@@ -12,14 +12,14 @@ use blockraft_objects_s3::{S3Settings, Target};
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::bucket::threads::{BucketThreads, ThreadedObjectStore};
 use crate::bucket::key_file::{self, KeyFile};
+use crate::bucket::threads::{BucketThreads, ThreadedObjectStore};
 
 /// The opener of a server, unless a program brings its own.
 #[derive(Clone, Debug)]
 pub(crate) struct DefaultOpener {
     data_dir: PathBuf,
-    aside: BucketThreads,
+    threads: BucketThreads,
     warned: Arc<Once>,
     last: Arc<Mutex<Option<OpenBucket>>>,
 }
@@ -42,7 +42,7 @@ impl DefaultOpener {
     pub(crate) fn new(data_dir: &Path) -> Self {
         Self {
             data_dir: data_dir.to_owned(),
-            aside: BucketThreads::default(),
+            threads: BucketThreads::default(),
             warned: Arc::new(Once::new()),
             last: Arc::default(),
         }
@@ -50,7 +50,7 @@ impl DefaultOpener {
 
     /// Ends all requests and the threads.
     pub(crate) async fn stop(&self) {
-        self.aside.stop().await;
+        self.threads.stop().await;
     }
 
     fn open_here(
@@ -71,7 +71,7 @@ impl DefaultOpener {
             self.warned.call_once(|| warn!(advice, "bucket_key_file_ignored"));
         }
         let file = KeyFile::read(&path).map_err(refused)?;
-        let (variables, was_refused) = (file.values(&environment), self.aside.take_refusal());
+        let (variables, was_refused) = (file.values(&environment), self.threads.take_refusal());
         let last =
             self.last.lock().take().filter(|it| !was_refused && it.target == target && it.variables == variables);
         match last.map_or_else(|| target.open(&key_file::settings(&path, file, environment)), |last| Ok(last.store)) {
@@ -92,8 +92,9 @@ impl DefaultOpener {
 impl BucketOpener for DefaultOpener {
     async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let (opener, address) = (self.clone(), address.to_owned());
-        let store = self.aside.run(async move { opener.open_here(&address, |name| std::env::var(name).ok()) }).await?;
-        Ok(Arc::new(ThreadedObjectStore { store, aside: self.aside.clone() }))
+        let store =
+            self.threads.run(async move { opener.open_here(&address, |name| std::env::var(name).ok()) }).await?;
+        Ok(Arc::new(ThreadedObjectStore { store, threads: self.threads.clone() }))
     }
 }
 

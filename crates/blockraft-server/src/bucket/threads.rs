@@ -34,7 +34,7 @@ enum BucketThreadsState {
 #[derive(Debug)]
 pub(super) struct ThreadedObjectStore {
     pub(super) store: Arc<dyn ObjectStore>,
-    pub(super) aside: BucketThreads,
+    pub(super) threads: BucketThreads,
 }
 
 impl BucketThreads {
@@ -49,7 +49,8 @@ impl BucketThreads {
             let mut state = self.state.lock();
             if matches!(*state, BucketThreadsState::Unused) {
                 let threads = SideThreads::start("bucket", WORKERS);
-                *state = BucketThreadsState::Running(threads.map_err(|error| failed(format!("starting threads: {error}")))?);
+                *state =
+                    BucketThreadsState::Running(threads.map_err(|error| failed(format!("starting threads: {error}")))?);
             }
             if let BucketThreadsState::Running(threads) = &*state {
                 task.spawn_on(work, threads.handle());
@@ -84,12 +85,12 @@ impl BucketThreads {
 impl ObjectStore for ThreadedObjectStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         let (store, key) = (Arc::clone(&self.store), key.to_owned());
-        self.aside.run(async move { store.put(&key, bytes).await }).await
+        self.threads.run(async move { store.put(&key, bytes).await }).await
     }
 
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
         let (store, key) = (Arc::clone(&self.store), key.to_owned());
-        self.aside.run(async move { store.get(&key, range).await }).await
+        self.threads.run(async move { store.get(&key, range).await }).await
     }
 
     async fn get_watched(
@@ -100,7 +101,7 @@ impl ObjectStore for ThreadedObjectStore {
     ) -> Result<Bytes, ObjectError> {
         let (store, key, (counter, mut count)) = (Arc::clone(&self.store), key.to_owned(), watch::channel(0));
         let add = move |bytes: usize| counter.send_modify(|count| *count += bytes);
-        let read = self.aside.run(async move { store.get_watched(&key, range, &add).await });
+        let read = self.threads.run(async move { store.get_watched(&key, range, &add).await });
         // Ends when the read drops the counter.
         let report = async {
             let mut reported = 0;
@@ -112,30 +113,30 @@ impl ObjectStore for ThreadedObjectStore {
         futures::future::join(read, report).await.0
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let (store, folder, aside) = (Arc::clone(&self.store), folder.to_owned(), self.aside.clone());
-        let pages = stream::once(async move { store.list(&folder) }).flatten().ready_chunks(PAGE_OBJECTS_MAX).boxed();
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let (store, prefix, threads) = (Arc::clone(&self.store), prefix.to_owned(), self.threads.clone());
+        let pages = stream::once(async move { store.list(&prefix) }).flatten().ready_chunks(PAGE_OBJECTS_MAX).boxed();
         let pages = stream::try_unfold(pages, move |mut pages| {
-            let aside = aside.clone();
-            async move { aside.run(async move { Ok(pages.next().await.map(|page| (page, pages))) }).await }
+            let threads = threads.clone();
+            async move { threads.run(async move { Ok(pages.next().await.map(|page| (page, pages))) }).await }
         });
-        let aside = self.aside.clone();
-        pages.map_ok(stream::iter).try_flatten().inspect_err(move |error| aside.note(error)).boxed()
+        let threads = self.threads.clone();
+        pages.map_ok(stream::iter).try_flatten().inspect_err(move |error| threads.note(error)).boxed()
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {
         let (store, key) = (Arc::clone(&self.store), key.to_owned());
-        self.aside.run(async move { store.delete(&key).await }).await
+        self.threads.run(async move { store.delete(&key).await }).await
     }
 
-    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
-        let (store, folder) = (Arc::clone(&self.store), folder.to_owned());
-        self.aside.run(async move { store.remove_unfinished(&folder).await }).await
+    async fn remove_unfinished(&self, prefix: &str) -> Result<(), ObjectError> {
+        let (store, prefix) = (Arc::clone(&self.store), prefix.to_owned());
+        self.threads.run(async move { store.remove_unfinished(&prefix).await }).await
     }
 
-    async fn remove_unfinished_of(&self, folder: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
-        let (store, folder) = (Arc::clone(&self.store), folder.to_owned());
-        self.aside.run(async move { store.remove_unfinished_of(&folder, is_own).await }).await
+    async fn remove_unfinished_of(&self, prefix: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
+        let (store, prefix) = (Arc::clone(&self.store), prefix.to_owned());
+        self.threads.run(async move { store.remove_unfinished_of(&prefix, is_own).await }).await
     }
 }
 

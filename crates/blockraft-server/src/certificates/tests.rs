@@ -7,7 +7,7 @@ use blockraft_client::ClientConfig;
 
 use super::{CaDirectory, CertificateError};
 use crate::data_dir::DataDir;
-use crate::init::{self, InitializedCluster, InitOptions};
+use crate::init::{self, InitOptions, InitializedCluster};
 
 fn form(dir: &Path) -> (InitializedCluster, CaDirectory) {
     let addresses = (1..=3).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect();
@@ -17,8 +17,8 @@ fn form(dir: &Path) -> (InitializedCluster, CaDirectory) {
 
 #[test]
 fn the_first_certificates_end_a_month_apart_and_a_new_one_lasts_longer() {
-    let folder = tempfile::tempdir().unwrap();
-    let (formed, authority) = form(&folder.path().join("cluster"));
+    let dir = tempfile::tempdir().unwrap();
+    let (formed, authority) = form(&dir.path().join("cluster"));
     let days = |data: &Path| DataDir::open(data).unwrap().credentials.validity().unwrap().days_left();
     let ends: Vec<i64> = formed.members.iter().map(|member| days(&member.data_dir)).collect();
     assert_eq!([ends[0] - ends[1], ends[1] - ends[2]], [30, 30]);
@@ -36,8 +36,8 @@ fn the_first_certificates_end_a_month_apart_and_a_new_one_lasts_longer() {
 
 #[test]
 fn a_renewal_that_was_cut_short_leaves_a_key_and_a_certificate_that_fit() {
-    let folder = tempfile::tempdir().unwrap();
-    let (formed, authority) = form(&folder.path().join("cluster"));
+    let dir = tempfile::tempdir().unwrap();
+    let (formed, authority) = form(&dir.path().join("cluster"));
     let data = &formed.members[0].data_dir;
     let old = fs::read(data.join("node.pem")).unwrap();
     let (_, validity) = authority.renew_node(data).unwrap();
@@ -47,8 +47,8 @@ fn a_renewal_that_was_cut_short_leaves_a_key_and_a_certificate_that_fit() {
 
 #[test]
 fn an_authority_renews_nobody_of_another_cluster() {
-    let folder = tempfile::tempdir().unwrap();
-    let (one, two) = (form(&folder.path().join("one")), form(&folder.path().join("two")));
+    let dir = tempfile::tempdir().unwrap();
+    let (one, two) = (form(&dir.path().join("one")), form(&dir.path().join("two")));
     let node = two.1.renew_node(&one.0.members[0].data_dir);
     assert!(matches!(node, Err(CertificateError::OtherCluster { .. })));
     let client = two.1.renew_client(&one.0.client_dir);
@@ -57,19 +57,19 @@ fn an_authority_renews_nobody_of_another_cluster() {
 
 #[test]
 fn clients_are_issued_once_renewed_often_and_listed() {
-    let folder = tempfile::tempdir().unwrap();
-    let (formed, authority) = form(&folder.path().join("cluster"));
+    let dir = tempfile::tempdir().unwrap();
+    let (formed, authority) = form(&dir.path().join("cluster"));
     let names = || authority.clients().unwrap().iter().map(|client| client.name.to_string()).collect::<Vec<_>>();
     assert_eq!(names(), ["admin"]);
 
-    let (name, backup) = ("backup".parse().unwrap(), folder.path().join("backup"));
+    let (name, backup) = ("backup".parse().unwrap(), dir.path().join("backup"));
     authority.issue_client(&name, &backup).unwrap();
     assert_eq!(names(), ["admin", "backup"]);
     let issued = ClientConfig::load(&backup).unwrap();
     assert_eq!(issued.members, ClientConfig::load(&formed.client_dir).unwrap().members);
-    let again = authority.issue_client(&name, &folder.path().join("another"));
+    let again = authority.issue_client(&name, &dir.path().join("another"));
     assert!(matches!(again, Err(CertificateError::NameTaken { .. })));
-    assert!(!folder.path().join("another").exists());
+    assert!(!dir.path().join("another").exists());
 
     let renewed = authority.renew_client(&backup).unwrap();
     assert_eq!(renewed.name, name);
@@ -81,21 +81,20 @@ fn clients_are_issued_once_renewed_often_and_listed() {
 
 #[test]
 fn an_old_authority_is_kept_while_a_client_needs_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let (formed, mut authority) = form(&folder.path().join("cluster"));
+    let dir = tempfile::tempdir().unwrap();
+    let (formed, mut authority) = form(&dir.path().join("cluster"));
     assert!(matches!(authority.drop_predecessor(), Err(CertificateError::NoPredecessor)));
-    let backup = folder.path().join("backup");
+    let backup = dir.path().join("backup");
     authority.issue_client(&"backup".parse().unwrap(), &backup).unwrap();
     authority.renew_authority().unwrap();
-    let mut authority = CaDirectory::open(&folder.path().join("cluster")).unwrap();
+    let mut authority = CaDirectory::open(&dir.path().join("cluster")).unwrap();
     authority.renew_client(&formed.client_dir).unwrap();
     let kept = authority.drop_predecessor().unwrap_err();
     assert!(matches!(&kept, CertificateError::StillInUse { clients } if clients.len() == 1), "{kept}");
     assert!(kept.to_string().ends_with("backup"), "{kept}");
 
     authority.renew_client(&backup).unwrap();
-    let trusted =
-        |folder: &Path| ClientConfig::load(folder).unwrap().credentials.authority_pem.matches("BEGIN").count();
+    let trusted = |dir: &Path| ClientConfig::load(dir).unwrap().credentials.authority_pem.matches("BEGIN").count();
     assert_eq!(trusted(&backup), 2);
     authority.drop_predecessor().unwrap();
     authority.renew_client(&backup).unwrap();

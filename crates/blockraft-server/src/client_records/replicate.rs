@@ -15,15 +15,16 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
-use crate::certificates::{ADMIN_FOLDER, CaDirectory, ISSUED};
+use crate::certificates::{ADMIN_DIR, CaDirectory, ISSUED};
 use crate::client_records::record::{COPY, CopiedRecord, IN_USE, KEYS, KeyRecord, encode_copy};
-use crate::revoked_keys::LOST_KEYS;
 use crate::own_references::{self, ReferenceListing};
+use crate::revoked_keys::LOST_KEYS;
 use crate::{durable_file, file_access};
 
 /// Runs until the node stops. Writes nothing while the volume and the cluster agree.
 pub(crate) async fn run(node: Node, volume: PathBuf) {
-    let mut task = RecordReplicator { node, volume, scan: None, copied: None, settled: None, is_caught_up: false, warned: None };
+    let mut task =
+        RecordReplicator { node, volume, scan: None, copied: None, settled: None, is_caught_up: false, warned: None };
     loop {
         let pause = match Box::pin(task.step()).await {
             // A command may be waiting for its record to appear in the copy.
@@ -96,7 +97,7 @@ impl RecordReplicator {
         let is_due = self.scan.as_ref().is_none_or(|scan| scan.lifetime <= scan.at.elapsed());
         let volume = self.volume.clone();
         let read = move || {
-            let modified = [ISSUED, ADMIN_FOLDER].map(|name| fs::metadata(volume.join(name)).ok()?.modified().ok());
+            let modified = [ISSUED, ADMIN_DIR].map(|name| fs::metadata(volume.join(name)).ok()?.modified().ok());
             let is_unchanged = last == Some(modified);
             if is_unchanged && !is_due {
                 return Ok(None);

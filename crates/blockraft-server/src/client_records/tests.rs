@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-use blockraft_catalog::{Reserved, ReferenceTarget};
+use blockraft_catalog::{ReferenceTarget, Reserved};
 use blockraft_test_inputs::check_parser;
 use blockraft_transport_quic::KeyFingerprint;
 use blockraft_transport_quic::pki::authority::Validity;
@@ -74,7 +74,10 @@ fn expired_records_are_deleted_only_to_stay_within_the_limit() {
     let add = |key| (record(key, 200).to_reference().0, Some(record(key, 200).to_reference().1));
     let delete = || (record(1, 50).to_reference().0, None);
     assert_eq!(changes(&own, &listing, now, 4), ReferenceChanges { changes: vec![add(3), add(4)], left_out: 0 });
-    assert_eq!(changes(&own, &listing, now, 3), ReferenceChanges { changes: vec![add(3), delete(), add(4)], left_out: 0 });
+    assert_eq!(
+        changes(&own, &listing, now, 3),
+        ReferenceChanges { changes: vec![add(3), delete(), add(4)], left_out: 0 }
+    );
     assert_eq!(changes(&own, &listing, now, 2), ReferenceChanges { changes: vec![delete(), add(3)], left_out: 1 });
     assert_eq!(changes(&[], &listing, now, 2), ReferenceChanges::default());
 }

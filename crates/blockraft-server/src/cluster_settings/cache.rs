@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::durable_file;
-use crate::settings::shared::{DENYLIST, ClusterValues, is_denylist};
+use crate::settings::shared::{ClusterValues, DENYLIST, is_denylist};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct SettingsCache {
@@ -133,12 +133,12 @@ pub(super) const PLACEHOLDER: &str = "//see-cluster-denylist:";
 
 #[cfg(test)]
 mod tests {
-    use super::{DENYLIST, DENYLIST_FILE, SettingsCache, LongDenylist, PLACEHOLDER};
+    use super::{DENYLIST, DENYLIST_FILE, LongDenylist, PLACEHOLDER, SettingsCache};
 
     #[test]
     fn a_long_denylist_has_its_own_file_until_it_is_unset() {
-        let folder = tempfile::tempdir().unwrap();
-        let (dir, list) = (folder.path(), "name: ééé\n---\n/ipns/a.test\n/ipns/b.test");
+        let directory = tempfile::tempdir().unwrap();
+        let (dir, list) = (directory.path(), "name: ééé\n---\n/ipns/a.test\n/ipns/b.test");
         let long =
             LongDenylist::read(dir, DENYLIST, list.as_bytes().chunks(3).flat_map(|page| [page.to_vec(), Vec::new()]))
                 .unwrap();

@@ -12,7 +12,7 @@ use blockraft_node_core::member::settings_store::SettingValue;
 use tracing::debug;
 
 use crate::cluster_settings::in_force::until_in_force;
-use crate::cluster_settings::list_file::{FILE_RULE, ListLayout, ListFile, appended, index_key};
+use crate::cluster_settings::list_file::{FILE_RULE, ListFile, ListLayout, appended, index_key};
 use crate::cluster_settings::values::{ClusterSettingError, listed, read, remove, text, write};
 use crate::settings::shared::{DENYLIST, NAMED_DENYLISTS_MAX, is_denylist};
 
@@ -52,7 +52,8 @@ async fn names(client: &Client) -> Result<Vec<(String, bool)>, DagError> {
     let heads = listed(client, &format!("{SETTINGS}{DENYLIST}."), Consistency::Linearizable).await?;
     let named = heads.into_iter().filter_map(|head| {
         let key = head.name.strip_prefix(SETTINGS).filter(|key| is_denylist(key))?.to_owned();
-        let is_unset = ReferenceTarget(head.current.target).record::<KeyRecord>().is_ok_and(|head| head.value.is_none());
+        let is_unset =
+            ReferenceTarget(head.current.target).record::<KeyRecord>().is_ok_and(|head| head.value.is_none());
         Some((key, !is_unset))
     });
     Ok(named.collect())

@@ -29,7 +29,8 @@ pub async fn differences(client: &Client, nodes: &[QueriedMember]) -> Result<Vec
     let is_set =
         |key: &str| record::<KeyRecord>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some());
     let mut sentences = compare(&members.collect(), is_set);
-    let lacks_gateway = |(member, _): &QueriedMember| record::<()>(&marks, &format!("{NO_GATEWAY}{}", member.node.0)).is_some();
+    let lacks_gateway =
+        |(member, _): &QueriedMember| record::<()>(&marks, &format!("{NO_GATEWAY}{}", member.node.0)).is_some();
     if !nodes.is_empty() && nodes.iter().all(lacks_gateway) {
         sentences.push(UNSERVED.to_owned());
     }
@@ -45,12 +46,12 @@ fn record<R: DeserializeOwned>(all: &[ListedReference], name: &str) -> Option<R>
 
 fn compare(members: &BTreeMap<NodeId, Vec<SettingReport>>, is_set: impl Fn(&str) -> bool) -> Vec<String> {
     let mut sentences = Vec::new();
-    for (place, key) in KEYS.iter().enumerate() {
+    for (index, key) in KEYS.iter().enumerate() {
         let mut groups = BTreeMap::<_, Vec<String>>::new();
         for (node, stances) in members {
-            let stance = stances.get(place).copied().unwrap_or_default();
-            groups.entry(stance.own).or_default().push(format!("node {node}"));
-            if stance.fails {
+            let setting_report = stances.get(index).copied().unwrap_or_default();
+            groups.entry(setting_report.own).or_default().push(format!("node {node}"));
+            if setting_report.fails {
                 let hint = "see `cluster_setting_unusable` in its log";
                 sentences.push(format!("node {node} can't use the cluster's {key}: {hint}"));
             }

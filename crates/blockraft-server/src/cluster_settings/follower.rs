@@ -20,12 +20,12 @@ use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
-use crate::cluster_settings::cache::{SettingsCache, LongDenylist};
+use crate::cluster_settings::cache::{LongDenylist, SettingsCache};
 use crate::cluster_settings::list_file::{FILE_RULE, index_key};
 use crate::cluster_settings::list_load::{DAMAGED, ListLoad, PAGES_MAX, interim_key};
 use crate::cluster_settings::reporter::{ListenerProblems, SettingsReporter};
 use crate::cluster_settings::sites::keep_sites;
-use crate::settings::shared::{DENYLIST, SHARE, EffectiveSettings, ClusterValues, is_denylist};
+use crate::settings::shared::{ClusterValues, DENYLIST, EffectiveSettings, SHARE, is_denylist};
 
 /// A member's own settings, and the last known ones of the cluster.
 pub(crate) struct KnownSettings {
@@ -102,7 +102,7 @@ impl SettingsFollower {
             is_current: false,
             is_unsaved: false,
             is_check_due: false,
-            in_force: EffectiveSettings { cold: known.cold(), collection: node.collection_policy(), ..EffectiveSettings::default() },
+            in_force: EffectiveSettings { cold: known.cold(), gc: node.gc_policy(), ..EffectiveSettings::default() },
             known,
             denylist,
             hosts: watch::Sender::default(),
@@ -133,8 +133,14 @@ impl SettingsFollower {
     pub(crate) async fn run(mut self) {
         let (node, denylist) = (self.node.clone(), self.denylist.clone());
         let (own, unusable) = (self.known.own.unusual(), self.unusable.subscribe());
-        let reporter =
-            SettingsReporter { node, own, denylist, unusable, hosts: self.hosts(), listeners: self.listeners.subscribe() };
+        let reporter = SettingsReporter {
+            node,
+            own,
+            denylist,
+            unusable,
+            hosts: self.hosts(),
+            listeners: self.listeners.subscribe(),
+        };
         tokio::join!(reporter.run(), keep_sites(self.node.clone(), self.hosts()), self.follow());
     }
 
@@ -191,7 +197,8 @@ impl SettingsFollower {
         else {
             return;
         };
-        let (mut kept, is_latest) = (SettingsCache::clone(&self.known.kept), pending.load.placeholder == load.placeholder);
+        let (mut kept, is_latest) =
+            (SettingsCache::clone(&self.known.kept), pending.load.placeholder == load.placeholder);
         pending.holds_requests &= !is_latest;
         pending.problem = loaded.as_ref().err().cloned();
         if is_latest {
@@ -222,7 +229,8 @@ impl SettingsFollower {
     }
 
     async fn has_caught_up(&self) -> bool {
-        let confirming = timeout(self.node.adaptive_timeout(PATIENCE, 1), self.node.count(Consistency::Linearizable));
+        let confirming =
+            timeout(self.node.adaptive_timeout(WAIT_TIMEOUT, 1), self.node.count(Consistency::Linearizable));
         self.node.current_leader().is_some() && matches!(confirming.await, Ok(Ok(_)))
     }
 
@@ -344,7 +352,12 @@ impl SettingsFollower {
     }
 
     /// Sends the bytes of a value, and returns whether it has all its parts.
-    async fn send_pages(&self, key: &str, runs: &[StoredChunk], pages: mpsc::Sender<Vec<u8>>) -> Result<bool, ReadError> {
+    async fn send_pages(
+        &self,
+        key: &str,
+        runs: &[StoredChunk],
+        pages: mpsc::Sender<Vec<u8>>,
+    ) -> Result<bool, ReadError> {
         if VALUE_BYTES_MAX < length(runs) {
             return Ok(false);
         }
@@ -423,8 +436,8 @@ impl SettingsFollower {
         let (shared, unusable) = self.known.own.under(&kept.values);
         problems.extend(unusable);
         // A policy that the program has given its node stays until the settings change it.
-        if shared.collection != self.in_force.collection {
-            self.node.set_collection_policy(shared.collection);
+        if shared.gc != self.in_force.gc {
+            self.node.set_gc_policy(shared.gc);
         }
         if shared.cold != self.in_force.cold {
             self.node.set_cold_policy(shared.cold);
@@ -457,4 +470,4 @@ const RETRY_DELAY_MIN: Duration = Duration::from_secs(2);
 
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
 
-const PATIENCE: Duration = Duration::from_secs(1);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(1);

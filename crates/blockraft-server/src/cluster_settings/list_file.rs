@@ -105,7 +105,7 @@ const CHUNKS_MAX: usize = blockraft_catalog::settings_records::VALUE_BYTES_MAX.d
 mod tests {
     use blockraft_http::Denylist;
 
-    use super::{ListLayout, ListFile};
+    use super::{ListFile, ListLayout};
 
     #[test]
     fn the_root_has_the_bytes_that_release_0_5_wrote() {

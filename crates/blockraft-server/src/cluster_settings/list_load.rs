@@ -11,7 +11,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::cluster_settings::cache::{LongDenylist, PLACEHOLDER};
-use crate::cluster_settings::list_file::{ListLayout, ListFile, appended};
+use crate::cluster_settings::list_file::{ListFile, ListLayout, appended};
 
 /// What a member needs to read one version of a list.
 pub(super) struct ListLoad {

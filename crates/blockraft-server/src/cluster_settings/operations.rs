@@ -14,8 +14,10 @@ use crate::cluster_settings::denylists::{INLINE_BYTES_MAX, append_in_catalog, li
 use crate::cluster_settings::in_force::until_in_force;
 use crate::cluster_settings::list_file::FILE_RULE;
 use crate::cluster_settings::records::{STANCES, SettingReport};
-use crate::cluster_settings::values::{ClusterSettingError, SettingReferences, failed, listed, read, remove, text, write};
-use crate::settings::shared::{DENYLIST, KEYS, EffectiveSettings, check_key, checked, is_denylist};
+use crate::cluster_settings::values::{
+    ClusterSettingError, SettingReferences, failed, listed, read, remove, text, write,
+};
+use crate::settings::shared::{DENYLIST, EffectiveSettings, KEYS, check_key, checked, is_denylist};
 
 /// Gives a setting a value at all members. They see the old value or the whole new one.
 ///
@@ -183,7 +185,11 @@ fn stored_sites(value: &str) -> Result<BTreeMap<String, String>, ClusterSettingE
     valid(SITES, value).map(sites_of).map_err(|_| ClusterSettingError::Foreign(SITES.to_owned()))
 }
 
-async fn write_sites(client: &Client, found: SettingValue, all: &BTreeMap<String, String>) -> Result<(), ClusterSettingError> {
+async fn write_sites(
+    client: &Client,
+    found: SettingValue,
+    all: &BTreeMap<String, String>,
+) -> Result<(), ClusterSettingError> {
     let all: Vec<String> = all.iter().map(|(host, name)| format!("{host}={name}")).collect();
     write(client, SITES, found, valid(SITES, &all.join(","))?).await
 }
@@ -191,8 +197,12 @@ async fn write_sites(client: &Client, found: SettingValue, all: &BTreeMap<String
 /// Whether a member reports sites from its settings file or environment.
 async fn has_own_sites(client: &Client) -> Result<bool, DagError> {
     let records = listed(client, STANCES, Consistency::Linearizable).await?;
-    let members = records.into_iter().filter_map(|listed| ReferenceTarget(listed.current.target).record::<Vec<SettingReport>>().ok());
-    Ok(members.flat_map(|stances| KEYS.iter().zip(stances)).any(|(key, stance)| *key == SITES && stance.own.is_some()))
+    let members = records
+        .into_iter()
+        .filter_map(|listed| ReferenceTarget(listed.current.target).record::<Vec<SettingReport>>().ok());
+    Ok(members
+        .flat_map(|stances| KEYS.iter().zip(stances))
+        .any(|(key, setting_report)| *key == SITES && setting_report.own.is_some()))
 }
 
 /// The references by normalised host name.
@@ -226,8 +236,9 @@ pub async fn get(client: &Client, key: &str) -> Result<Option<String>, ClusterSe
 /// # Errors
 /// See [`ClusterSettingError`].
 pub async fn is_pin_expiry_paused(client: &Client) -> Result<bool, ClusterSettingError> {
-    let found =
-        settings_store::read(&SettingReferences(client, Consistency::Local), PIN_EXPIRY_PAUSED).await.map_err(failed)?;
+    let found = settings_store::read(&SettingReferences(client, Consistency::Local), PIN_EXPIRY_PAUSED)
+        .await
+        .map_err(failed)?;
     Ok(found.texts.is_none_or(|texts| found.claim.value.is_some() && texts.concat() != "false"))
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_http::{ActiveDenylist, VirtualHosts};
 use blockraft_node::token::TOKENS;
 use blockraft_node::{Consistency, Node};
@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use tracing::debug;
 
 use crate::cluster_settings::records::{NO_GATEWAY, OPEN_LOOPBACK, STANCES, SettingReport};
-use crate::settings::shared::{DENYLIST, KEYS, ClusterValues};
+use crate::settings::shared::{ClusterValues, DENYLIST, KEYS};
 
 pub(super) struct SettingsReporter {
     pub(super) node: Node,
@@ -55,14 +55,15 @@ impl SettingsReporter {
             node.memberships().borrow().membership.members().map(|(id, _)| format!("{STANCES}{}", id.0)).collect();
         let name = Label::new(format!("{STANCES}{}", node.status().node().0))?;
         let expected = records.iter().find(|(other, _)| *other == name).map(|(_, record)| record.target.clone());
-        let stances: Vec<SettingReport> = KEYS.iter().map(|key| self.stance(key)).collect();
+        let stances: Vec<SettingReport> = KEYS.iter().map(|key| self.setting_report(key)).collect();
         let others = records.iter().filter(|(other, _)| *other != name);
         // A single node can't differ from others, but adding a site must not override the node's own sites.
         let is_reported = 1 < members.len() || self.own.contains_key("http_sites");
-        let is_needed = stances.iter().any(|stance| stance.fails || stance.own.is_some() && is_reported)
-            || others
-                .flat_map(|(_, record)| record.target.record::<Vec<SettingReport>>().unwrap_or_default())
-                .any(|stance| stance.own.is_some());
+        let is_needed =
+            stances.iter().any(|setting_report| setting_report.fails || setting_report.own.is_some() && is_reported)
+                || others
+                    .flat_map(|(_, record)| record.target.record::<Vec<SettingReport>>().unwrap_or_default())
+                    .any(|setting_report| setting_report.own.is_some());
         let target = is_needed.then(|| ReferenceTarget(cid_of(&stances)));
         if expected != target && members.iter().any(|member| member == name.as_str()) {
             node.change_reference(ReferenceChange { name, expected, target }).await?;
@@ -91,7 +92,8 @@ impl SettingsReporter {
         if node.reference(name.clone(), Consistency::Local).await?.value.is_none()
             && !node.references(TOKENS.to_owned(), None, 1, Consistency::Local).await?.value.references.is_empty()
         {
-            node.change_reference(ReferenceChange { name, expected: None, target: Some(ReferenceTarget(cid_of(&()))) }).await?;
+            node.change_reference(ReferenceChange { name, expected: None, target: Some(ReferenceTarget(cid_of(&()))) })
+                .await?;
         }
         Ok(())
     }
@@ -108,7 +110,7 @@ impl SettingsReporter {
         Ok(())
     }
 
-    fn stance(&self, key: &str) -> SettingReport {
+    fn setting_report(&self, key: &str) -> SettingReport {
         let hash = match key {
             DENYLIST => self.denylist.fingerprint(),
             _ => self.own.get(key).map(|text| Multihash::of(HashCode::Sha2_256, text.as_bytes())),

@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::settings_records::{PART_BYTES, VALUE_BYTES_MAX};
 use blockraft_client::{Client, Consistency, DagError, ListedReference, ReferenceChange};
-use blockraft_node_core::member::settings_store::{self, SettingChange, SettingsError, SettingValue, SettingsStore};
+use blockraft_node_core::member::settings_store::{self, SettingChange, SettingValue, SettingsError, SettingsStore};
 use blockraft_types::LogIndex;
 use thiserror::Error;
 
@@ -55,8 +55,15 @@ pub(super) async fn read(client: &Client, key: &str) -> Result<SettingValue, Clu
 }
 
 /// Fails if the key has changed since it was `found`.
-pub(super) async fn write(client: &Client, key: &str, found: SettingValue, value: &str) -> Result<(), ClusterSettingError> {
-    settings_store::write(&SettingReferences(client, Consistency::Linearizable), key, found, value).await.map_err(failed)
+pub(super) async fn write(
+    client: &Client,
+    key: &str,
+    found: SettingValue,
+    value: &str,
+) -> Result<(), ClusterSettingError> {
+    settings_store::write(&SettingReferences(client, Consistency::Linearizable), key, found, value)
+        .await
+        .map_err(failed)
 }
 
 /// Returns whether the key had a value.

@@ -9,7 +9,7 @@ use blockraft_test_inputs::check_parser;
 
 use crate::init::{InitOptions, run};
 
-use super::{DataDir, DataDirError, folders_with_new_names, parse_reset_key};
+use super::{DataDir, DataDirError, directories_with_new_names, parse_reset_key};
 
 /// A new cluster of three, and the data directory of its first node.
 fn formed() -> (tempfile::TempDir, PathBuf) {
@@ -142,12 +142,12 @@ fn nothing_but_the_owner_reads_a_formed_directory() {
 }
 
 #[test]
-fn each_folder_with_a_new_name_is_known_before_it_is_made() {
+fn each_directory_with_a_new_name_is_known_before_it_is_made() {
     let there = tempfile::tempdir().unwrap();
     let at = |path: &str| there.path().join(path);
-    assert_eq!(folders_with_new_names(&at("a/b/c")), [at("a/b"), at("a"), there.path().to_owned()]);
-    assert_eq!(folders_with_new_names(&at("a")), [there.path()]);
-    assert_eq!(folders_with_new_names(Path::new("a")), [Path::new(".")]);
+    assert_eq!(directories_with_new_names(&at("a/b/c")), [at("a/b"), at("a"), there.path().to_owned()]);
+    assert_eq!(directories_with_new_names(&at("a")), [there.path()]);
+    assert_eq!(directories_with_new_names(Path::new("a")), [Path::new(".")]);
 }
 
 #[test]

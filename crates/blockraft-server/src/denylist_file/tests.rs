@@ -5,9 +5,9 @@ use std::fs;
 use super::DenylistFile;
 
 #[test]
-fn a_denylist_with_a_mistake_is_refused_by_its_line() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("denied.txt");
+fn a_denylist_with_an_error_is_refused_by_its_line() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("denied.txt");
     let refusal = || format!("{:#}", DenylistFile::open(&file).unwrap_err());
     assert!(refusal().contains("denied.txt"), "the file is missing");
     fs::write(&file, "/ipfs/bafkqaaa\nnonsense\n").unwrap();
@@ -20,8 +20,8 @@ fn a_denylist_with_a_mistake_is_refused_by_its_line() {
 
 #[test]
 fn a_changed_denylist_is_read_once_it_is_at_rest_and_a_broken_one_is_reported_once() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("denied.txt");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("denied.txt");
     fs::write(&path, "/ipfs/bafkqaaa\n").unwrap();
     let (mut file, _) = DenylistFile::open(&path).unwrap();
     let mut look = || file.look().map(|list| list.map(|list| list.len()).ok());
@@ -42,11 +42,11 @@ fn a_changed_denylist_is_read_once_it_is_at_rest_and_a_broken_one_is_reported_on
 
 #[test]
 fn a_node_starts_with_a_blank_denylist_only_if_it_never_had_a_list() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("denied.txt");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("denied.txt");
     let starts = ["", "", "/ipns/a.test", " \n", "#"].map(|text| {
         fs::write(&path, text).unwrap();
-        DenylistFile::open(&path).unwrap().0.used_in(folder.path()).is_ok()
+        DenylistFile::open(&path).unwrap().0.used_in(dir.path()).is_ok()
     });
     assert_eq!(starts, [true, true, true, false, true]);
 }

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use blockraft_types::Membership;
 
-use crate::data_dir::{DataDir, DataDirError};
 use crate::address_file::{self, MemberAddresses};
+use crate::data_dir::{DataDir, DataDirError};
 
 /// Adds the other members of `before`, the configuration that a forced recovery has replaced.
 pub(crate) fn record(directory: &DataDir, before: &Membership) -> Result<(), DataDirError> {

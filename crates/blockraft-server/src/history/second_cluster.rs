@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_node::{Consistency, ActiveMembership, Node};
+use blockraft_node::{ActiveMembership, Consistency, Node};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
 use blockraft_types::{Incarnation, Membership, NodeId};
 use tokio::sync::watch;

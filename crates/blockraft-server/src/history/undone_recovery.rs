@@ -21,12 +21,12 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::error;
 
-use crate::certificates::{ADMIN_FOLDER, CaDirectory};
-use crate::data_dir::NodeFile;
 use crate::bootstrap::secret::ClusterSecret;
 use crate::bootstrap::volume::MemberVolume;
+use crate::certificates::{ADMIN_DIR, CaDirectory};
+use crate::data_dir::NodeFile;
 use crate::history::former_members;
-use crate::{stored_fence, address_file};
+use crate::{address_file, stored_fence};
 
 /// A running node, and the files with which it reaches its former members.
 pub(crate) struct RecoveryGuard {
@@ -98,8 +98,8 @@ impl RecoveryGuard {
         for address in &addresses {
             asking.push(timeout(REPORT_TIMEOUT, self.report_at(address, &credentials)));
         }
-        while let Some(answer) = asking.next().await {
-            if let Some(other) = answer.ok().flatten()
+        while let Some(response) = asking.next().await {
+            if let Some(other) = response.ok().flatten()
                 && supersedes(&other, &own)
             {
                 return Some(other.status.node);
@@ -142,7 +142,7 @@ impl ConnectionFiles {
         if let Some(authority) = authority {
             return ClusterSecret::of(authority).admin().ok();
         }
-        Some(ClientConfig::load(&self.data_dir.parent()?.join(ADMIN_FOLDER)).ok()?.credentials)
+        Some(ClientConfig::load(&self.data_dir.parent()?.join(ADMIN_DIR)).ok()?.credentials)
     }
 }
 

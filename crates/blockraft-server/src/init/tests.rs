@@ -40,27 +40,23 @@ fn two_members_cannot_share_an_address_and_each_names_its_port() {
 }
 
 #[test]
-fn an_existing_folder_is_left_as_it_is() {
+fn an_existing_directory_is_left_as_it_is() {
     let parent = tempfile::tempdir().expect("a temporary directory");
     let dir = parent.path().join("cluster");
     run(InitOptions { dir: dir.clone(), addresses: addresses(1) }).expect("formed");
     let authority = fs::read(dir.join("ca.key")).expect("readable");
     let again = run(InitOptions { dir: dir.clone(), addresses: addresses(1) });
-    assert!(matches!(again, Err(InitError::Folder(DataDirError::Exists { path })) if path == dir));
+    assert!(matches!(again, Err(InitError::Directory(DataDirError::Exists { path })) if path == dir));
     assert_eq!(fs::read(dir.join("ca.key")).expect("readable"), authority);
 }
 
 #[test]
-fn an_empty_folder_or_mount_point_is_taken_and_a_folder_with_a_file_is_not() {
+fn an_empty_directory_or_mount_point_is_taken_and_a_directory_with_a_file_is_not() {
     for (inside, is_taken) in [("", true), ("lost+found", true), ("photos", false)] {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        fs::create_dir_all(folder.path().join(inside)).expect("made");
-        let formed = run(InitOptions { dir: folder.path().to_owned(), addresses: addresses(1) });
-        assert_eq!(
-            (formed.is_ok(), folder.path().join("ca.key").exists()),
-            (is_taken, is_taken),
-            "{inside}: {formed:?}"
-        );
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        fs::create_dir_all(dir.path().join(inside)).expect("made");
+        let formed = run(InitOptions { dir: dir.path().to_owned(), addresses: addresses(1) });
+        assert_eq!((formed.is_ok(), dir.path().join("ca.key").exists()), (is_taken, is_taken), "{inside}: {formed:?}");
     }
 }
 

@@ -5,12 +5,12 @@
 
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
-use blockraft_catalog::{Reserved, ReferenceTarget};
+use blockraft_catalog::{ReferenceTarget, Reserved};
 use blockraft_node::internal::{KeyRecord, SETTINGS};
 use blockraft_protocol::client::dag::CollectPurpose;
 use blockraft_protocol::client::swarm::SwarmOperation;
 use blockraft_protocol::client::{
-    AnyRequest, AuditScope, BucketOperation, DumpOperation, DagChange, DagOperation, InspectionRequest, Operation,
+    AnyRequest, AuditScope, BucketOperation, DagChange, DagOperation, DumpOperation, InspectionRequest, Operation,
     OwnerUpdate, PinEdit, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
 };
 use blockraft_types::{MembershipChange, NodeId};
@@ -57,7 +57,7 @@ impl<'a> LoggedAction<'a> {
             AnyRequest::Basic(request) => basic(&request.operation),
             AnyRequest::PutTimes => plain("put/times"),
             AnyRequest::PutProgress(_) => plain("put/progress"),
-            AnyRequest::Graph(request) => graph(&request.operation),
+            AnyRequest::Dag(request) => dag(&request.operation),
             AnyRequest::Dump(operation) => dump(operation),
             AnyRequest::Inspection(request) => inspection(request),
             AnyRequest::Bucket(operation) => bucket(operation),
@@ -97,18 +97,18 @@ fn basic(operation: &Operation) -> LoggedAction<'_> {
     }
 }
 
-pub(crate) fn graph(operation: &DagOperation) -> LoggedAction<'_> {
+pub(crate) fn dag(operation: &DagOperation) -> LoggedAction<'_> {
     match operation {
         DagOperation::InSession { change, .. } => in_session(change),
         DagOperation::Collect { purpose: CollectPurpose::Preview, .. } | DagOperation::Survey { .. } => {
             plain("repo/survey")
         }
-        DagOperation::Collect { after, .. } | DagOperation::Sweep { after } => {
-            LoggedAction("repo/gc", if after.is_none() { AuditPolicy::Yes } else { AuditPolicy::UnlessIdle }, ActionTarget::None)
-        }
-        DagOperation::Pins { .. } | DagOperation::NamedPins { .. } | DagOperation::Cover { .. } => {
-            plain("pin/ls")
-        }
+        DagOperation::Collect { after, .. } | DagOperation::Sweep { after } => LoggedAction(
+            "repo/gc",
+            if after.is_none() { AuditPolicy::Yes } else { AuditPolicy::UnlessIdle },
+            ActionTarget::None,
+        ),
+        DagOperation::Pins { .. } | DagOperation::NamedPins { .. } | DagOperation::Cover { .. } => plain("pin/ls"),
         DagOperation::Reference { name, .. } => about("ref/get", ActionTarget::Name(name)),
         DagOperation::References { prefix, .. } => about("ref/ls", ActionTarget::Name(prefix)),
         DagOperation::Owners { .. } | DagOperation::OwnerGarbage(_) => plain("owner/ls"),
@@ -147,7 +147,9 @@ fn in_session(change: &DagChange) -> LoggedAction<'_> {
         DagChange::AddPin(root, options) | DagChange::AddPinWith(root, options, _) => {
             about("pin/add", ActionTarget::Pin(root, Some(&options.name)))
         }
-        DagChange::SetExpiry(root, pin, terms) => audited("pin/set-expiry", ActionTarget::Expiry(root, &pin.name, terms)),
+        DagChange::SetExpiry(root, pin, terms) => {
+            audited("pin/set-expiry", ActionTarget::Expiry(root, &pin.name, terms))
+        }
         DagChange::EditPin(root, pin, owner, edit) => {
             audited("pin/edit", ActionTarget::Edit(root, &pin.name, owner.as_deref(), edit))
         }
@@ -165,12 +167,15 @@ fn reference(change: &ReferenceChange) -> LoggedAction<'_> {
             None => Some(None),
         });
         return match after {
-            Some(_) if before == after => LoggedAction("config/begin", AuditPolicy::UnlessIdle, ActionTarget::Name(key)),
+            Some(_) if before == after => {
+                LoggedAction("config/begin", AuditPolicy::UnlessIdle, ActionTarget::Name(key))
+            }
             Some(None) => audited("config/unset", ActionTarget::Name(key)),
             _ => audited("config/set", ActionTarget::Name(key)),
         };
     }
-    let audited = if change.name.starts_with(Reserved::SettingPart.prefix()) { AuditPolicy::No } else { AuditPolicy::Yes };
+    let audited =
+        if change.name.starts_with(Reserved::SettingPart.prefix()) { AuditPolicy::No } else { AuditPolicy::Yes };
     LoggedAction(if change.target.is_some() { "ref/set" } else { "ref/rm" }, audited, ActionTarget::Reference(change))
 }
 
@@ -189,9 +194,10 @@ const fn inspection(request: &InspectionRequest) -> LoggedAction<'_> {
         InspectionRequest::Audit(_) => plain("catalogs/status"),
         InspectionRequest::TransferLeadership(to) => audited("members/transfer", ActionTarget::Leader(*to)),
         InspectionRequest::Scrub(_) => plain("repo/verify"),
-        InspectionRequest::Health | InspectionRequest::Report | InspectionRequest::TrustsLoopback | InspectionRequest::Setting(_) => {
-            plain("health")
-        }
+        InspectionRequest::Health
+        | InspectionRequest::Report
+        | InspectionRequest::TrustsLoopback
+        | InspectionRequest::Setting(_) => plain("health"),
         InspectionRequest::Time => plain("time"),
         InspectionRequest::Bucket | InspectionRequest::BucketFailure(_) => plain("bucket/status"),
         _ => UNKNOWN,

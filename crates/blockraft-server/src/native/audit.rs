@@ -2,16 +2,16 @@
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_node::internal::{RequestLog, RequestRecord};
-use blockraft_protocol::client::swarm::{SwarmResult, SwarmFailureKind};
+use blockraft_protocol::client::swarm::{SwarmFailureKind, SwarmResult};
 use blockraft_protocol::client::{
-    OperationResult, AnyRequest, AuditScope, BucketResult, ChangeMembersOutcome, DeleteOutcome, DagResult, DagResponse,
-    InspectionResult, LeaderTransfer, Refusal, Response, TransferRefusal,
+    AnyRequest, AuditScope, BucketResult, ChangeMembersOutcome, DagResponse, DagResult, DeleteOutcome,
+    InspectionResult, LeaderTransfer, OperationResult, Refusal, Response, TransferRefusal,
 };
 use blockraft_transport_quic::ClientName;
 use blockraft_types::MembershipChange;
 use bytes::Bytes;
 
-use crate::native::actions::{LoggedAction, AuditPolicy, ActionTarget};
+use crate::native::actions::{ActionTarget, AuditPolicy, LoggedAction};
 use crate::native::references::OWN_NAMES;
 
 /// The records of a request under way.
@@ -40,16 +40,14 @@ impl RequestRecords {
     pub(crate) fn end(self, head: &Bytes, tail: &Bytes) {
         let outcome = if let Ok(response) = Response::decode_parts(head.clone(), tail.clone()) {
             match response {
-                Response::Answered { answer, .. } => self.of_basic(answer),
+                Response::Success { result, .. } => self.of_basic(result),
                 Response::Refused(Refusal::OutcomeUnknown) => return,
                 Response::Refused(Refusal::GiveUp { reason }) => format!("refused: {reason}"),
                 Response::Refused(Refusal::RetryLater { reason }) => format!("error: {reason}"),
                 Response::Refused(Refusal::RetryElsewhere { reason, .. }) => format!("error: {reason}"),
             }
-        } else if let Ok(DagResponse::Answered { answer, .. }) =
-            DagResponse::decode_parts(head.clone(), tail.clone())
-        {
-            self.of_graph(answer)
+        } else if let Ok(DagResponse::Success { result, .. }) = DagResponse::decode_parts(head.clone(), tail.clone()) {
+            self.of_dag(result)
         } else if let Ok((_, SwarmResult::Failed(fault, _))) = SwarmResult::decode_parts(head.clone(), tail.clone()) {
             match fault {
                 SwarmFailureKind::Absent => "absent",
@@ -59,8 +57,8 @@ impl RequestRecords {
                 _ => "error",
             }
             .to_owned()
-        } else if let Ok(answer) = InspectionResult::decode_parts(head.clone(), tail.clone()) {
-            match answer {
+        } else if let Ok(result) = InspectionResult::decode_parts(head.clone(), tail.clone()) {
+            match result {
                 InspectionResult::Failed(cause) => format!("error: {cause}"),
                 InspectionResult::Leadership(Ok(LeaderTransfer::AlreadySo(_))) => "already so".to_owned(),
                 InspectionResult::Leadership(Err(error @ TransferRefusal::NotElected(_))) => format!("error: {error}"),
@@ -83,8 +81,8 @@ impl RequestRecords {
         self.request.end(|| outcome);
     }
 
-    fn of_basic(&self, answer: OperationResult) -> String {
-        match answer {
+    fn of_basic(&self, result: OperationResult) -> String {
+        match result {
             OperationResult::Delete { outcomes } => {
                 for outcome in outcomes {
                     self.audit.end_object(match outcome {
@@ -100,14 +98,17 @@ impl RequestRecords {
                 ChangeMembersOutcome::NotYet { .. } => return "not yet".to_owned(),
                 ChangeMembersOutcome::Refused { refusal } => return format!("refused: {refusal}"),
             },
-            OperationResult::Put { .. } | OperationResult::Get { .. } | OperationResult::Stat { .. } | OperationResult::List { .. } => {}
+            OperationResult::Put { .. }
+            | OperationResult::Get { .. }
+            | OperationResult::Stat { .. }
+            | OperationResult::List { .. } => {}
             OperationResult::Status(_) | OperationResult::SessionOpened { .. } => {}
         }
         DONE.to_owned()
     }
 
     #[warn(clippy::wildcard_enum_match_arm)]
-    fn of_graph(&self, answer: DagResult) -> String {
+    fn of_dag(&self, result: DagResult) -> String {
         let collected = |blocks: u64| {
             if blocks == 0 && self.audited == AuditPolicy::UnlessIdle {
                 self.audit.discard();
@@ -115,16 +116,13 @@ impl RequestRecords {
             self.audit.about(|| [format!("{blocks} blocks")]);
             DONE
         };
-        let outcome = match answer {
+        let outcome = match result {
             DagResult::Collected { blocks, .. } => collected(blocks),
             DagResult::Swept(sweep) => collected(sweep.blocks),
             DagResult::PinsRemoved { widest: None } => "absent",
             DagResult::OwnPinsRemoved(removal) => removal.widest.map_or("absent", |_| DONE),
             DagResult::OwnerAbsent => "absent",
-            DagResult::OwnerChanged
-            | DagResult::Owners(_)
-            | DagResult::OwnerGarbage(_)
-            | DagResult::PinRows(_) => DONE,
+            DagResult::OwnerChanged | DagResult::Owners(_) | DagResult::OwnerGarbage(_) | DagResult::PinRows(_) => DONE,
             DagResult::ExpirySet { existed: false } => "absent",
             DagResult::ExpirySet { .. } | DagResult::KeptVersions(_) => DONE,
             DagResult::PinGoesOn => "not yet",

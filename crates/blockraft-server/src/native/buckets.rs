@@ -2,7 +2,7 @@
 
 use blockraft_node::BucketError;
 use blockraft_protocol::client::{
-    BucketResult, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason,
+    BucketOperation, BucketResult, GiveUpReason, Refusal, Response, RetryElsewhereReason,
 };
 use blockraft_transport_quic::ClientName;
 use blockraft_types::frames::frame::{EncodeError, Frame};
@@ -11,7 +11,7 @@ use crate::native::operations::{ADMINISTRATOR, elsewhere};
 use crate::native::served_node::ServedNode;
 
 /// The frame of the answer, or of a refusal.
-pub(crate) async fn answer(
+pub(crate) async fn respond(
     served: &ServedNode,
     client: &ClientName,
     operation: BucketOperation,

@@ -3,8 +3,8 @@
 use blockraft_blocks::Multihash;
 use blockraft_catalog::PinRoot;
 use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError};
-use blockraft_protocol::client::dag::{CollectPurpose, GcMode, DagResult, DagOperation, GarbageSurvey};
-use blockraft_protocol::client::{GiveUpReason, DagChange, DagRequest, DagResponse, Refusal};
+use blockraft_protocol::client::dag::{CollectPurpose, DagOperation, DagResult, GarbageSurvey, GcMode};
+use blockraft_protocol::client::{DagChange, DagRequest, DagResponse, GiveUpReason, Refusal};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{ImportId, Position, RequestId};
 
@@ -27,7 +27,7 @@ pub(crate) async fn perform(served: &ServedNode, client: &ClientName, request: D
         _ if needs_administrator(&operation) && client.as_str() != ADMINISTRATOR => {
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
         }
-        DagOperation::InSession { turn, change } => in_session(served, turn, *change).await,
+        DagOperation::InSession { turn: request_id, change } => in_session(served, request_id, *change).await,
         DagOperation::KeptVersions(name) => lifetimes::kept(served, name).await,
         DagOperation::Imports => imports(served).await,
         DagOperation::Sweep { after } => match served.node.sweep(after, SWEEP_PAGE).await {
@@ -52,13 +52,13 @@ pub(crate) async fn perform(served: &ServedNode, client: &ClientName, request: D
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     };
     match done {
-        Ok((position, answer)) => DagResponse::Answered { position, answer },
+        Ok((position, result)) => DagResponse::Success { position, result },
         Err(refusal) => DagResponse::Refused(refusal),
     }
 }
 
 fn needs_administrator(operation: &DagOperation) -> bool {
-    if actions::graph(operation).names_denylist_pin() {
+    if actions::dag(operation).names_denylist_pin() {
         return true;
     }
     let reference = match operation {
@@ -74,28 +74,30 @@ fn needs_administrator(operation: &DagOperation) -> bool {
     reference.name.starts_with(references::OWN_NAMES)
 }
 
-async fn in_session(served: &ServedNode, turn: RequestId, change: DagChange) -> DagOperationOutcome {
+async fn in_session(served: &ServedNode, request_id: RequestId, change: DagChange) -> DagOperationOutcome {
     match change {
-        DagChange::SetExpiry(cid, pin, terms) => lifetimes::set_expiry(served, turn, &cid, &pin, &terms).await,
+        DagChange::SetExpiry(cid, pin, terms) => lifetimes::set_expiry(served, request_id, &cid, &pin, &terms).await,
         DagChange::EditPin(cid, pin, owner, edit) => {
-            lifetimes::edit(served, turn, &cid, &pin, owner.as_deref(), &edit).await
+            lifetimes::edit(served, request_id, &cid, &pin, owner.as_deref(), &edit).await
         }
-        DagChange::KeepVersions(name, versions) => lifetimes::keep(served, turn, name, versions).await,
-        DagChange::OpenImport => import_opened(served, served.node.open_import_in(turn).await),
-        DagChange::EndImport(import) => import_found(served, served.node.end_import_in(turn, import).await),
+        DagChange::KeepVersions(name, versions) => lifetimes::keep(served, request_id, name, versions).await,
+        DagChange::OpenImport => import_opened(served, served.node.open_import_in(request_id).await),
+        DagChange::EndImport(import) => import_found(served, served.node.end_import_in(request_id, import).await),
         DagChange::AddPin(cid, options) => match served.node.pin_set().prepare_root(&cid).await {
-            Ok(root) => pinning::add(served, turn, root, &options).await,
+            Ok(root) => pinning::add(served, request_id, root, &options).await,
             Err(error) => undone(served, &error),
         },
-        DagChange::RemovePins(cid, options) => pinning::remove(served, turn, PinRoot::for_cid(&cid), &options).await,
-        DagChange::AddPinWith(cid, options, terms) => owners::add_pin(served, turn, &cid, &options, &terms).await,
-        DagChange::RemovePinsOf(cid, options, owner) => {
-            owners::remove_pins(served, turn, &cid, &options, owner.as_deref()).await
+        DagChange::RemovePins(cid, options) => {
+            pinning::remove(served, request_id, PinRoot::for_cid(&cid), &options).await
         }
-        DagChange::SetOwner(owner, update) => owners::set(served, turn, &owner, update).await,
-        DagChange::RemoveOwner(owner) => owners::remove(served, turn, &owner).await,
-        DagChange::ChangeReference(change) => references::change(served, turn, change).await,
-        DagChange::Publish(import, change) => references::publish(served, turn, import, change).await,
+        DagChange::AddPinWith(cid, options, terms) => owners::add_pin(served, request_id, &cid, &options, &terms).await,
+        DagChange::RemovePinsOf(cid, options, owner) => {
+            owners::remove_pins(served, request_id, &cid, &options, owner.as_deref()).await
+        }
+        DagChange::SetOwner(owner, update) => owners::set(served, request_id, &owner, update).await,
+        DagChange::RemoveOwner(owner) => owners::remove(served, request_id, &owner).await,
+        DagChange::ChangeReference(change) => references::change(served, request_id, change).await,
+        DagChange::Publish(import, change) => references::publish(served, request_id, import, change).await,
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     }
 }
@@ -105,7 +107,12 @@ async fn imports(served: &ServedNode) -> DagOperationOutcome {
     Ok((imports.position, DagResult::Imports(imports.value)))
 }
 
-async fn collect(served: &ServedNode, after: Option<Multihash>, limit: u32, purpose: CollectPurpose) -> DagOperationOutcome {
+async fn collect(
+    served: &ServedNode,
+    after: Option<Multihash>,
+    limit: u32,
+    purpose: CollectPurpose,
+) -> DagOperationOutcome {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let collected = match purpose {
         CollectPurpose::Preview => served.node.collectable(after, limit).await.map_err(CollectError::Read),
@@ -136,7 +143,7 @@ async fn survey(served: &ServedNode, after: Option<Multihash>, limit: u32) -> Da
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let node = &served.node;
     let found = node.survey(after, limit).await.map_err(|error| unread(served, &error))?;
-    let policy = node.collection_policy();
+    let policy = node.gc_policy();
     let survey = GarbageSurvey {
         blocks: found.unpinned.blocks,
         bytes: found.unpinned.bytes,

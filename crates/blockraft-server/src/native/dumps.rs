@@ -4,11 +4,11 @@ use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Re
 use blockraft_transport_quic::ClientName;
 use blockraft_types::frames::frame::{EncodeError, Frame};
 
-use crate::native::response_budget::BudgetShare;
 use crate::native::operations::{ADMINISTRATOR, unread};
+use crate::native::response_budget::BudgetShare;
 use crate::native::served_node::ServedNode;
 
-pub(crate) async fn answer(
+pub(crate) async fn respond(
     served: &ServedNode,
     client: &ClientName,
     share: &mut BudgetShare,
@@ -28,7 +28,7 @@ pub(crate) async fn answer(
         }
     }
     match served.node.dump(operation).await {
-        Ok(answer) => answer.encode(),
+        Ok(result) => result.encode(),
         Err(error) => refuse(unread(served, &error)),
     }
 }

@@ -14,13 +14,16 @@ use crate::native::served_node::ServedNode;
 
 pub(crate) async fn set_expiry(
     served: &ServedNode,
-    turn: RequestId,
+    request_id: RequestId,
     root: &Cid,
     options: &PinOptions,
     terms: &PinTerms,
 ) -> DagOperationOutcome {
     let setting = async {
-        pin_set(served, terms.owner.as_deref())?.expiring(terms.expires).set_expiry_in(Some(turn), root, options).await
+        pin_set(served, terms.owner.as_deref())?
+            .expiring(terms.expires)
+            .set_expiry_in(Some(request_id), root, options)
+            .await
     };
     match setting.await {
         Ok(set) => Ok((set.position, DagResult::ExpirySet { existed: set.value })),
@@ -30,14 +33,14 @@ pub(crate) async fn set_expiry(
 
 pub(crate) async fn edit(
     served: &ServedNode,
-    turn: RequestId,
+    request_id: RequestId,
     root: &Cid,
     options: &PinOptions,
     owner: Option<&str>,
     edit: &PinEdit,
 ) -> DagOperationOutcome {
     let editing =
-        async { served.node.edit_pin_in(Some(turn), pin_set(served, owner)?.owner(), root, options, edit).await };
+        async { served.node.edit_pin_in(Some(request_id), pin_set(served, owner)?.owner(), root, options, edit).await };
     match Box::pin(editing).await {
         Ok(edited) => Ok((edited.position, DagResult::ExpirySet { existed: edited.value })),
         Err(PinError::OverQuota) => {
@@ -47,8 +50,13 @@ pub(crate) async fn edit(
     }
 }
 
-pub(crate) async fn keep(served: &ServedNode, turn: RequestId, name: String, versions: u8) -> DagOperationOutcome {
-    match served.node.keep_versions_in(Some(turn), label(name)?, versions).await {
+pub(crate) async fn keep(
+    served: &ServedNode,
+    request_id: RequestId,
+    name: String,
+    versions: u8,
+) -> DagOperationOutcome {
+    match served.node.keep_versions_in(Some(request_id), label(name)?, versions).await {
         Ok(position) => Ok((position, DagResult::ReferenceChanged)),
         Err(error) => refused(served, error),
     }

@@ -4,13 +4,13 @@ use blockraft_blocks::limits::BlockTooLarge;
 use blockraft_blocks::{Block, BlockLimits, Multihash};
 use blockraft_catalog::{self as catalog, ForeignOutcome};
 use blockraft_node::{
-    ReadResponse as NodeAnswer, Consistency as NodeConsistency, MembersError, MembersObstacle, MembersOutcome, NotProposedReason,
-    Outcome, ReadError, WriteError, Written,
+    Consistency as NodeConsistency, MembersError, MembersObstacle, MembersOutcome, NotProposedReason, Outcome,
+    ReadError, ReadResponse as NodeAnswer, WriteError, Written,
 };
 use blockraft_protocol::client::{
-    OperationResult, ChangeMembersOutcome, Consistency, ListCursor, DeleteOutcome, GetResult, GiveUpReason, LeaderHint, ListedBlock,
-    Operation, BlockPresence, PutOutcome, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason,
-    UnverifiedBlock,
+    BlockPresence, ChangeMembersOutcome, Consistency, DeleteOutcome, GetResult, GiveUpReason, LeaderHint, ListCursor,
+    ListedBlock, Operation, OperationResult, PutOutcome, Refusal, Request, Response, RetryElsewhereReason,
+    RetryLaterReason, UnverifiedBlock,
 };
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{Position, RequestId};
@@ -18,26 +18,31 @@ use futures::FutureExt;
 use futures::future::try_join;
 use tracing::warn;
 
-use crate::native::response_budget::BudgetShare;
 use crate::native::reads;
+use crate::native::response_budget::BudgetShare;
 use crate::native::served_node::ServedNode;
 use crate::native::status;
 
 /// Performs a request.
 ///
 /// The blocks of the answer count against `share` for as long as it is kept.
-pub(crate) async fn perform(served: &ServedNode, client: &ClientName, share: &mut BudgetShare, request: Request) -> Response {
+pub(crate) async fn perform(
+    served: &ServedNode,
+    client: &ClientName,
+    share: &mut BudgetShare,
+    request: Request,
+) -> Response {
     let Request { position, operation } = request;
     let done = match operation {
         Operation::Put { blocks } if !blocks.is_empty() && blocks.iter().all(UnverifiedBlock::is_name) => {
             put_names(served, share, blocks.into_iter().map(|block| block.multihash).collect()).await
         }
         Operation::Put { blocks } => put(served, None, blocks).await,
-        Operation::PutInSession { turn, blocks } => put(served, Some(turn), blocks).await,
+        Operation::PutInSession { request_id, blocks } => put(served, Some(request_id), blocks).await,
         Operation::Get { multihashes, consistency } => get(served, share, multihashes, at(consistency, position)).await,
         Operation::Stat { multihashes, consistency } => stat(served, &multihashes, at(consistency, position)).await,
         Operation::Delete { multihashes } => delete(served, None, multihashes).await,
-        Operation::DeleteInSession { turn, multihashes } => delete(served, Some(turn), multihashes).await,
+        Operation::DeleteInSession { request_id, multihashes } => delete(served, Some(request_id), multihashes).await,
         Operation::OpenSession => open_session(served).await,
         Operation::List { cursor, limit, consistency } => {
             let seen = cursor.map_or(position, |cursor| later(cursor.position, position));
@@ -59,18 +64,18 @@ pub(crate) async fn perform(served: &ServedNode, client: &ClientName, share: &mu
         }
     };
     match done {
-        Ok((position, answer)) => Response::Answered { position, answer },
+        Ok((position, result)) => Response::Success { position, result },
         Err(refusal) => Response::Refused(refusal),
     }
 }
 
 type OperationOutcome = Result<(Position, OperationResult), Refusal>;
 
-async fn put(served: &ServedNode, turn: Option<RequestId>, blocks: Vec<UnverifiedBlock>) -> OperationOutcome {
+async fn put(served: &ServedNode, request_id: Option<RequestId>, blocks: Vec<UnverifiedBlock>) -> OperationOutcome {
     check_lengths(served.node.block_limits(), &blocks)?;
     let blocks = verified(served, blocks).await?;
-    let results = match turn {
-        Some(turn) => served.node.put_many_in(turn, blocks).await,
+    let results = match request_id {
+        Some(request_id) => served.node.put_many_in(request_id, blocks).await,
         None => served.node.put_many(blocks).await,
     };
     let (position, outcomes) = written(served, results)?;
@@ -85,8 +90,8 @@ async fn put(served: &ServedNode, turn: Option<RequestId>, blocks: Vec<Unverifie
 /// as present only with a good copy here, since the client then discards its bytes. The client doesn't wait for a
 /// repair.
 async fn put_names(served: &ServedNode, share: &mut BudgetShare, multihashes: Vec<Multihash>) -> OperationOutcome {
-    let lacks = |place: usize| {
-        let number = u32::try_from(place).unwrap_or(u32::MAX);
+    let lacks = |index: usize| {
+        let number = u32::try_from(index).unwrap_or(u32::MAX);
         Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } }
     };
     // The copies are read while the read index is under way.
@@ -94,23 +99,23 @@ async fn put_names(served: &ServedNode, share: &mut BudgetShare, multihashes: Ve
     let are_intact = served.node.has_intact_copies(&multihashes).map(Ok);
     let (batch, are_intact) = try_join(batch, are_intact).await.map_err(|error| unread(served, &error))?;
     let lengths: Vec<Option<u32>> = batch.lengths().collect();
-    if let Some(place) = lengths.iter().position(Option::is_none) {
-        return Err(lacks(place));
+    if let Some(index) = lengths.iter().position(Option::is_none) {
+        return Err(lacks(index));
     }
     if !are_intact {
         // Blocks are read one at a time, so room for the longest suffices.
         let longest = lengths.iter().flatten().max().map_or(0, |length| *length as usize);
         let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
         share.take(longest).await.map_err(|_| overloaded)?;
-        for place in 0..lengths.len() {
-            if !batch.has_copy(place).await {
-                return Err(lacks(place));
+        for index in 0..lengths.len() {
+            if !batch.has_copy(index).await {
+                return Err(lacks(index));
             }
         }
     }
     let NodeAnswer { value: present, position } = batch.finish_put().await.map_err(|error| unread(served, &error))?;
     match present.iter().position(|is_present| !is_present) {
-        Some(place) => Err(lacks(place)),
+        Some(index) => Err(lacks(index)),
         None => Ok((position, OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent; present.len()] })),
     }
 }
@@ -134,9 +139,9 @@ fn members_changed(served: &ServedNode, changed: Result<MembersOutcome, MembersE
     Ok((served.node.status().last_applied(), OperationResult::ChangeMembers { outcome }))
 }
 
-async fn delete(served: &ServedNode, turn: Option<RequestId>, multihashes: Vec<Multihash>) -> OperationOutcome {
-    let results = match turn {
-        Some(turn) => served.node.delete_many_in(turn, multihashes).await,
+async fn delete(served: &ServedNode, request_id: Option<RequestId>, multihashes: Vec<Multihash>) -> OperationOutcome {
+    let results = match request_id {
+        Some(request_id) => served.node.delete_many_in(request_id, multihashes).await,
         None => served.node.delete_many(multihashes).await,
     };
     let (position, outcomes) = written(served, results)?;
@@ -153,19 +158,24 @@ async fn open_session(served: &ServedNode) -> OperationOutcome {
     Ok((served.node.status().last_applied(), OperationResult::SessionOpened { session }))
 }
 
-async fn get(served: &ServedNode, share: &mut BudgetShare, multihashes: Vec<Multihash>, consistency: NodeConsistency) -> OperationOutcome {
+async fn get(
+    served: &ServedNode,
+    share: &mut BudgetShare,
+    multihashes: Vec<Multihash>,
+    consistency: NodeConsistency,
+) -> OperationOutcome {
     let batch = served.node.batch(multihashes, consistency).await.map_err(|error| unread(served, &error))?;
     let lengths: Vec<_> = batch.lengths().map(|length| length.map_or(0, |length| length as usize)).collect();
-    let mut room = fitting_bytes(&lengths);
-    if served.node.memory_budget().spare() < room {
+    let mut budget = fitting_bytes(&lengths);
+    if served.node.memory_budget().spare() < budget {
         // The client asks again for the blocks that are left out.
-        room = lengths.iter().copied().find(|length| 0 < *length).unwrap_or(0).max(room.min(SHORT_RESPONSE_BYTES));
+        budget = lengths.iter().copied().find(|length| 0 < *length).unwrap_or(0).max(budget.min(SHORT_RESPONSE_BYTES));
     }
     let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
-    share.take(room).await.map_err(|_| overloaded)?;
+    share.take(budget).await.map_err(|_| overloaded)?;
 
     // No block is read that doesn't fit.
-    let fits = |length: &&usize| room.checked_sub(**length).map(|rest| room = rest).is_some();
+    let fits = |length: &&usize| budget.checked_sub(**length).map(|rest| budget = rest).is_some();
     let count = lengths.iter().take_while(fits).count();
     let mut read = reads::first_blocks(served, &batch, count).await.map_err(|error| unread(served, &error))?;
     read.resize(lengths.len(), GetResult::LeftOut);
@@ -185,7 +195,7 @@ const SHORT_RESPONSE_BYTES: usize = 256 << 10;
 fn fitting_bytes(lengths: &[usize]) -> usize {
     let mut bytes = 0;
     for length in lengths {
-        if 0 < bytes && ANSWER_BYTES_MAX < bytes + length {
+        if 0 < bytes && RESPONSE_BYTES_MAX < bytes + length {
             break;
         }
         bytes += length;
@@ -200,7 +210,7 @@ async fn stat(served: &ServedNode, multihashes: &[Multihash], consistency: NodeC
             .node
             .stat(*multihash, consistency)
             .await
-            .map(|answer| NodeAnswer { value: vec![answer.value], position: answer.position }),
+            .map(|result| NodeAnswer { value: vec![result.value], position: result.position }),
         multihashes => served.node.stat_many(multihashes, consistency).await,
     };
     let rows = rows.map_err(|error| unread(served, &error))?;
@@ -212,11 +222,17 @@ async fn stat(served: &ServedNode, multihashes: &[Multihash], consistency: NodeC
     Ok((rows.position, OperationResult::Stat { presences }))
 }
 
-async fn list(served: &ServedNode, after: Option<Multihash>, limit: u32, consistency: NodeConsistency) -> OperationOutcome {
+async fn list(
+    served: &ServedNode,
+    after: Option<Multihash>,
+    limit: u32,
+    consistency: NodeConsistency,
+) -> OperationOutcome {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let page = served.node.list_present(after, limit, consistency).await.map_err(|error| unread(served, &error))?;
     let position = page.position;
-    let listed = |(multihash, row): (Multihash, blockraft_node::BlockRecord)| ListedBlock { multihash, length: row.length };
+    let listed =
+        |(multihash, row): (Multihash, blockraft_node::BlockRecord)| ListedBlock { multihash, length: row.length };
     let mut blocks: Vec<_> = page.value.entries.into_iter().map(listed).collect();
     let fitting = fitting(&blocks);
     let mut next = page.value.next;
@@ -303,7 +319,7 @@ pub(crate) fn unwritten(served: &ServedNode, error: &WriteError) -> Refusal {
         WriteError::Stopping => elsewhere(served, RetryElsewhereReason::Stopping),
         WriteError::SessionExpired => Refusal::GiveUp { reason: GiveUpReason::SessionExpired },
         // The protocol has no reason of its own for a taken turn, and the remedy is the same: another session.
-        WriteError::TurnTaken { outcome } => {
+        WriteError::RequestIdTaken { outcome } => {
             warn!(?outcome, "refused_taken_turn");
             Refusal::GiveUp { reason: GiveUpReason::SessionExpired }
         }
@@ -348,7 +364,7 @@ pub(crate) const ADMINISTRATOR: &str = "admin";
 
 /// Limit for the bytes of blocks in an answer, unless the first block alone is longer. The client asks again for the
 /// rest.
-const ANSWER_BYTES_MAX: usize = 8 << 20;
+const RESPONSE_BYTES_MAX: usize = 8 << 20;
 
 /// Limit for the bytes of names and numbers in a page of a listing. The header of an answer has at most 64 KiB, and
 /// some of it surrounds the page.

@@ -16,11 +16,17 @@ pub(crate) fn pin_set(served: &ServedNode, owner: Option<&str>) -> Result<PinSet
     Ok(owner.map(parse).transpose()?.into_iter().fold(served.node.pin_set(), PinSet::of_owner))
 }
 
-pub(crate) async fn add_pin(served: &ServedNode, turn: RequestId, cid: &Cid, options: &PinOptions, terms: &PinTerms) -> DagOperationOutcome {
+pub(crate) async fn add_pin(
+    served: &ServedNode,
+    request_id: RequestId,
+    cid: &Cid,
+    options: &PinOptions,
+    terms: &PinTerms,
+) -> DagOperationOutcome {
     let adding = async {
         let pins = pin_set(served, terms.owner.as_deref())?.expiring(terms.expires).dated(terms.created);
         let root = pins.prepare_root(cid).await?;
-        pins.add_in(Some(turn), root, options).await
+        pins.add_in(Some(request_id), root, options).await
     };
     match Box::pin(adding).await {
         Err(PinError::OverQuota) => over_quota(served, terms.owner.as_deref(), cid, options).await,
@@ -29,7 +35,12 @@ pub(crate) async fn add_pin(served: &ServedNode, turn: RequestId, cid: &Cid, opt
 }
 
 /// Refuses a pin that doesn't fit in the quota of `owner`, and gives the usage.
-pub(crate) async fn over_quota(served: &ServedNode, owner: Option<&str>, root: &Cid, options: &PinOptions) -> DagOperationOutcome {
+pub(crate) async fn over_quota(
+    served: &ServedNode,
+    owner: Option<&str>,
+    root: &Cid,
+    options: &PinOptions,
+) -> DagOperationOutcome {
     if let Ok(pins) = pin_set(served, owner)
         && let Some(usage) = Box::pin(pins.quota_usage(Some((root, options.extent)))).await
     {
@@ -41,21 +52,27 @@ pub(crate) async fn over_quota(served: &ServedNode, owner: Option<&str>, root: &
 
 pub(crate) async fn remove_pins(
     served: &ServedNode,
-    turn: RequestId,
+    request_id: RequestId,
     cid: &Cid,
     options: &UnpinOptions,
     owner: Option<&str>,
 ) -> DagOperationOutcome {
-    let removing = async { pin_set(served, owner)?.remove_own_in(Some(turn), PinRoot::for_cid(cid), options).await };
+    let removing =
+        async { pin_set(served, owner)?.remove_own_in(Some(request_id), PinRoot::for_cid(cid), options).await };
     match Box::pin(removing).await {
         Ok(removed) => Ok((removed.position, DagResult::OwnPinsRemoved(removed.value))),
         Err(error) => refused(served, error),
     }
 }
 
-pub(crate) async fn set(served: &ServedNode, turn: RequestId, owner: &str, update: wire::OwnerUpdate) -> DagOperationOutcome {
+pub(crate) async fn set(
+    served: &ServedNode,
+    request_id: RequestId,
+    owner: &str,
+    update: wire::OwnerUpdate,
+) -> DagOperationOutcome {
     match (parse(owner), checked(update)) {
-        (Ok(owner), Ok(update)) => match served.node.set_owner(Some(turn), owner, update).await {
+        (Ok(owner), Ok(update)) => match served.node.set_owner(Some(request_id), owner, update).await {
             Ok(position) => Ok((position, DagResult::OwnerChanged)),
             Err(error) => unchanged(served, error),
         },
@@ -63,9 +80,9 @@ pub(crate) async fn set(served: &ServedNode, turn: RequestId, owner: &str, updat
     }
 }
 
-pub(crate) async fn remove(served: &ServedNode, turn: RequestId, owner: &str) -> DagOperationOutcome {
+pub(crate) async fn remove(served: &ServedNode, request_id: RequestId, owner: &str) -> DagOperationOutcome {
     let Ok(owner) = parse(owner) else { return Ok((served.node.status().last_applied(), DagResult::OwnerAbsent)) };
-    match served.node.remove_owner(Some(turn), owner).await {
+    match served.node.remove_owner(Some(request_id), owner).await {
         Ok(removed) if removed.value => Ok((removed.position, DagResult::OwnerChanged)),
         Ok(removed) => Ok((removed.position, DagResult::OwnerAbsent)),
         Err(error) => unchanged(served, error),

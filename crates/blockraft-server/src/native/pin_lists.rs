@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_catalog as catalog;
 use blockraft_node::{Consistency, CoveringPinsPage, PinInfo};
-use blockraft_protocol::client::dag::{CoveringPin, NAMED_PINS_MAX, NamedPin, PinNote, PINS_MAX, Pin, PinId};
-use blockraft_protocol::client::{GiveUpReason, DagResult, PinRows, PinSearch, Refusal};
+use blockraft_protocol::client::dag::{CoveringPin, NAMED_PINS_MAX, NamedPin, PINS_MAX, Pin, PinId, PinNote};
+use blockraft_protocol::client::{DagResult, GiveUpReason, PinRows, PinSearch, Refusal};
 use blockraft_types::Position;
 
 use crate::native::operations::unread;
@@ -31,7 +31,7 @@ pub(crate) async fn named(served: &ServedNode, after: Option<PinId>, seen: Posit
     let mut page = page.map_err(unread)?;
     let damaged = served.node.pins_with_lost_blocks().await.map_err(unread)?;
     page.value.items.retain(|pin| !is_plain(pin, &damaged));
-    let merged = set.merge_spellings(page.value.items).await.map_err(unread)?;
+    let merged = set.merge_cid_versions(page.value.items).await.map_err(unread)?;
     let pins = merged.iter().map(|pin| named_pin(pin, &damaged)).collect();
     Ok((page.position, DagResult::NamedPins { pins, next: page.value.next.map(told_id) }))
 }
@@ -40,7 +40,7 @@ pub(crate) async fn cover(served: &ServedNode, multihash: Multihash, after: Opti
     let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
     let page = set.covering(multihash, after.map(stored_id), COVER_PAGE).await.map_err(unread)?;
     let CoveringPinsPage { pins, untraced, next, .. } = page.value;
-    let merged = set.merge_spellings(pins).await.map_err(unread)?;
+    let merged = set.merge_cid_versions(pins).await.map_err(unread)?;
     let mut damaged = BTreeSet::new();
     for pin in &merged {
         if let Some(id) = pin.id
@@ -68,7 +68,7 @@ pub(crate) async fn plain(served: &ServedNode, mut after: Option<Multihash>, see
         let page = served.node.pin_set().list(after, consistency).await.map_err(|error| unread(served, &error))?;
         position = page.position;
         let plain =
-            page.value.items.iter().filter(|pin| is_plain(pin, &damaged)).map(|pin| (pin.root.vertex(), pin.extent));
+            page.value.items.iter().filter(|pin| is_plain(pin, &damaged)).map(|pin| (pin.root.dag_node(), pin.extent));
         for (root, extent) in plain.collect::<BTreeSet<_>>() {
             // A page ends between two blocks, never between two pins of one block.
             let last = pins.last().map(|pin| pin.root.multihash);
@@ -96,7 +96,7 @@ fn is_intact(pin: &PinInfo, damaged: &BTreeSet<catalog::PinId>) -> bool {
 
 fn named_pin(pin: &PinInfo, damaged: &BTreeSet<catalog::PinId>) -> NamedPin {
     NamedPin {
-        root: told(pin.root.vertex()),
+        root: told(pin.root.dag_node()),
         extent: pin.extent,
         name: pin.name.to_string(),
         is_complete: is_intact(pin, damaged),

@@ -4,7 +4,7 @@ use core::error::Error;
 
 use blockraft_catalog::{self as catalog, PinRoot};
 use blockraft_node::{Outcome, PinError, PinOptions, Pinning, UnpinOptions, WriteError};
-use blockraft_protocol::client::dag::{MISSING_MAX, REASON_BYTES_MAX, DagNodeId};
+use blockraft_protocol::client::dag::{DagNodeId, MISSING_MAX, REASON_BYTES_MAX};
 use blockraft_protocol::client::{DagResult, Refusal};
 use blockraft_types::{Position, RequestId};
 
@@ -13,8 +13,13 @@ use crate::native::served_node::ServedNode;
 
 pub(crate) type DagOperationOutcome = Result<(Position, DagResult), Refusal>;
 
-pub(crate) async fn add(served: &ServedNode, turn: RequestId, root: PinRoot, options: &PinOptions) -> DagOperationOutcome {
-    added(served, served.node.pin_set().add_in(Some(turn), root, options).await)
+pub(crate) async fn add(
+    served: &ServedNode,
+    request_id: RequestId,
+    root: PinRoot,
+    options: &PinOptions,
+) -> DagOperationOutcome {
+    added(served, served.node.pin_set().add_in(Some(request_id), root, options).await)
 }
 
 pub(crate) fn added(served: &ServedNode, pinning: Result<Pinning, PinError>) -> DagOperationOutcome {
@@ -27,8 +32,13 @@ pub(crate) fn added(served: &ServedNode, pinning: Result<Pinning, PinError>) -> 
     }
 }
 
-pub(crate) async fn remove(served: &ServedNode, turn: RequestId, root: PinRoot, options: &UnpinOptions) -> DagOperationOutcome {
-    match served.node.pin_set().remove_in(Some(turn), root, options).await {
+pub(crate) async fn remove(
+    served: &ServedNode,
+    request_id: RequestId,
+    root: PinRoot,
+    options: &UnpinOptions,
+) -> DagOperationOutcome {
+    match served.node.pin_set().remove_in(Some(request_id), root, options).await {
         Ok(removed) => Ok((removed.position, DagResult::PinsRemoved { widest: removed.value })),
         Err(error) => refused(served, error),
     }
@@ -37,7 +47,7 @@ pub(crate) async fn remove(served: &ServedNode, turn: RequestId, root: PinRoot, 
 pub(crate) fn refused(served: &ServedNode, error: PinError) -> DagOperationOutcome {
     match error {
         PinError::Incomplete { missing, position } => {
-            let missing = missing.iter().map(|missing| told(missing.vertex)).take(MISSING_MAX).collect();
+            let missing = missing.iter().map(|missing| told(missing.dag_node)).take(MISSING_MAX).collect();
             Ok((position, DagResult::PinIncomplete { missing }))
         }
         PinError::Write(error) => undone(served, &error),
@@ -69,8 +79,8 @@ fn sentence(error: &dyn Error) -> String {
     text
 }
 
-pub(crate) const fn told(vertex: catalog::DagNodeId) -> DagNodeId {
-    DagNodeId { multihash: vertex.multihash, codec: vertex.codec }
+pub(crate) const fn told(dag_node: catalog::DagNodeId) -> DagNodeId {
+    DagNodeId { multihash: dag_node.multihash, codec: dag_node.codec }
 }
 
 #[cfg(test)]

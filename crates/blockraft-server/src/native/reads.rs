@@ -7,15 +7,19 @@ use futures::future::join_all;
 use crate::native::served_node::ServedNode;
 
 /// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the answer comes in time.
-pub(crate) async fn first_blocks(served: &ServedNode, batch: &ReadBatch, count: usize) -> Result<Vec<GetResult>, ReadError> {
+pub(crate) async fn first_blocks(
+    served: &ServedNode,
+    batch: &ReadBatch,
+    count: usize,
+) -> Result<Vec<GetResult>, ReadError> {
     // Reads from a bucket overlap, so that neighbours in a pack share requests.
     let has_bucket = 1 < count && served.node.bucket_status().phase != BucketPhase::None;
     let at_once = if has_bucket { READS_MAX } else { 1 };
     let (mut found, mut has_failed) = (Vec::with_capacity(count), false);
     while found.len() < count && !has_failed {
-        let places = found.len()..count.min(found.len() + at_once);
+        let indexes = found.len()..count.min(found.len() + at_once);
         // The client hashes the bytes.
-        for read in join_all(places.map(|place| batch.read_vouched(place))).await {
+        for read in join_all(indexes.map(|index| batch.read_vouched(index))).await {
             found.push(match read {
                 Ok(Some(block)) => GetResult::Present(block.bytes().clone()),
                 Ok(None) => GetResult::Unreadable,

@@ -1,17 +1,24 @@
 //! Requests about named references.
 
 use blockraft_catalog as catalog;
-use blockraft_catalog::{Label, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, ReferenceTarget, Reserved};
 use blockraft_node::{PublishError, ReferenceError};
-use blockraft_protocol::client::reference::{ListedReference, REFERENCES_MAX, Reference, ReferenceChange, ReferenceVersion};
-use blockraft_protocol::client::{Consistency, GiveUpReason, DagResult, Refusal};
+use blockraft_protocol::client::reference::{
+    ListedReference, REFERENCES_MAX, Reference, ReferenceChange, ReferenceVersion,
+};
+use blockraft_protocol::client::{Consistency, DagResult, GiveUpReason, Refusal};
 use blockraft_types::{ImportId, Position, RequestId};
 
 use crate::native::operations::{at, unread};
 use crate::native::pinning::{DagOperationOutcome, undone};
 use crate::native::served_node::ServedNode;
 
-pub(crate) async fn read(served: &ServedNode, name: String, consistency: Consistency, seen: Position) -> DagOperationOutcome {
+pub(crate) async fn read(
+    served: &ServedNode,
+    name: String,
+    consistency: Consistency,
+    seen: Position,
+) -> DagOperationOutcome {
     let found = served.node.reference(label(name)?, at(consistency, seen)).await;
     let found = found.map_err(|error| unread(served, &error))?;
     let reference = found.value.map(|catalog::Reference { target, set, history, .. }| Reference {
@@ -41,8 +48,8 @@ pub(crate) async fn list(
     Ok((page.position, DagResult::References { references, next: page.value.next.map(String::from) }))
 }
 
-pub(crate) async fn change(served: &ServedNode, turn: RequestId, change: ReferenceChange) -> DagOperationOutcome {
-    match served.node.change_reference_in(turn, change_of(change)?).await {
+pub(crate) async fn change(served: &ServedNode, request_id: RequestId, change: ReferenceChange) -> DagOperationOutcome {
+    match served.node.change_reference_in(request_id, change_of(change)?).await {
         Ok(position) => Ok((position, DagResult::ReferenceChanged)),
         Err(ReferenceError::Differs { position }) => Ok((position, DagResult::ReferenceDiffers)),
         Err(ReferenceError::NotPinned) => Ok((served.node.status().last_applied(), not_pinned())),
@@ -59,9 +66,14 @@ pub(crate) async fn require_denylists_version(served: &ServedNode) -> DagOperati
     }
 }
 
-pub(crate) async fn publish(served: &ServedNode, turn: RequestId, import: ImportId, change: ReferenceChange) -> DagOperationOutcome {
+pub(crate) async fn publish(
+    served: &ServedNode,
+    request_id: RequestId,
+    import: ImportId,
+    change: ReferenceChange,
+) -> DagOperationOutcome {
     let at = || served.node.status().last_applied();
-    match served.node.pin_set().publish_in(Some(turn), import, change_of(change)?).await {
+    match served.node.pin_set().publish_in(Some(request_id), import, change_of(change)?).await {
         Ok(position) => Ok((position, DagResult::ReferenceChanged)),
         Err(PublishError::ReferenceDiffers) => Ok((at(), DagResult::ReferenceDiffers)),
         Err(PublishError::ImportExpired) => Ok((at(), DagResult::ImportExpired)),
@@ -77,7 +89,11 @@ fn not_pinned() -> DagResult {
 
 pub(crate) fn change_of(change: ReferenceChange) -> Result<catalog::ReferenceChange, Refusal> {
     let ReferenceChange { name, expected, target } = change;
-    Ok(catalog::ReferenceChange { name: label(name)?, expected: expected.map(ReferenceTarget), target: target.map(ReferenceTarget) })
+    Ok(catalog::ReferenceChange {
+        name: label(name)?,
+        expected: expected.map(ReferenceTarget),
+        target: target.map(ReferenceTarget),
+    })
 }
 
 pub(crate) fn label(name: String) -> Result<Label, Refusal> {

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use blockraft_node::internal::{MemoryBudget, ReclaimableValue, MemoryReservation};
+use blockraft_node::internal::{MemoryBudget, MemoryReservation, ReclaimableValue};
 use blockraft_transport_quic::ClientName;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -42,13 +42,13 @@ impl ResponseBudget {
     pub(crate) fn share(&self, client: &ClientName) -> BudgetShare {
         let mut clients = self.clients.lock();
         let known = clients.get(client).and_then(Weak::upgrade);
-        let room = known.unwrap_or_else(|| {
-            clients.retain(|_, room| 0 < room.strong_count());
-            let room = Arc::new(Semaphore::new(CLIENT_BYTES_MAX));
-            clients.insert(client.clone(), Arc::downgrade(&room));
-            room
+        let budget = known.unwrap_or_else(|| {
+            clients.retain(|_, budget| 0 < budget.strong_count());
+            let budget = Arc::new(Semaphore::new(CLIENT_BYTES_MAX));
+            clients.insert(client.clone(), Arc::downgrade(&budget));
+            budget
         });
-        BudgetShare { budget: self.budget.clone(), client: room, held: None }
+        BudgetShare { budget: self.budget.clone(), client: budget, held: None }
     }
 }
 
@@ -57,7 +57,7 @@ impl BudgetShare {
     /// room while waiting for more could deadlock.
     pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), BudgetTimeout> {
         assert!(self.held.is_none(), "an answer takes its room at once");
-        let taken = timeout(PATIENCE, async {
+        let taken = timeout(WAIT_TIMEOUT, async {
             // A small budget makes each byte count several times against the client's limit.
             let weight = CLIENT_BYTES_MAX.div_ceil((self.budget.total() / 4).max(1));
             let permits = charge(bytes.saturating_mul(weight));
@@ -78,4 +78,4 @@ fn charge(bytes: usize) -> u32 {
 const CLIENT_BYTES_MAX: usize = 32 << 20;
 
 /// How long an answer waits for room. A refused client may ask again.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(10);

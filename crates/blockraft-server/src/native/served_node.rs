@@ -15,7 +15,7 @@ use crate::native::read_failures::ReadFailures;
 #[derive(Clone, Debug)]
 pub(crate) struct ServedNode {
     pub(crate) node: Node,
-    pub(crate) about: Arc<NodeInfo>,
+    pub(crate) info: Arc<NodeInfo>,
     pub(crate) names: HostCache,
     pub(crate) read_failures: Arc<ReadFailures>,
 }
@@ -37,7 +37,7 @@ impl ServedNode {
     pub(crate) fn address_of(&self, node: NodeId) -> Option<SocketAddr> {
         match self.named(node) {
             Some(address) => address.parse().ok(),
-            None => self.about.addresses.get(&node).copied(),
+            None => self.info.addresses.get(&node).copied(),
         }
     }
 

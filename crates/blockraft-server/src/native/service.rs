@@ -13,14 +13,14 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, error};
 
-use crate::native::response_budget::{ResponseBudget, BudgetShare};
 use crate::native::audit::RequestRecords;
 use crate::native::buckets;
-use crate::native::dumps;
 use crate::native::dags;
-use crate::native::inspections;
+use crate::native::dumps;
 use crate::native::host_cache::HostCache;
+use crate::native::inspections;
 use crate::native::operations;
+use crate::native::response_budget::{BudgetShare, ResponseBudget};
 use crate::native::served_node::{NodeInfo, ServedNode};
 use crate::native::swarm;
 
@@ -30,7 +30,7 @@ pub struct Service {
     served: ServedNode,
     requests: Arc<Semaphore>,
     is_finishing: Arc<AtomicBool>,
-    room: Arc<ResponseBudget>,
+    budget: Arc<ResponseBudget>,
 }
 
 /// An answer in the two parts of its frame; its blocks take up room until the value is dropped.
@@ -46,11 +46,12 @@ pub struct OutgoingResponse {
 impl Service {
     /// A service over `node`.
     #[must_use]
-    pub fn new(node: Node, about: NodeInfo) -> Self {
-        let room = Arc::new(ResponseBudget::new(node.memory_budget().clone()));
-        let served = ServedNode { node, about: Arc::new(about), names: HostCache::default(), read_failures: Arc::default() };
+    pub fn new(node: Node, info: NodeInfo) -> Self {
+        let budget = Arc::new(ResponseBudget::new(node.memory_budget().clone()));
+        let served =
+            ServedNode { node, info: Arc::new(info), names: HostCache::default(), read_failures: Arc::default() };
         let requests = Arc::new(Semaphore::new(REQUESTS_MAX));
-        Self { served, requests, is_finishing: Arc::default(), room }
+        Self { served, requests, is_finishing: Arc::default(), budget }
     }
 
     /// Serves until the listener is closed, as happens when the node's transport closes.
@@ -65,30 +66,30 @@ impl Service {
     /// For short questions outside of the native protocol, whose heads begin with `bR`.
     pub async fn run_with(self, listener: ClientListener, other: impl Fn(&[u8]) -> Option<Bytes> + Send) {
         while let Some(ClientRequest { client, header, body, responder }) = listener.accept().await {
-            let place = Arc::clone(&self.requests).try_acquire_owned().ok();
-            let Some(place) = place.filter(|_| !self.is_finishing.load(Ordering::SeqCst)) else {
+            let permit = Arc::clone(&self.requests).try_acquire_owned().ok();
+            let Some(permit) = permit.filter(|_| !self.is_finishing.load(Ordering::SeqCst)) else {
                 responder.refuse();
                 continue;
             };
             if let Some(head) = other(&header) {
-                tokio::spawn(async move { drop((responder.respond(head, Bytes::new()).await, place)) });
+                tokio::spawn(async move { drop((responder.respond(head, Bytes::new()).await, permit)) });
                 continue;
             }
             let service = self.clone();
             tokio::spawn(async move {
-                let OutgoingResponse { head, tail, _share } = service.answer(&client, header, body).await;
+                let OutgoingResponse { head, tail, _share } = service.respond(&client, header, body).await;
                 if let Err(error) = responder.respond(head, tail).await {
                     debug!(%client, error = &error as &dyn std::error::Error, "answer_not_sent");
                 }
-                drop(place);
+                drop(permit);
             });
         }
     }
 
     /// Accepts no further requests, so that clients turn to other nodes, and waits until accepted ones are answered,
-    /// for `patience` at most.
-    pub async fn finish(&self, patience: Duration) {
-        self.drain(patience).await;
+    /// for `timeout` at most.
+    pub async fn finish(&self, timeout: Duration) {
+        self.drain(timeout).await;
     }
 
     /// As [`finish`](Self::finish), and returns whether all requests have ended. Either may be called again.
@@ -101,8 +102,8 @@ impl Service {
     /// Answers a client's request; malformed bytes get a refusal.
     ///
     /// Waits a bounded time for room while answers hold too many bytes of blocks.
-    pub async fn answer(&self, client: &ClientName, head: Bytes, tail: Bytes) -> OutgoingResponse {
-        let mut share = self.room.share(client);
+    pub async fn respond(&self, client: &ClientName, head: Bytes, tail: Bytes) -> OutgoingResponse {
+        let mut share = self.budget.share(client);
         let served = &self.served;
         let _received = served.node.memory_budget().charge(tail.len());
         let request = AnyRequest::decode_parts(head, tail);
@@ -110,25 +111,25 @@ impl Service {
         let frame = match request {
             Ok(AnyRequest::Basic(request)) => operations::perform(served, client, &mut share, request).await.encode(),
             Ok(AnyRequest::PutTimes) => served.node.put_times().encode(),
-            Ok(AnyRequest::Graph(request)) => dags::perform(served, client, request).await.encode(),
+            Ok(AnyRequest::Dag(request)) => dags::perform(served, client, request).await.encode(),
             Ok(AnyRequest::PutProgress(request)) => {
                 PutProgress { delivered_bytes: served.node.put_progress(&request.multihashes) }.encode()
             }
-            Ok(AnyRequest::Dump(operation)) => dumps::answer(served, client, &mut share, operation).await,
+            Ok(AnyRequest::Dump(operation)) => dumps::respond(served, client, &mut share, operation).await,
             Ok(AnyRequest::Inspection(request)) => inspections::perform(served, client, request).await,
-            Ok(AnyRequest::Bucket(operation)) => buckets::answer(served, client, operation).await,
-            Ok(AnyRequest::Swarm(operation)) => Box::pin(swarm::answer(served, client, *operation)).await,
+            Ok(AnyRequest::Bucket(operation)) => buckets::respond(served, client, operation).await,
+            Ok(AnyRequest::Swarm(operation)) => Box::pin(swarm::respond(served, client, *operation)).await,
             Err(DecodeError::Version { supported, .. }) => refused(GiveUpReason::Version { supported }).encode(),
             Err(error) => {
                 debug!(error = &error as &dyn std::error::Error, "refused_request");
                 refused(GiveUpReason::Malformed).encode()
             }
         };
-        let answering = OutgoingResponse::of(frame, share);
+        let outgoing = OutgoingResponse::of(frame, share);
         if let Some(records) = records {
-            records.end(&answering.head, &answering.tail);
+            records.end(&outgoing.head, &outgoing.tail);
         }
-        answering
+        outgoing
     }
 }
 

@@ -11,7 +11,7 @@ pub(crate) async fn of(served: &ServedNode) -> NodeStatus {
     let members = status.groups.iter_mut().flat_map(|group| &mut group.members);
     let members: Vec<_> = members.collect();
     join_all(members.into_iter().map(|member| async move { member.address = served.look_up(member.node).await })).await;
-    status.release.clone_from(&served.about.release);
-    status.uptime_ms = u64::try_from(served.about.started.elapsed().as_millis()).unwrap_or(u64::MAX);
+    status.release.clone_from(&served.info.release);
+    status.uptime_ms = u64::try_from(served.info.started.elapsed().as_millis()).unwrap_or(u64::MAX);
     status
 }

@@ -8,7 +8,7 @@ use blockraft_catalog::PinId;
 use blockraft_node::swarm::{FetchError, FetchRequest, Publishing, Swarm, SwarmError, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadError, WriteError};
 use blockraft_protocol::client::swarm::{
-    ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation,
+    ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmFailureKind, SwarmOperation, SwarmResult,
 };
 use blockraft_protocol::client::{GiveUpReason, PinTerms, Refusal, Response};
 use blockraft_transport_quic::ClientName;
@@ -22,33 +22,33 @@ use crate::native::pin_lists::{stored_id, told_id};
 use crate::native::served_node::ServedNode;
 
 /// The frame of the answer, or of a refusal. Only the administrator may touch private keys, publish and unpublish.
-pub(crate) async fn answer(
+pub(crate) async fn respond(
     served: &ServedNode,
     client: &ClientName,
     operation: SwarmOperation,
 ) -> Result<Frame, EncodeError> {
     let is_forbidden = needs_administrator(&operation) && client.as_str() != ADMINISTRATOR;
     let unread = |error| unread(served, &error);
-    let answered = match operation {
+    let outcome = match operation {
         _ if is_forbidden => Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
         SwarmOperation::OrderFetch { root, options, origins } => {
-            order(served, &root, &options, &origins, &PinTerms::default()).await
+            request_fetch(served, &root, &options, &origins, &PinTerms::default()).await
         }
         SwarmOperation::OrderFetchWith { root, options, origins, terms } => {
-            order(served, &root, &options, &origins, &terms).await
+            request_fetch(served, &root, &options, &origins, &terms).await
         }
         SwarmOperation::Fetch(pin) => status(served, stored_id(pin)).await.map_err(unread),
         SwarmOperation::FetchOf(root, options) => status_of(served, &root, &options).await.map_err(unread),
         operation => {
-            let answer = match served.node.swarm() {
+            let result = match served.node.swarm() {
                 Some(swarm) => of_swarm(swarm, operation).await.unwrap_or_else(|error| failed(&error)),
                 None => SwarmResult::failed(SwarmFailureKind::Off, NO_SWARM),
             };
-            Ok((Position::ZERO, answer))
+            Ok((Position::ZERO, result))
         }
     };
-    match answered {
-        Ok((position, answer)) => answer.encode(position),
+    match outcome {
+        Ok((position, result)) => result.encode(position),
         Err(refusal) => Response::Refused(refusal).encode(),
     }
 }
@@ -69,7 +69,7 @@ fn needs_administrator(operation: &SwarmOperation) -> bool {
 
 type PositionedResult = (Position, SwarmResult);
 
-async fn order(
+async fn request_fetch(
     served: &ServedNode,
     root: &Cid,
     options: &PinOptions,
@@ -81,10 +81,10 @@ async fn order(
         owners::pin_set(served, terms.owner.as_deref())?
             .expiring(terms.expires)
             .dated(terms.created)
-            .order_fetch(root, options, request)
+            .request_fetch(root, options, request)
             .await
     };
-    let answer = match ordering.await {
+    let result = match ordering.await {
         Ok(pin) => SwarmResult::Ordered(told_id(pin)),
         Err(error @ FetchError::Off) => failed(&SwarmErrorKind::Off.from_error(&error)),
         Err(FetchError::Pin(PinError::Write(error))) if !matches!(error, WriteError::MemberTooOld { .. }) => {
@@ -94,7 +94,7 @@ async fn order(
         Err(FetchError::Pin(PinError::Read(_))) => return Err(Refusal::OutcomeUnknown),
         Err(error) => failed(&SwarmErrorKind::Invalid.from_error(&error)),
     };
-    Ok((Position::ZERO, answer))
+    Ok((Position::ZERO, result))
 }
 
 /// The status of a root's pin, in either spelling. Pins with a fetch take precedence.
@@ -131,7 +131,7 @@ async fn status(served: &ServedNode, id: PinId) -> Result<PositionedResult, Read
     status.progress = pins.get(id, Consistency::Local).await?.and_then(|pin| pin.progress);
     let state = pins.state(id).await?;
     if let PinState::Lacks(missing) = &state {
-        status.missing = missing.first().map(|vertex| Cid::v1(vertex.codec, vertex.multihash));
+        status.missing = missing.first().map(|dag_node| Cid::v1(dag_node.codec, dag_node.multihash));
     }
     status.phase = match (state, fetch) {
         (PinState::Gone, _) => FetchPhase::Gone,

@@ -22,8 +22,8 @@ use blockraft_catalog::MemoryTable;
 use blockraft_log::MemoryDisk;
 use blockraft_node::{Identity, Node, NodeConfig, Parts};
 use blockraft_protocol::client::{
-    OperationResult, Consistency, GetResult, GiveUpReason, GroupStatus, Operation, BlockPresence, PutOutcome, PutProgress,
-    PutProgressRequest, Refusal, Request, QuorumReserve, Response,
+    BlockPresence, Consistency, GetResult, GiveUpReason, GroupStatus, Operation, OperationResult, PutOutcome,
+    PutProgress, PutProgressRequest, QuorumReserve, Refusal, Request, Response,
 };
 use blockraft_transport::limits::BULK_HEADER_BYTES_MAX;
 use blockraft_transport::{Network, Peer, Transport};
@@ -75,7 +75,7 @@ async fn start(config: NodeConfig, network: &Network, disk: &MemoryDisk) -> Node
 async fn ask(service: &Service, operation: Operation) -> Response {
     let request = Request { position: Position::ZERO, operation };
     let (head, tail) = request.encode().unwrap().into_parts();
-    let OutgoingResponse { head, tail, .. } = service.answer(&client("alice"), head, tail).await;
+    let OutgoingResponse { head, tail, .. } = service.respond(&client("alice"), head, tail).await;
     assert!(head.len() <= BULK_HEADER_BYTES_MAX, "no lane carries a header of {} bytes", head.len());
     Response::decode_parts(head, tail).unwrap()
 }
@@ -88,9 +88,9 @@ async fn put(service: &Service, blocks: &[Block]) -> Response {
     ask(service, Operation::Put { blocks: blocks.iter().cloned().map(Into::into).collect() }).await
 }
 
-fn answer(response: Response) -> OperationResult {
-    let Response::Answered { answer, .. } = response else { panic!("{response:?}") };
-    answer
+fn result_of(response: Response) -> OperationResult {
+    let Response::Success { result, .. } = response else { panic!("{response:?}") };
+    result
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -98,12 +98,14 @@ async fn a_page_of_the_longest_names_ends_where_the_lanes_header_does() {
     let service = service(1 << 20).await;
     let blocks: Vec<_> = (0..1_000_u32).map(|n| Block::hash(HashCode::Sha2_512, n.to_be_bytes().to_vec())).collect();
     for some in blocks.chunks(500) {
-        answer(put(&service, some).await);
+        result_of(put(&service, some).await);
     }
     let (mut listed, mut cursor, mut pages) = (Vec::new(), None, 0);
     loop {
         let operation = Operation::List { cursor, limit: 1_000, consistency: Consistency::Confirmed };
-        let OperationResult::List { blocks, next } = answer(ask(&service, operation).await) else { panic!("no page") };
+        let OperationResult::List { blocks, next } = result_of(ask(&service, operation).await) else {
+            panic!("no page")
+        };
         listed.extend(blocks.iter().map(|block| block.multihash));
         pages += 1;
         match next {
@@ -125,10 +127,16 @@ async fn a_batch_with_a_block_over_the_limit_is_refused_before_any_of_it_is_writ
     assert_eq!(put(&service, &blocks).await, Response::Refused(Refusal::GiveUp { reason }));
     let multihashes: Vec<_> = blocks.iter().map(|block| *block.multihash()).collect();
     let stat = Operation::Stat { multihashes, consistency: Consistency::Linearizable };
-    assert_eq!(answer(ask(&service, stat).await), OperationResult::Stat { presences: vec![BlockPresence::Absent; 3] });
+    assert_eq!(
+        result_of(ask(&service, stat).await),
+        OperationResult::Stat { presences: vec![BlockPresence::Absent; 3] }
+    );
 
     let fitting = [blocks[0].clone(), blocks[2].clone()];
-    assert_eq!(answer(put(&service, &fitting).await), OperationResult::Put { outcomes: vec![PutOutcome::Created; 2] });
+    assert_eq!(
+        result_of(put(&service, &fitting).await),
+        OperationResult::Put { outcomes: vec![PutOutcome::Created; 2] }
+    );
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -138,22 +146,22 @@ async fn the_empty_block_is_a_block_like_any_other() {
     let multihashes = vec![*empty.multihash()];
     for outcome in [PutOutcome::Created, PutOutcome::AlreadyPresent] {
         let again = put(&service, std::slice::from_ref(&empty)).await;
-        assert_eq!(answer(again), OperationResult::Put { outcomes: vec![outcome] });
+        assert_eq!(result_of(again), OperationResult::Put { outcomes: vec![outcome] });
     }
     let consistency = Consistency::Linearizable;
     let get = ask(&service, Operation::Get { multihashes: multihashes.clone(), consistency }).await;
-    assert_eq!(answer(get), OperationResult::Get { blocks: vec![GetResult::Present(empty.into_bytes())] });
+    assert_eq!(result_of(get), OperationResult::Get { blocks: vec![GetResult::Present(empty.into_bytes())] });
     let stat = ask(&service, Operation::Stat { multihashes, consistency }).await;
-    assert_eq!(answer(stat), OperationResult::Stat { presences: vec![BlockPresence::Present { length: 0 }] });
+    assert_eq!(result_of(stat), OperationResult::Stat { presences: vec![BlockPresence::Present { length: 0 }] });
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_finished_put_has_no_progress() {
     let service = service(1 << 20).await;
     let block = Block::hash(HashCode::Blake3, vec![1; 100_000]);
-    answer(put(&service, std::slice::from_ref(&block)).await);
+    result_of(put(&service, std::slice::from_ref(&block)).await);
     let (head, tail) = PutProgressRequest { multihashes: vec![*block.multihash()] }.encode().unwrap().into_parts();
-    let OutgoingResponse { head, tail, .. } = service.answer(&client("alice"), head, tail).await;
+    let OutgoingResponse { head, tail, .. } = service.respond(&client("alice"), head, tail).await;
     assert_eq!(PutProgress::decode_parts(head, tail).unwrap(), PutProgress { delivered_bytes: None });
 }
 
@@ -163,15 +171,15 @@ fn get(multihashes: Vec<Multihash>) -> (Bytes, Bytes) {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn one_name_asked_for_many_times_fills_no_more_than_one_answer() {
+async fn one_name_asked_for_many_times_fills_no_more_than_one_response() {
     let service = service(2 << 20).await;
     let block = Block::hash(HashCode::Blake3, vec![1; 2 << 20]);
-    answer(put(&service, std::slice::from_ref(&block)).await);
+    result_of(put(&service, std::slice::from_ref(&block)).await);
     let (head, tail) = get(vec![*block.multihash(); 32]);
-    let answering = service.answer(&client("alice"), head, tail).await;
-    assert_eq!(answering.tail.len(), 8 << 20);
-    let Response::Answered { answer: OperationResult::Get { blocks }, .. } =
-        Response::decode_parts(answering.head, answering.tail).unwrap()
+    let outgoing = service.respond(&client("alice"), head, tail).await;
+    assert_eq!(outgoing.tail.len(), 8 << 20);
+    let Response::Success { result: OperationResult::Get { blocks }, .. } =
+        Response::decode_parts(outgoing.head, outgoing.tail).unwrap()
     else {
         panic!("no blocks")
     };
@@ -180,13 +188,13 @@ async fn one_name_asked_for_many_times_fills_no_more_than_one_answer() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn answers_that_a_client_does_not_take_hold_up_nobody_else() {
+async fn responses_that_a_client_does_not_take_hold_up_nobody_else() {
     let service = service(8 << 20).await;
     let long = Block::hash(HashCode::Blake3, vec![1; 8 << 20]);
-    answer(put(&service, std::slice::from_ref(&long)).await);
+    result_of(put(&service, std::slice::from_ref(&long)).await);
     let ask = |name: &str| {
         let (service, name, (head, tail)) = (service.clone(), client(name), get(vec![*long.multihash()]));
-        async move { service.answer(&name, head, tail).await }
+        async move { service.respond(&name, head, tail).await }
     };
     let mut untaken = Vec::new();
     for _ in 0..4 {
@@ -208,7 +216,7 @@ async fn status_tells_of_a_log_that_lost_its_end() {
     let unlucky = service_of(nodes[0].clone());
     disks[0].remember();
     let block = Block::hash(HashCode::Blake3, vec![1; 5_000]);
-    answer(put(&unlucky, std::slice::from_ref(&block)).await);
+    result_of(put(&unlucky, std::slice::from_ref(&block)).await);
     assert_eq!(group(&unlucky).await.lost_tail, None);
     for node in nodes {
         node.shutdown().await;
@@ -225,17 +233,17 @@ async fn status_tells_of_a_log_that_lost_its_end() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_leader_knows_what_its_members_lack_and_a_lone_one_has_nobody_in_reserve() {
+async fn a_leader_knows_what_its_members_lack_and_a_single_node_has_nobody_in_reserve() {
     let service = service(1 << 20).await;
-    answer(put(&service, &[Block::hash(HashCode::Blake3, vec![1; 5_000])]).await);
+    result_of(put(&service, &[Block::hash(HashCode::Blake3, vec![1; 5_000])]).await);
     let told = async || Some(group(&service).await).filter(|group| group.reserve.is_some());
-    let group = settle::settle("the reserve is known", settle::PATIENCE, told).await;
+    let group = settle::settle("the reserve is known", settle::TEST_TIMEOUT, told).await;
     assert_eq!(group.reserve, Some(QuorumReserve::Impossible));
     assert_eq!(group.members[0].payload_lag_bytes, Some(0));
 }
 
 /// The node's status of its group.
 async fn group(service: &Service) -> GroupStatus {
-    let OperationResult::Status(status) = answer(ask(service, Operation::Status).await) else { panic!("no status") };
+    let OperationResult::Status(status) = result_of(ask(service, Operation::Status).await) else { panic!("no status") };
     status.groups.into_iter().next().unwrap()
 }

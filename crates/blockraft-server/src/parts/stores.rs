@@ -18,14 +18,14 @@ use blockraft_node_core::member::lost_tail;
 use blockraft_table_rocksdb::{DatabaseHealth, WatchedTable};
 use tracing::warn;
 
-use crate::data_dir::{DataDir, is_empty_folder};
+use crate::data_dir::{DataDir, is_empty_directory};
 use crate::error::{CatalogDamage, ErrorKind, OrKind, ServerError, blocking};
 use crate::file_access::{is_absent, is_directory, is_present};
 use crate::open_files::OpenFiles;
 use crate::parts::custom::{CustomStores, PartOpener, RebuildTiming, StoreContext};
 use crate::parts::file_watch::FileWatch;
 use crate::parts::record::CustomStoresRecord;
-use crate::rebuild::{previous_stores, membership_file, replacement};
+use crate::rebuild::{membership_file, previous_stores, replacement};
 use crate::recover;
 
 /// The opened stores.
@@ -68,7 +68,7 @@ impl OpenedStores {
         directory: &Arc<DataDir>,
         custom: CustomStores,
         config: &NodeConfig,
-        room: StoreLimits,
+        limits: StoreLimits,
     ) -> Result<Self, ServerError> {
         let CustomStores { log, blocks, table, rebuild } = custom;
         let replaced = [("log", log.is_some()), ("blocks", blocks.is_some()), ("catalog", table.is_some())];
@@ -86,14 +86,16 @@ impl OpenedStores {
                 previous_stores::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
                 let health = Arc::new(DatabaseHealth::of(&locked.catalog()));
                 let (table, log) =
-                    open_or_rebuild(&locked, files, room, &config, &health, rebuild).or_kind(ErrorKind::Storage)?;
+                    open_or_rebuild(&locked, files, limits, &config, &health, rebuild).or_kind(ErrorKind::Storage)?;
                 Ok((table, log, Some(health)))
             })
             .await?
         } else {
-            let table = opening.store("catalog", table, move |directory| open_table(directory, files, room)).await?;
-            let (judged, catalog) = (config.clone(), Arc::clone(&table));
-            let log = opening.store("log", log, move |directory| open_log(directory, files, &judged, &catalog)).await?;
+            let table = opening.store("catalog", table, move |directory| open_table(directory, files, limits)).await?;
+            let (checked_config, catalog) = (config.clone(), Arc::clone(&table));
+            let log = opening
+                .store("log", log, move |directory| open_log(directory, files, &checked_config, &catalog))
+                .await?;
             (table, log, None)
         };
         if was_used && log.load(config.group).or_kind(ErrorKind::Storage)?.is_none() {
@@ -105,7 +107,7 @@ impl OpenedStores {
         let opened = Arc::new(OnceLock::new());
         let report = Arc::clone(&opened);
         let blocks =
-            opening.store("blocks", blocks, move |directory| open_blocks(directory, files, room, &report)).await?;
+            opening.store("blocks", blocks, move |directory| open_blocks(directory, files, limits, &report)).await?;
         let (segments, damage) = opened.get().cloned().unwrap_or_default();
         let file_watch = Arc::new(FileWatch::new(directory, segments));
         Ok(Self { log, blocks, table, file_watch, record, catalog_health, damage })
@@ -137,12 +139,12 @@ type TableAndLog = (Arc<dyn Table>, Box<dyn LogStore>);
 fn open_or_rebuild(
     directory: &DataDir,
     files: OpenFiles,
-    room: StoreLimits,
+    limits: StoreLimits,
     config: &NodeConfig,
     health: &Arc<DatabaseHealth>,
     rebuild: RebuildTiming,
 ) -> Result<TableAndLog, anyhow::Error> {
-    let open = || open_watched(directory, files, room, config, health);
+    let open = || open_watched(directory, files, limits, config, health);
     if is_present(&health.marker())? && fs::read(health.marker()).is_ok_and(|marker| marker == replacement::POSTPONED) {
         health.clear()?;
     }
@@ -172,19 +174,19 @@ fn open_or_rebuild(
     open().map_err(|error| if health.is_damaged() { error.context(CatalogDamage::NoSource) } else { error })
 }
 
-fn seems_unmounted(folder: &Path) -> bool {
-    is_empty_folder(folder) || (folder.is_symlink() && is_absent(folder))
+fn seems_unmounted(dir: &Path) -> bool {
+    is_empty_directory(dir) || (dir.is_symlink() && is_absent(dir))
 }
 
 /// Opens the default table and log, and reports damage of the catalog to `health`.
 fn open_watched(
     directory: &DataDir,
     files: OpenFiles,
-    room: StoreLimits,
+    limits: StoreLimits,
     config: &NodeConfig,
     health: &Arc<DatabaseHealth>,
 ) -> Result<TableAndLog, anyhow::Error> {
-    let table = open_table(directory, files, room).inspect_err(|error| match error.downcast_ref() {
+    let table = open_table(directory, files, limits).inspect_err(|error| match error.downcast_ref() {
         Some(TableError::Missing { .. } | TableError::Foreign { .. } | TableError::VersionRecordDamaged { .. }) => {
             health.condemn();
         }
@@ -210,9 +212,9 @@ fn open_watched(
     Ok((table, log))
 }
 
-fn open_table(directory: &DataDir, files: OpenFiles, room: StoreLimits) -> Result<Arc<dyn Table>, anyhow::Error> {
+fn open_table(directory: &DataDir, files: OpenFiles, limits: StoreLimits) -> Result<Arc<dyn Table>, anyhow::Error> {
     let files = u32::try_from(files.database).unwrap_or(u32::MAX);
-    let options = RocksTableOptions { cache_bytes: room.cache_bytes_each(), ..RocksTableOptions::default() };
+    let options = RocksTableOptions { cache_bytes: limits.cache_bytes_each(), ..RocksTableOptions::default() };
     let table = RocksTable::open_bounded(&directory.catalog(), &options, files);
     Ok(Arc::new(table.context("opening the catalog")?))
 }
@@ -224,9 +226,9 @@ fn open_log(
     table: &Arc<dyn Table>,
 ) -> Result<Box<dyn LogStore>, anyhow::Error> {
     recover::put_in_place(directory)?;
-    // `judge` runs before RocksDB changes any file of a log that has lost its tail: if the node refuses to start, the
+    // `check` runs before RocksDB changes any file of a log that has lost its tail: if the node refuses to start, the
     // files stay as evidence.
-    let may_go_on = |_, left: &LogState| lost_tail::judge(config, Arc::clone(table), left);
+    let may_go_on = |_, left: &LogState| lost_tail::check(config, Arc::clone(table), left);
     let log = RocksLog::open_bounded(directory.log(), RocksLogConfig::default(), files.database, may_go_on);
     Ok(Box::new(log.context("opening the log")?))
 }
@@ -235,11 +237,11 @@ fn open_log(
 fn open_blocks(
     directory: &DataDir,
     files: OpenFiles,
-    room: StoreLimits,
+    limits: StoreLimits,
     report: &OnceLock<(Weak<SegmentStore>, Option<String>)>,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
-    let files = files.store().with_index_cache(room.cache_bytes_each());
-    let options = SegmentOptions { reserve_bytes: room.reserve_or_default(), ..SegmentOptions::default() };
+    let files = files.store().with_index_cache(limits.cache_bytes_each());
+    let options = SegmentOptions { reserve_bytes: limits.reserve_or_default(), ..SegmentOptions::default() };
     let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files) {
         // The index shows that the disk is mounted.
         Err(BlocksError::Missing { path })
@@ -251,7 +253,7 @@ fn open_blocks(
         opened => opened,
     };
     let blocks = Arc::new(blocks.context("opening the block store")?);
-    blocks.bound_bytes(room.local_bytes).context("applying local_bytes")?;
+    blocks.size_limit_bytes(limits.local_bytes).context("applying local_bytes")?;
     let damage = warn_of_damage(blocks.recovered()).then(|| {
         let RecoveryReport { damaged, gaps, lost_segments, .. } = blocks.recovered();
         format!("{damaged:?} {gaps:?} {lost_segments:?}")

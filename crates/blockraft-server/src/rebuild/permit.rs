@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};

@@ -24,8 +24,8 @@ pub(crate) fn copy_log(directory: &DataDir) -> io::Result<()> {
         return Ok(());
     }
     let partial = to.with_extension("partial");
-    remove_folder(&partial)?;
-    copy_folder(&directory.log(), &partial)?;
+    remove_directory(&partial)?;
+    copy_directory(&directory.log(), &partial)?;
     durable_file::rename(&partial, &to)
 }
 
@@ -58,18 +58,18 @@ pub(crate) fn finish_return(directory: &DataDir) -> io::Result<()> {
         })?;
         sync(&catalog)?;
         for_files(&log, |name| fs::remove_file(log.join(name)))?;
-        for_folders(&log, |name| fs::remove_dir_all(log.join(name)))?;
-        copy_folder(&old.join("log"), &log)?;
+        for_each_directory(&log, |name| fs::remove_dir_all(log.join(name)))?;
+        copy_directory(&old.join("log"), &log)?;
         durable_file::remove(&DatabaseHealth::of(&catalog).marker())?;
         durable_file::rename(&old, &spent)?;
     }
-    remove_folder(&spent)
+    remove_directory(&spent)
 }
 
-fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for_files(from, |name| copy(from, to, name))?;
-    for_folders(from, |name| copy_folder(&from.join(name), &to.join(name)))?;
+    for_each_directory(from, |name| copy_directory(&from.join(name), &to.join(name)))?;
     sync(to)
 }
 
@@ -77,25 +77,28 @@ fn copy(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
     fs::copy(from.join(name), to.join(name)).and_then(|_| sync(&to.join(name)))
 }
 
-fn for_files(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
-    for_names(folder, |name| {
-        if metadata(&folder.join(name))?.is_some_and(|found| found.is_file()) { act(name) } else { Ok(()) }
-    })
+fn for_files(dir: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+    for_names(
+        dir,
+        |name| {
+            if metadata(&dir.join(name))?.is_some_and(|found| found.is_file()) { act(name) } else { Ok(()) }
+        },
+    )
 }
 
-fn for_folders(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
-    for_names(folder, |name| {
-        let is_ours = !name.ends_with("lost+found") && folder.join(name).symlink_metadata()?.is_dir();
+fn for_each_directory(dir: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+    for_names(dir, |name| {
+        let is_ours = !name.ends_with("lost+found") && dir.join(name).symlink_metadata()?.is_dir();
         if is_ours { act(name) } else { Ok(()) }
     })
 }
 
-fn for_names(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
-    fs::read_dir(folder)?.try_for_each(|entry| act(entry?.file_name().as_ref()))
+fn for_names(dir: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+    fs::read_dir(dir)?.try_for_each(|entry| act(entry?.file_name().as_ref()))
 }
 
-fn remove_folder(folder: &Path) -> io::Result<()> {
-    if is_directory(folder)? { fs::remove_dir_all(folder) } else { Ok(()) }
+fn remove_directory(dir: &Path) -> io::Result<()> {
+    if is_directory(dir)? { fs::remove_dir_all(dir) } else { Ok(()) }
 }
 
 fn sync(path: &Path) -> io::Result<()> {

@@ -23,9 +23,9 @@ use crate::data_dir::DataDir;
 use crate::error::CatalogDamage;
 use crate::file_access::{is_absent, is_present};
 use crate::open_files::OpenFiles;
-use crate::rebuild::previous_stores::{self, aside};
 use crate::rebuild::membership_file;
-use crate::{durable_file, recover, address_file};
+use crate::rebuild::previous_stores::{self, aside};
+use crate::{address_file, durable_file, recover};
 
 /// Where the contents of the new catalog come from.
 enum CatalogSource {
@@ -86,7 +86,8 @@ pub(crate) fn defer(
     log: &dyn LogStore,
 ) -> Result<bool, anyhow::Error> {
     let remembered = membership_file::read(directory.path()).context("reading the file `membership`")?;
-    let source = log.load(config.group)?.and_then(|log| CatalogSource::of(&log, remembered.as_ref(), config.identity.node));
+    let source =
+        log.load(config.group)?.and_then(|log| CatalogSource::of(&log, remembered.as_ref(), config.identity.node));
     let costs_log = matches!(source, Some(CatalogSource::Members(_)));
     if costs_log {
         durable_file::replace(&health.marker(), REQUESTED).context("keeping the request for a rebuild")?;
@@ -105,7 +106,7 @@ pub(crate) fn replace(
     let remembered = membership_file::read(directory.path()).context("reading the file `membership`")?;
     let source = |log: &LogState| CatalogSource::of(log, remembered.as_ref(), config.identity.node);
     let may_go_on = |_, left: &LogState| match source(left) {
-        Some(CatalogSource::Log) => lost_tail::judge(config, Arc::new(MemoryTable::new()), left),
+        Some(CatalogSource::Log) => lost_tail::check(config, Arc::new(MemoryTable::new()), left),
         Some(CatalogSource::Members(_)) => Ok(()),
         None => Err(Cause::from(CatalogDamage::NoSource)),
     };
@@ -115,7 +116,7 @@ pub(crate) fn replace(
     };
     let Some(source) = open_log()?.load(config.group)?.as_ref().and_then(source) else { return Ok(false) };
 
-    let (place, aside) = (directory.catalog(), aside(directory.path()));
+    let (target, aside) = (directory.catalog(), aside(directory.path()));
     warn!(kept = %aside.display(), keeps_log = matches!(source, CatalogSource::Log), "rebuilding_catalog");
     durable_file::replace(&health.marker(), DUE).context("marking the catalog as damaged")?;
     fs::create_dir_all(&aside).with_context(|| format!("making {}", aside.display()))?;
@@ -130,8 +131,9 @@ pub(crate) fn replace(
         previous_stores::copy_log(directory).context("keeping a copy of the log")?;
         open_log()?.abandon(config.group, beginning(config)).map_err(io::Error::other).context("emptying the log")?;
     }
-    previous_stores::move_catalog(directory).with_context(|| format!("moving the damaged catalog to {}", aside.display()))?;
-    RocksTable::create(&place, &RocksTableOptions::default())?;
+    previous_stores::move_catalog(directory)
+        .with_context(|| format!("moving the damaged catalog to {}", aside.display()))?;
+    RocksTable::create(&target, &RocksTableOptions::default())?;
     durable_file::remove(&health.marker()).and_then(|()| health.clear()).context("marking the catalog as sound")?;
     Ok(true)
 }

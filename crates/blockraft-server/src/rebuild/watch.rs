@@ -13,15 +13,15 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
-use crate::repair_advice;
 use crate::file_access::is_absent;
-use crate::rebuild::{previous_stores, membership_file, replacement, permit};
+use crate::rebuild::{membership_file, permit, previous_stores, replacement};
+use crate::repair_advice;
 
 /// Ends the rebuild, if there is one, and then keeps the file `membership`: a rebuild passes through old configurations.
 pub(crate) async fn follow(node: Node, directory: PathBuf) {
     let aside = previous_stores::aside(&directory);
     if !is_absent(&aside) {
-        while timeout(PATIENCE, caught_up(&node)).await.is_err() {
+        while timeout(WAIT_TIMEOUT, caught_up(&node)).await.is_err() {
             if node.status().leader().is_none() {
                 warn!(advice = NO_LEADER, "catalog_rebuild_waits_for_leader");
             }
@@ -48,7 +48,7 @@ pub(crate) async fn scan(table: Arc<dyn Table>, period: Duration) {
         let (table, from) = (Arc::clone(&table), first.clone());
         let page = spawn_blocking(move || table.view().scan(KeyRange { first: &from, end: END }, PAGE)).await;
         let Ok(Ok(page)) = page else {
-            sleep(PATIENCE).await;
+            sleep(WAIT_TIMEOUT).await;
             continue;
         };
         first = page.get(PAGE - 1).map_or_else(Vec::new, |(last, _)| [last.as_slice(), &[0]].concat());
@@ -75,9 +75,9 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &DatabaseHealth) {
     if matches!(is_requested.await, Ok(true)) {
         sleep(REQUEST_DELAY).await;
     }
-    let mut turn = core::pin::pin!(permit::take(node));
-    while timeout(PATIENCE, &mut turn).await.is_err() {
-        warn!(advice = NO_TURN, "catalog_rebuild_waits_for_turn");
+    let mut permit = core::pin::pin!(permit::take(node));
+    while timeout(WAIT_TIMEOUT, &mut permit).await.is_err() {
+        warn!(advice = NO_PERMIT, "catalog_rebuild_waits_for_turn");
     }
     demand_rebuild(health);
 }
@@ -87,7 +87,7 @@ pub(crate) fn demand_rebuild(health: &DatabaseHealth) {
     let _or_the_damage_is_found_again = fs::write(health.marker(), replacement::DUE);
 }
 
-const NO_TURN: &str = "members rebuild one at a time, while all run and the cluster takes writes: start or remove members that \
+const NO_PERMIT: &str = "members rebuild one at a time, while all run and the cluster takes writes: start or remove members that \
 are away. If the other voters are a sound majority, you can also replace this member: see `blockraft members --help`";
 
 const NO_LEADER: &str = "start the other members; if the sound members are no majority, run `blockraft recover` on one of \
@@ -100,4 +100,4 @@ const REQUEST_DELAY: Duration = Duration::from_secs(5);
 const PAGE: usize = 256;
 const PAUSE: Duration = Duration::from_millis(50);
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-const PATIENCE: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);

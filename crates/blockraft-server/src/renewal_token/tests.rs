@@ -19,13 +19,13 @@ fn form(dir: &Path) -> (PathBuf, CaDirectory) {
 
 #[test]
 fn a_foreign_damaged_or_old_token_changes_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, mut ours) = form(&folder.path().join("one"));
-    let (_, theirs) = form(&folder.path().join("two"));
+    let dir = tempfile::tempdir().unwrap();
+    let (data, mut ours) = form(&dir.path().join("one"));
+    let (_, theirs) = form(&dir.path().join("two"));
     let issue = |authority: &CaDirectory, node, incarnation| {
         RenewalToken::issue(authority, NodeId(node), incarnation, Duration::from_secs(3_600)).unwrap().0
     };
-    let (own, other) = (ours.birth.members[0].incarnation, ours.birth.members[1].incarnation);
+    let (own, other) = (ours.bootstrap_record.members[0].incarnation, ours.bootstrap_record.members[1].incarnation);
     let (good, foreign) = (issue(&ours, 1, own), issue(&theirs, 1, own));
     let key = || fs::read(data.join("node.key")).unwrap();
     let before = key();
@@ -45,7 +45,7 @@ fn a_foreign_damaged_or_old_token_changes_nothing() {
     assert_ne!(key(), before);
 
     ours.renew_authority().unwrap();
-    ours.renew_client(&folder.path().join("one/client")).unwrap();
+    ours.renew_client(&dir.path().join("one/client")).unwrap();
     ours.drop_predecessor().unwrap();
     ours.renew_node(&data).unwrap();
     assert!(matches!(good.renew(&data), Err(RenewalError::Outdated)));
@@ -53,9 +53,9 @@ fn a_foreign_damaged_or_old_token_changes_nothing() {
 
 #[test]
 fn tokens_lead_only_forward_through_a_change_of_the_authority_right_after_init() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, mut authority) = form(&folder.path().join("one"));
-    let incarnation = authority.birth.members[0].incarnation;
+    let dir = tempfile::tempdir().unwrap();
+    let (data, mut authority) = form(&dir.path().join("one"));
+    let incarnation = authority.bootstrap_record.members[0].incarnation;
     let issue = |authority: &CaDirectory| {
         RenewalToken::issue(authority, NodeId(1), incarnation, Duration::from_secs(3_600)).unwrap().0
     };
@@ -65,7 +65,7 @@ fn tokens_lead_only_forward_through_a_change_of_the_authority_right_after_init()
     of_both.renew(&data).unwrap();
     assert!(matches!(of_predecessor.renew(&data), Err(RenewalError::Outdated)));
 
-    authority.renew_client(&folder.path().join("one/client")).unwrap();
+    authority.renew_client(&dir.path().join("one/client")).unwrap();
     authority.drop_predecessor().unwrap();
     issue(&authority).renew(&data).unwrap();
     assert!(matches!(of_both.renew(&data), Err(RenewalError::Outdated)));

@@ -24,8 +24,8 @@ fn the_verdict_is_kept_however_the_node_heard_it() {
         anyhow!(StopReason::MemberUnfit { source: Arc::new(FOUND) }).context("the node stopped on its own"),
     ];
     for ended in ends {
-        let folder = tempdir().unwrap();
-        let path = folder.path().join("rolled-back");
+        let dir = tempdir().unwrap();
+        let path = dir.path().join("rolled-back");
         keep(&path, &ended);
         let kept = read(&path).unwrap().unwrap();
         assert!(kept.to_string().starts_with(&FOUND.to_string()), "{kept}");
@@ -39,8 +39,8 @@ fn the_verdict_is_kept_however_the_node_heard_it() {
 
 #[test]
 fn a_node_that_ended_for_another_reason_may_start_again() {
-    let folder = tempdir().unwrap();
-    let path = folder.path().join("rolled-back");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("rolled-back");
     let ended =
         Err::<(), _>(StopReason::Panicked { thread: "raft" }).context("the node stopped on its own").unwrap_err();
     keep(&path, &ended);
@@ -49,8 +49,8 @@ fn a_node_that_ended_for_another_reason_may_start_again() {
 
 #[test]
 fn a_verdict_that_cannot_be_read_is_no_permission_to_start() {
-    let folder = tempdir().unwrap();
-    let path = folder.path().join("rolled-back");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("rolled-back");
     fs::create_dir(&path).unwrap();
     assert!(read(&path).is_err());
     fs::remove_dir(&path).unwrap();

@@ -14,7 +14,7 @@ use serde::de::{Error as _, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, forward_to_deserialize_any};
 use toml::Value;
 
-use crate::settings::forms::{self, ANY, HttpEndpoint, RawValue, U32, KeywordEnum};
+use crate::settings::forms::{self, ANY, HttpEndpoint, KeywordEnum, RawValue, U32};
 use crate::settings::memory::TRANSFER_BYTES_MIN;
 
 /// All settings, as `docs/reference/settings.md` describes them.

@@ -162,8 +162,9 @@ impl Settings {
                 return Err(SettingsError::OutOfRange { setting, range, found });
             }
             let tick_ms = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX).max(1);
-            let exchange =
-                config.exchange.get_or_insert_with(|| blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_ms));
+            let exchange = config
+                .exchange
+                .get_or_insert_with(|| blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_ms));
             exchange.snapshot_tick_bytes_max = found.saturating_mul(tick_ms.into()) / 1_000;
         }
         config.driver.replica.core = self.times(config.driver.tick)?;

@@ -72,7 +72,8 @@ impl Report {
         if named.is_empty() {
             named.extend(given.filter(|setting| setting.value.as_ref().is_some_and(is_quoted)));
         }
-        let named: Vec<_> = named.iter().map(|ReportedSetting { key, source, .. }| format!("{key} ({source})")).collect();
+        let named: Vec<_> =
+            named.iter().map(|ReportedSetting { key, source, .. }| format!("{key} ({source})")).collect();
         if named.is_empty() { error } else { error.context(format!("{} can't be used", named.join(" and "))) }
     }
 }

@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use blockraft_catalog_rocksdb::RocksTableOptions;
-use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, VirtualHosts, HttpConfig, TrustedProxy};
+use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, HttpConfig, TrustedProxy, VirtualHosts};
 use blockraft_node::{ColdPolicy, GcMode, GcPolicy, ScrubPolicy};
 
 use crate::settings::forms::HttpEndpoint;
-use crate::settings::keys::{GcSetting, SettingKeys, InvalidSetting, or_default, seconds_or};
+use crate::settings::keys::{GcSetting, InvalidSetting, SettingKeys, or_default, seconds_or};
 use crate::settings::memory::default_transfer_bytes;
 use crate::settings::swarm::SwarmSettings;
 
@@ -70,7 +70,7 @@ pub(crate) struct ServiceSettings {
     /// The memory budget for all transfers, if the setting was given.
     pub(crate) transfer_memory_bytes: Option<u64>,
     /// Whether and how fast blocks without a pin are collected.
-    pub(crate) collection: GcPolicy,
+    pub(crate) gc: GcPolicy,
     /// How often and how fast the node hashes its blocks.
     pub(crate) scrub: ScrubPolicy,
     /// The room for local blocks, and the work on a bucket.
@@ -109,9 +109,9 @@ impl ServiceSettings {
         require(&OF_THE_GATEWAY, has_gateway, GATEWAY)
     }
 
-    /// Uses `keys`, of which those in `given` were set. Relative paths start at `folder`.
-    pub(super) fn of(keys: &mut SettingKeys, given: &[&str], folder: &Path) -> Result<Self, InvalidSetting> {
-        let swarm = SwarmSettings::of(keys, folder)?;
+    /// Uses `keys`, of which those in `given` were set. Relative paths start at `dir`.
+    pub(super) fn of(keys: &mut SettingKeys, given: &[&str], dir: &Path) -> Result<Self, InvalidSetting> {
+        let swarm = SwarmSettings::of(keys, dir)?;
         if keys.http_tokens_on_loopback == Some(true) && keys.http_insecure == Some(true) {
             return Err(InvalidSetting::new(
                 "http_insecure",
@@ -124,7 +124,7 @@ impl ServiceSettings {
             }
         }
         let path = |field: &mut Option<PathBuf>| {
-            *field = field.take().map(|path| folder.join(path));
+            *field = field.take().map(|path| dir.join(path));
             field.clone()
         };
         let url = keys.http_gateway_url.as_deref().map(str::parse::<GatewayUrl>).transpose();
@@ -161,7 +161,7 @@ impl ServiceSettings {
             inline_under_load: or_default(&mut keys.inline_under_load),
             database_cache_bytes: keys.database_cache_bytes.replace(cache_bytes),
             transfer_memory_bytes: keys.transfer_memory_bytes.replace(transfer_bytes),
-            collection: collection(keys, GcPolicy::default()),
+            gc: gc(keys, GcPolicy::default()),
             scrub: scrub(keys),
             cold: cold(keys, ColdPolicy::default()),
             swarm,
@@ -176,7 +176,8 @@ fn origins(keys: &mut SettingKeys) -> Result<Vec<ApiOrigin>, InvalidSetting> {
 
 fn proxies(keys: &mut SettingKeys) -> Result<Vec<TrustedProxy>, InvalidSetting> {
     let parse = |text: &String| {
-        let invalid = |error| InvalidSetting::new("http_trusted_proxies", format!("has the invalid item {text:?}: {error}"));
+        let invalid =
+            |error| InvalidSetting::new("http_trusted_proxies", format!("has the invalid item {text:?}: {error}"));
         text.parse::<TrustedProxy>().map_err(invalid)
     };
     or_default(&mut keys.http_trusted_proxies).iter().map(parse).collect()
@@ -190,12 +191,14 @@ fn hosts(keys: &mut SettingKeys) -> Result<VirtualHosts, InvalidSetting> {
             .map_err(|error| InvalidSetting::new("http_subdomain_hosts", format!("is invalid: {error}")))?;
     }
     for (host, name) in or_default(&mut keys.http_sites) {
-        hosts.add_site(&host, &name).map_err(|error| InvalidSetting::new("http_sites", format!("is invalid: {error}")))?;
+        hosts
+            .add_site(&host, &name)
+            .map_err(|error| InvalidSetting::new("http_sites", format!("is invalid: {error}")))?;
     }
     Ok(hosts)
 }
 
-pub(super) fn collection(keys: &mut SettingKeys, defaults: GcPolicy) -> GcPolicy {
+pub(super) fn gc(keys: &mut SettingKeys, defaults: GcPolicy) -> GcPolicy {
     let usual = if defaults.mode == GcMode::Off { GcSetting::Off } else { GcSetting::Continuous };
     GcPolicy {
         mode: match keys.collect.get_or_insert(usual) {

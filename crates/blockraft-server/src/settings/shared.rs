@@ -10,13 +10,13 @@ use blockraft_node::swarm::SharingPolicy;
 use blockraft_node::{ColdPolicy, GcPolicy};
 use toml::Table;
 
-use crate::settings::services::{ServiceSettings, cold, collection};
+use crate::input_rules;
 use crate::settings::forms::RawValue;
-use crate::settings::keys::{SettingKeys, InvalidSetting};
+use crate::settings::keys::{InvalidSetting, SettingKeys};
+use crate::settings::services::{ServiceSettings, cold, gc};
 use crate::settings::sources::screen;
 use crate::settings::stored_amount;
 use crate::settings::swarm::sharing;
-use crate::input_rules;
 
 /// The cluster's values by key, each in the form of a variable. The denylist is there as its text.
 pub(crate) type ClusterValues = BTreeMap<String, String>;
@@ -27,14 +27,14 @@ pub(crate) struct EffectiveSettings {
     pub(crate) hosts: VirtualHosts,
     /// `None` without a swarm.
     pub(crate) sharing: Option<SharingPolicy>,
-    pub(crate) collection: GcPolicy,
+    pub(crate) gc: GcPolicy,
     pub(crate) cold: ColdPolicy,
 }
 
 impl EffectiveSettings {
-    pub(crate) fn of(beside: &ServiceSettings) -> Self {
-        let sharing = beside.swarm.as_ref().map(|swarm| swarm.config(PathBuf::new()).share);
-        Self { hosts: beside.http_hosts.clone(), sharing, collection: beside.collection, cold: beside.cold }
+    pub(crate) fn of(services: &ServiceSettings) -> Self {
+        let sharing = services.swarm.as_ref().map(|swarm| swarm.config(PathBuf::new()).share);
+        Self { hosts: services.http_hosts.clone(), sharing, gc: services.gc, cold: services.cold }
     }
 
     /// These settings with the cluster's values in their place, and the problems of values by key.
@@ -53,7 +53,7 @@ impl EffectiveSettings {
 
     fn texts(&self) -> BTreeSet<(String, String)> {
         let mut keys = SettingKeys::default();
-        collection(&mut keys, self.collection);
+        gc(&mut keys, self.gc);
         cold(&mut keys, self.cold);
         keys.http_sites = Some(self.hosts.sites().map(|(host, name)| (host.to_owned(), name.to_owned())).collect());
         let table = Table::try_from(keys).unwrap_or_default();
@@ -69,7 +69,7 @@ impl EffectiveSettings {
         check_given(key, &RawValue::Text(text.to_owned()))?;
         let given = RawValue::Text(stored_amount::plain(key, text));
         let mut keys = SettingKeys::read(vec![(key, &given)])?;
-        (self.collection, self.cold) = (collection(&mut keys, self.collection), cold(&mut keys, self.cold));
+        (self.gc, self.cold) = (gc(&mut keys, self.gc), cold(&mut keys, self.cold));
         match (keys.swarm_share.map(sharing), &mut self.sharing) {
             (Some(wanted), Some(sharing)) => *sharing = wanted,
             (None | Some(SharingPolicy::Off), _) => {}
@@ -110,13 +110,17 @@ pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
     if is_denylist(key) {
         return input_rules::denylist(text).map(|_| text).map_err(|error| error.to_string());
     }
-    let (mut member, text) = (EffectiveSettings { sharing: Some(SharingPolicy::Off), ..EffectiveSettings::default() }, value::clean(text));
+    let (mut member, text) =
+        (EffectiveSettings { sharing: Some(SharingPolicy::Off), ..EffectiveSettings::default() }, value::clean(text));
     member.take(key, text).map(|()| text).map_err(sentence)
 }
 
 fn check_given(key: &str, given: &RawValue) -> Result<(), InvalidSetting> {
     if list_name(key).is_some() {
-        return Err(InvalidSetting::new(key, "has an invalid list name: use up to 64 characters from a-z, 0-9, - and _"));
+        return Err(InvalidSetting::new(
+            key,
+            "has an invalid list name: use up to 64 characters from a-z, 0-9, - and _",
+        ));
     }
     if key != PIN_EXPIRY_PAUSED {
         screen(key, given)?;
@@ -125,7 +129,10 @@ fn check_given(key: &str, given: &RawValue) -> Result<(), InvalidSetting> {
         return Ok(());
     }
     let all = KEYS.join(", ");
-    Err(InvalidSetting::new(key, format!("belongs to each member: write it into blockraft.toml. A cluster holds {all}")))
+    Err(InvalidSetting::new(
+        key,
+        format!("belongs to each member: write it into blockraft.toml. A cluster holds {all}"),
+    ))
 }
 
 fn sentence(InvalidSetting { key, problem }: InvalidSetting) -> String {

@@ -12,14 +12,14 @@ use serde::de::Error as _;
 use toml::{Spanned, Table, Value};
 use tracing::warn;
 
-use crate::settings::services::ServiceSettings;
+use crate::input_rules::{is_quotable, refuse_secret};
 use crate::settings::forms::RawValue;
-use crate::settings::keys::{SettingKeys, InvalidSetting};
+use crate::settings::keys::{InvalidSetting, SettingKeys};
 use crate::settings::node::{Settings, SettingsError};
 use crate::settings::raft;
 use crate::settings::report::{Report, ReportedSetting, SettingSource, without_credentials};
+use crate::settings::services::ServiceSettings;
 use crate::settings::swarm::SwarmSettings;
-use crate::input_rules::{is_quotable, refuse_secret};
 
 /// The values that take precedence over the settings file, and the defaults of a program.
 #[derive(Clone, Default)]
@@ -34,7 +34,7 @@ pub(crate) struct SettingOverrides {
 #[derive(Debug)]
 pub(crate) struct LoadedSettings {
     pub(crate) settings: Settings,
-    pub(crate) beside: ServiceSettings,
+    pub(crate) services: ServiceSettings,
     pub(crate) report: Report,
 }
 
@@ -97,7 +97,10 @@ impl SettingOverrides {
             let given = RawValue::Text(text.to_owned());
             // `""` is a value where it has a meaning, as for a list. White space empties only the lists of the swarm.
             let may_be_empty = !typed.trim().is_empty() || key.starts_with("swarm_");
-            if !text.is_empty() || *source == SettingSource::Flag || may_be_empty && SettingKeys::read(vec![(key, &given)]).is_ok() {
+            if !text.is_empty()
+                || *source == SettingSource::Flag
+                || may_be_empty && SettingKeys::read(vec![(key, &given)]).is_ok()
+            {
                 entries.insert(key.clone(), (source.clone(), given));
             }
         }
@@ -108,12 +111,12 @@ impl SettingOverrides {
             refusal(&source(&key), format!("{} {problem}", shown.escape_debug()))
         };
         entries.iter().try_for_each(|(key, (_, given))| screen(key, given)).map_err(refuse)?;
-        let mut keys =
-            SettingKeys::read(entries.iter().map(|(key, (_, given))| (key.as_str(), given)).collect()).map_err(refuse)?;
+        let mut keys = SettingKeys::read(entries.iter().map(|(key, (_, given))| (key.as_str(), given)).collect())
+            .map_err(refuse)?;
         let given: Vec<&str> = entries.keys().map(String::as_str).collect();
-        let beside =
-            ServiceSettings::of(&mut keys, &given, file.and_then(Path::parent).unwrap_or(Path::new(""))).map_err(refuse)?;
-        if self.requires_private_network && beside.swarm.as_ref().is_some_and(SwarmSettings::is_public) {
+        let services = ServiceSettings::of(&mut keys, &given, file.and_then(Path::parent).unwrap_or(Path::new("")))
+            .map_err(refuse)?;
+        if self.requires_private_network && services.swarm.as_ref().is_some_and(SwarmSettings::is_public) {
             let problem = "a private network is required: set swarm_key_file to its swarm.key, or unset the variable";
             return Err(refusal(&SettingSource::Variable(FORCE_PRIVATE_NETWORK.to_owned()), problem.to_owned()));
         }
@@ -122,15 +125,16 @@ impl SettingOverrides {
             raft::fill(&mut keys, config);
         }
         let settings = Settings::of(&mut keys);
-        if !has_default_addresses(&settings, &beside) {
-            beside.require_addresses(&given).map_err(refuse)?;
+        if !has_default_addresses(&settings, &services) {
+            services.require_addresses(&given).map_err(refuse)?;
         }
 
         let mut values = Table::try_from(keys).expect("the forms admit only values that TOML can hold");
-        let setting = |&key| ReportedSetting { key, value: values.remove(key).map(without_credentials), source: source(key) };
+        let setting =
+            |&key| ReportedSetting { key, value: values.remove(key).map(without_credentials), source: source(key) };
         let all = SettingKeys::names().iter().map(setting).collect();
         let report = Report { file: file.map(Path::to_owned), settings: all, warnings: self.warnings.clone() };
-        Ok(LoadedSettings { settings, beside, report })
+        Ok(LoadedSettings { settings, services, report })
     }
 }
 
@@ -179,7 +183,8 @@ pub(super) fn screen(key: &str, given: &RawValue) -> Result<(), InvalidSetting> 
             format!("is no setting; {}", advice(nearest(key, &[PIN_EXPIRY_PAUSED]).map(str::to_owned))),
         ));
     }
-    refuse_secret(&format!("{given:?}")).map_err(|problem| InvalidSetting::new(key, format!("is invalid: {problem}")))?;
+    refuse_secret(&format!("{given:?}"))
+        .map_err(|problem| InvalidSetting::new(key, format!("is invalid: {problem}")))?;
     let is_setting =
         |name: &&String| SettingKeys::names().contains(&name.as_str()) || (name.contains('_') && !name.contains('.'));
     if let RawValue::Toml(Value::Table(table)) = given

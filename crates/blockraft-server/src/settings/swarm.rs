@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 
-use crate::settings::keys::{SettingKeys, InvalidSetting, ShareSetting, or_default, seconds_or};
+use crate::settings::keys::{InvalidSetting, SettingKeys, ShareSetting, or_default, seconds_or};
 
 /// Settings that ask for a swarm. The opener of the swarm checks the addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,11 +12,14 @@ pub(crate) struct SwarmSettings(Box<SettingKeys>);
 
 impl SwarmSettings {
     /// The swarm that `keys` ask for, if any. Refuses a setting that has no effect without another.
-    pub(super) fn of(keys: &mut SettingKeys, folder: &Path) -> Result<Option<Self>, InvalidSetting> {
+    pub(super) fn of(keys: &mut SettingKeys, dir: &Path) -> Result<Option<Self>, InvalidSetting> {
         if keys.swarm_key_file.as_deref().is_some_and(is_key) {
-            return Err(InvalidSetting::new("swarm_key_file", "looks like a key: save the key in a file, and give its path"));
+            return Err(InvalidSetting::new(
+                "swarm_key_file",
+                "looks like a key: save the key in a file, and give its path",
+            ));
         }
-        keys.swarm_key_file = keys.swarm_key_file.take().map(|path| folder.join(path));
+        keys.swarm_key_file = keys.swarm_key_file.take().map(|path| dir.join(path));
         let given = keys.clone();
         let swarm = config(keys, PathBuf::new());
         let has_addresses =
@@ -46,9 +49,9 @@ impl SwarmSettings {
         self.0.swarm_key_file.is_none()
     }
 
-    /// The configuration of a swarm that keeps its files in `folder`.
-    pub(crate) fn config(&self, folder: PathBuf) -> SwarmConfig {
-        config(&mut self.0.clone(), folder)
+    /// The configuration of a swarm that keeps its files in `dir`.
+    pub(crate) fn config(&self, dir: PathBuf) -> SwarmConfig {
+        config(&mut self.0.clone(), dir)
     }
 }
 
@@ -58,8 +61,8 @@ fn is_key(path: &Path) -> bool {
     path.to_string_lossy().contains("/swarm/psk/") || (name.len() == 64 && name.iter().all(u8::is_ascii_hexdigit))
 }
 
-fn config(keys: &mut SettingKeys, folder: PathBuf) -> SwarmConfig {
-    let mut config = SwarmConfig::new(folder);
+fn config(keys: &mut SettingKeys, dir: PathBuf) -> SwarmConfig {
+    let mut config = SwarmConfig::new(dir);
     config.fetch = or_default(&mut keys.swarm_fetch);
     config.fetch_timeout = seconds_or(&mut keys.swarm_fetch_timeout_seconds, config.fetch_timeout);
     config.gateways = or_default(&mut keys.swarm_gateways);

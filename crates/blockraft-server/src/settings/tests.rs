@@ -23,7 +23,11 @@ pub(super) fn load(file: impl AsRef<[u8]>, variables: &[(&str, &str)]) -> Result
     load_under(SettingOverrides::default(), file.as_ref(), variables)
 }
 
-fn load_under(mut overrides: SettingOverrides, file: &[u8], variables: &[(&str, &str)]) -> Result<LoadedSettings, String> {
+fn load_under(
+    mut overrides: SettingOverrides,
+    file: &[u8],
+    variables: &[(&str, &str)],
+) -> Result<LoadedSettings, String> {
     let path = tempfile::NamedTempFile::with_suffix(".toml").expect("a temporary file");
     fs::write(&path, file).expect("written");
     let variable = |(name, text): &(&str, &str)| (format!("BLOCKRAFT_{}", name.to_uppercase()).into(), text.into());
@@ -32,7 +36,7 @@ fn load_under(mut overrides: SettingOverrides, file: &[u8], variables: &[(&str, 
 }
 
 fn read_all(file: &Path) -> Result<(Settings, ServiceSettings), SettingsError> {
-    SettingOverrides::default().over(Some(file)).map(|loaded| (loaded.settings, loaded.beside))
+    SettingOverrides::default().over(Some(file)).map(|loaded| (loaded.settings, loaded.services))
 }
 
 fn read(text: &str) -> Result<Settings, SettingsError> {
@@ -74,12 +78,12 @@ fn a_node_catches_up_no_faster_than_it_is_told_to() {
 }
 
 #[test]
-fn the_folder_to_renew_from_is_relative_to_the_file() {
+fn the_directory_to_renew_from_is_relative_to_the_file() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("blockraft.toml");
     fs::write(&file, "renew_from = \"../cluster\"\nheartbeat_ms = 70\n").expect("written");
-    let (settings, ServiceSettings { renew_from: folder, .. }) = read_all(&file).expect("sound");
-    assert_eq!((settings.heartbeat_ms, folder), (Some(70), Some(dir.path().join("../cluster"))));
+    let (settings, ServiceSettings { renew_from: directory, .. }) = read_all(&file).expect("sound");
+    assert_eq!((settings.heartbeat_ms, directory), (Some(70), Some(dir.path().join("../cluster"))));
     assert!(matches!(read("renew_from = 3"), Err(SettingsError::Malformed { .. })));
     assert!(matches!(read("renew_from = \".\"\nunknown = 3"), Err(SettingsError::Malformed { .. })));
 }
@@ -101,7 +105,7 @@ fn the_manual_has_a_row_for_each_setting() {
 #[test]
 fn the_transfer_budget_can_be_set_down_to_a_minimum() {
     let loaded = load("transfer_memory_bytes = \"64MiB\"", &[]).expect("valid");
-    assert_eq!(loaded.beside.memory_budget_bytes(), 64 << 20);
+    assert_eq!(loaded.services.memory_budget_bytes(), 64 << 20);
     let error = load("transfer_memory_bytes = 1000", &[]).map(drop).expect_err("too small");
     assert!(error.contains("at least 64 MiB"), "{error}");
 }
@@ -147,10 +151,10 @@ fn files_for_https_are_relative_to_the_settings_file() {
 
 #[test]
 fn tokens_on_loopback_need_an_address_and_exclude_insecure() {
-    let sound = "http_tokens_on_loopback = true\nhttp_api = \"127.0.0.1:1\"\n";
-    assert!(read(sound).is_ok());
+    let valid = "http_tokens_on_loopback = true\nhttp_api = \"127.0.0.1:1\"\n";
+    assert!(read(valid).is_ok());
     assert!(read("http_tokens_on_loopback = true").is_err());
-    assert!(read(&format!("{sound}http_insecure = true")).is_err());
+    assert!(read(&format!("{valid}http_insecure = true")).is_err());
 }
 
 #[test]
@@ -181,17 +185,17 @@ fn a_denylist_is_relative_to_the_settings_file_and_needs_an_address() {
 fn blocks_are_collected_only_if_the_file_says_so() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("blockraft.toml");
-    let collection = |text: &str| {
+    let gc = |text: &str| {
         fs::write(&file, text).expect("written");
-        read_all(&file).map(|(_, beside)| beside.collection)
+        read_all(&file).map(|(_, beside)| beside.gc)
     };
-    assert_eq!(collection("").expect("sound"), GcPolicy::default());
+    assert_eq!(gc("").expect("sound"), GcPolicy::default());
     assert_eq!(GcPolicy::default().mode, GcMode::Off);
     let text = "collect = \"continuous\"\ncollect_after_seconds = 60\ncollect_blocks_per_second = 7";
     let (mode, grace) = (GcMode::Continuous, Duration::from_secs(60));
-    assert_eq!(collection(text).expect("sound"), GcPolicy { mode, grace, blocks_per_second: 7 });
+    assert_eq!(gc(text).expect("sound"), GcPolicy { mode, grace, blocks_per_second: 7 });
     for wrong in ["collect = \"sometimes\"", "collect_after_seconds = -1", "collect_blocks_per_second = 0"] {
-        assert!(matches!(collection(wrong), Err(SettingsError::Malformed { .. })), "{wrong}");
+        assert!(matches!(gc(wrong), Err(SettingsError::Malformed { .. })), "{wrong}");
     }
 }
 
@@ -252,7 +256,7 @@ fn times_must_fit_together() {
 }
 
 #[test]
-fn no_number_of_milliseconds_is_too_large_to_be_judged() {
+fn no_number_of_milliseconds_is_too_large_to_be_checked() {
     let most = u32::MAX;
     let text = format!("heartbeat_ms = {most}\nelection_min_ms = {most}\nelection_max_ms = {most}");
     assert!(matches!(applied(&text), Err(SettingsError::Times(_))));

@@ -9,14 +9,14 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::ReferenceTarget;
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
-use blockraft_node::{Consistency, Node, BlockRecord};
+use blockraft_node::{BlockRecord, Consistency, Node};
 use blockraft_objects::MemoryObjects;
 use blockraft_types::ClusterId;
 use futures::future::join_all;
 use tokio::time::{Instant, interval};
 
 use crate::Server;
-use crate::backup::repository::{ErrorSource, FORMATION_REFERENCE, Repository, BackupSource, SourcePage};
+use crate::backup::repository::{BOOTSTRAP_ID_REFERENCE, BackupSource, ErrorSource, Repository, SourcePage};
 use crate::backup::{ClusterSource, RestoreOptions, restore};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
@@ -79,11 +79,11 @@ async fn until(holds: impl Fn() -> bool) {
 }
 
 async fn back_up_and_restore(stops_node: bool) {
-    let (folder, mut addresses) = (tempfile::tempdir().unwrap(), BTreeSet::new());
+    let (directory, mut addresses) = (tempfile::tempdir().unwrap(), BTreeSet::new());
     while addresses.len() < 3 {
         addresses.insert(lasting_address());
     }
-    let dir = folder.path().join("old");
+    let dir = directory.path().join("old");
     let formed = init::run(InitOptions { dir, addresses: addresses.into_iter().collect() }).unwrap();
     let mut servers = join_all(formed.members.iter().map(|member| serve(&member.data_dir))).await;
     assert!(servers[0].node().put_many_once(blocks(0..20)).await.iter().all(Result::is_ok));
@@ -107,7 +107,7 @@ async fn back_up_and_restore(stops_node: bool) {
     // Without the reference, the cluster is like one that release 0.2.0 has backed up.
     let drawn = Some(ReferenceTarget::of_record(&backup.formation.unwrap()).unwrap().0);
     client
-        .change_reference(ReferenceChange { name: FORMATION_REFERENCE.into(), expected: drawn, target: None })
+        .change_reference(ReferenceChange { name: BOOTSTRAP_ID_REFERENCE.into(), expected: drawn, target: None })
         .await
         .unwrap();
     let next = repository.create(&mut ClusterSource::new(client, formed.cluster)).await.unwrap().backup;
@@ -115,8 +115,8 @@ async fn back_up_and_restore(stops_node: bool) {
     assert!(join_all(servers.into_iter().map(Server::shutdown)).await.iter().all(Result::is_ok));
 
     let options = RestoreOptions { address: Some(lasting_address().into()), ..RestoreOptions::default() };
-    restore(&repository, &backup, &folder.path().join("new"), &options).await.unwrap();
-    let server = serve(folder.path().join("new")).await;
+    restore(&repository, &backup, &directory.path().join("new"), &options).await.unwrap();
+    let server = serve(directory.path().join("new")).await;
     assert_ne!(server.cluster(), formed.cluster);
     assert_eq!(rows(server.node()).await, expected);
     for block in blocks(if stops_node { 10..25 } else { 0..20 }) {

@@ -53,8 +53,8 @@ impl ObjectStore for Watched {
         self.objects.get(key, range).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        self.objects.list(folder)
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        self.objects.list(prefix)
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {

@@ -50,7 +50,7 @@ pub(super) async fn assert_has(server: &Server, blocks: Vec<Block>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_evicts_into_a_folder_and_reads_from_there_after_a_restart() {
+async fn a_server_evicts_into_a_directory_and_reads_from_there_after_a_restart() {
     let [dir, bucket] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     fs::write(dir.path().join("bucket.env"), "\nAWS_REGOIN=eu-1").unwrap();
     let server = builder(dir.path()).create_if_missing().set("local_bytes", "1GiB").start().await.unwrap();

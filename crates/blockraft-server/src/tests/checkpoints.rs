@@ -18,8 +18,8 @@ use tempfile::TempDir;
 
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{files, stop, until};
-use crate::backup::repository::{VerifyDepth, OnMissingBlocks, Repository};
-use crate::backup::{RestoreOptions, RestoreOutcome, BucketTakeover, restore, s3_opener};
+use crate::backup::repository::{OnMissingBlocks, Repository, VerifyDepth};
+use crate::backup::{BucketTakeover, RestoreOptions, RestoreOutcome, restore, s3_opener};
 use crate::blocks::BlockStore;
 use crate::location::lasting_address;
 use crate::tests::settle::{WATCHDOG, settle};
@@ -29,7 +29,7 @@ use crate::{Server, ServerError};
 struct Original {
     home: TempDir,
     /// The cluster's folder in the bucket.
-    folder: PathBuf,
+    prefix: PathBuf,
     root: Cid,
     state: String,
 }
@@ -53,8 +53,8 @@ impl Original {
         let are_measured = async || pins.of(&root).await.unwrap().iter().all(|pin| pin.is_measured).then_some(());
         settle("the pins are measured", WATCHDOG, are_measured).await;
         checkpoint(&server).await;
-        let (folder, state) = (server.node().bucket_status().folder.into(), state(&server, &root).await);
-        (Self { home, folder, root, state }, server)
+        let (prefix, state) = (server.node().bucket_status().folder.into(), state(&server, &root).await);
+        (Self { home, prefix, root, state }, server)
     }
 
     async fn destroyed(more: Vec<Block>) -> Self {
@@ -69,7 +69,7 @@ impl Original {
     }
 
     fn repository(&self) -> Repository {
-        repository(&self.folder)
+        repository(&self.prefix)
     }
 
     fn with_bucket(&self) -> RestoreOptions {
@@ -108,7 +108,7 @@ async fn state(server: &Server, root: &Cid) -> String {
     format!("{rows:?} {reference:?} {pins:?}")
 }
 
-fn copy_folder(from: &Path, to: &Path) {
+fn copy_directory(from: &Path, to: &Path) {
     for path in files(from) {
         let to = to.join(path.strip_prefix(from).unwrap());
         fs::create_dir_all(to.parent().unwrap()).unwrap();
@@ -117,13 +117,13 @@ fn copy_folder(from: &Path, to: &Path) {
     }
 }
 
-fn repository(folder: &Path) -> Repository {
-    let target: blockraft_objects_s3::Target = folder.to_str().unwrap().parse().unwrap();
+fn repository(prefix: &Path) -> Repository {
+    let target: blockraft_objects_s3::Target = prefix.to_str().unwrap().parse().unwrap();
     Repository::new(target.open(&S3Settings::new()).unwrap())
 }
 
-fn objects(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    files(folder).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+fn objects(prefix: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    files(prefix).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -133,7 +133,7 @@ async fn a_destroyed_cluster_returns_from_its_checkpoint_to_a_disk_or_a_bucket()
     let small = (0..1_100_u32).map(|number| Block::hash(HashCode::Sha2_256, number.to_string()));
     let more: Vec<Block> = large.chain(small).collect();
     let original = Original::destroyed(more.clone()).await;
-    let before = objects(&original.folder);
+    let before = objects(&original.prefix);
 
     assert_eq!(original.restore("disk", RestoreOptions::default()).await.unwrap().bucket_folder, None);
     let server = builder(&original.path("disk")).start().await.unwrap();
@@ -154,21 +154,21 @@ async fn a_destroyed_cluster_returns_from_its_checkpoint_to_a_disk_or_a_bucket()
     original.assert_is_in(&server).await;
     assert_has(&server, more).await;
     stop([server]).await;
-    assert!(objects(&original.folder) == before);
+    assert!(objects(&original.prefix) == before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_cluster_changes_no_object_of_its_living_original() {
     let (original, living) = Original::start(Vec::new()).await;
     // At rest, the original has one checkpoint, and changes no object itself.
-    let count = |name: &str| fs::read_dir(original.folder.join(name)).unwrap().count();
+    let count = |name: &str| fs::read_dir(original.prefix.join(name)).unwrap().count();
     until(|| !living.node().bucket_status().has_changed && (count("manifests"), count("catalogs")) == (1, 1)).await;
     let id = original.repository().find(None).await.unwrap().id;
-    until(|| original.folder.join("points").join(&id).exists() && count("points") == 1).await;
-    let before = objects(&original.folder);
+    until(|| original.prefix.join("points").join(&id).exists() && count("points") == 1).await;
+    let before = objects(&original.prefix);
 
-    let folder = PathBuf::from(original.restore("new", original.with_bucket()).await.unwrap().bucket_folder.unwrap());
-    let (server, first_packs) = (builder(&original.path("new")).start().await.unwrap(), objects(&folder.join("packs")));
+    let prefix = PathBuf::from(original.restore("new", original.with_bucket()).await.unwrap().bucket_folder.unwrap());
+    let (server, first_packs) = (builder(&original.path("new")).start().await.unwrap(), objects(&prefix.join("packs")));
     hurry(&server);
     for block in blocks(0..40) {
         server.node().delete_once(*block.multihash()).await.unwrap();
@@ -179,7 +179,7 @@ async fn a_restored_cluster_changes_no_object_of_its_living_original() {
     assert!(!first_packs.is_empty() && first_packs.keys().all(|pack| !pack.exists()));
     assert_has(&server, blocks(40..60)).await;
 
-    assert!(objects(&original.folder) == before);
+    assert!(objects(&original.prefix) == before);
     let verified = original.repository().verify(VerifyDepth::Blocks).await.unwrap();
     assert!(verified.damaged.is_empty() && matches!(verified.backups[..], [(_, Ok(()))]));
     original.assert_is_in(&living).await;
@@ -189,7 +189,7 @@ async fn a_restored_cluster_changes_no_object_of_its_living_original() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_complete_copy() {
     let (original, living) = Original::start(Vec::new()).await;
-    let name = original.folder.file_name().unwrap().to_str().unwrap();
+    let name = original.prefix.file_name().unwrap().to_str().unwrap();
     let taking = |seconds| RestoreOptions {
         takeover: Some(BucketTakeover { wait: Duration::from_secs(seconds), ..BucketTakeover::new(name) }),
         ..original.with_bucket()
@@ -199,11 +199,11 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
     checkpoint(&living).await;
     stop([living]).await;
 
-    let packs = objects(&original.folder.join("packs"));
+    let packs = objects(&original.prefix.join("packs"));
     for heir in ["first", "second"] {
         original.restore(heir, taking(0)).await.unwrap();
     }
-    assert_eq!(files(&original.folder.join("holders")).len(), 1);
+    assert_eq!(files(&original.prefix.join("holders")).len(), 1);
     let returned = builder(&original.path("old")).start().await.unwrap();
     let refused = returned.node().bucket(BucketOperation::Attach(original.with_bucket().bucket.unwrap())).await;
     assert!(refused.unwrap_err().to_string().contains("has taken over"));
@@ -217,16 +217,16 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
     );
     hurry(&server);
     original.assert_is_in(&server).await;
-    assert!(objects(&original.folder.join("packs")) == packs);
+    assert!(objects(&original.prefix.join("packs")) == packs);
     assert_eq!(original.repository().find(None).await.unwrap().cluster, server.cluster().to_string());
 
     let (copy, moved) = (original.path("copy"), original.path("copy").join(name));
     let move_there = async || server.node().bucket(BucketOperation::Move(copy.display().to_string())).await;
-    copy_folder(&original.folder, &moved);
+    copy_directory(&original.prefix, &moved);
     put(&server, blocks(40..42)).await;
     checkpoint(&server).await;
     assert!(move_there().await.unwrap_err().to_string().contains("the copy lacks packs/"));
-    copy_folder(&original.folder, &moved);
+    copy_directory(&original.prefix, &moved);
     assert_eq!(Path::new(&move_there().await.unwrap().folder), moved);
     fs::rename(original.path("bucket"), original.path("gone")).unwrap();
 
@@ -243,7 +243,7 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
 async fn a_takeover_is_undone_only_if_the_new_cluster_is_stopped_and_has_not_adopted() {
     let (original, server) = Original::start(Vec::new()).await;
     stop([server]).await;
-    let name = original.folder.file_name().unwrap().to_str().unwrap();
+    let name = original.prefix.file_name().unwrap().to_str().unwrap();
     let takeover = |seconds| BucketTakeover { wait: Duration::from_secs(seconds), ..BucketTakeover::new(name) };
     let (opener, bucket) = (s3_opener(S3Settings::new()), original.with_bucket().bucket.unwrap());
     let undo = async |seconds: u64, accepts_loss: bool| {
@@ -261,8 +261,8 @@ async fn a_takeover_is_undone_only_if_the_new_cluster_is_stopped_and_has_not_ado
     stop([new]).await;
     assert!(undo(0, false).await.contains("--accept-data-loss"));
 
-    let marker = files(&original.folder.join("holders")).remove(0);
-    let adoption = original.folder.join("adoptions").join(marker.to_str().unwrap().rsplit('-').next().unwrap());
+    let marker = files(&original.prefix.join("holders")).remove(0);
+    let adoption = original.prefix.join("adoptions").join(marker.to_str().unwrap().rsplit('-').next().unwrap());
     fs::create_dir_all(adoption.parent().unwrap()).unwrap();
     fs::write(&adoption, "\n").unwrap();
     assert!(undo(0, true).await.contains("bucket adopt") && marker.exists());
@@ -271,7 +271,7 @@ async fn a_takeover_is_undone_only_if_the_new_cluster_is_stopped_and_has_not_ado
     assert_eq!(undo(0, true).await, "undone");
     let returned = builder(&original.path("old")).start().await.unwrap();
     returned.node().bucket(BucketOperation::Attach(bucket.clone())).await.unwrap();
-    assert!(original.folder.join("cluster").exists() && !marker.exists());
+    assert!(original.prefix.join("cluster").exists() && !marker.exists());
     stop([returned]).await;
 }
 
@@ -286,7 +286,7 @@ impl BucketOpener for Opened {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_restore_keeps_its_packs_and_leaves_a_folder_that_another_attempt_has_completed() {
+async fn a_repeated_restore_keeps_its_packs_and_leaves_a_prefix_that_another_attempt_has_completed() {
     let (original, memory) = (Original::destroyed(Vec::new()).await, MemoryObjects::new());
     let keys = async || memory.list("").map_ok(|object| object.key).try_collect::<Vec<_>>().await.unwrap();
     let through = |store: Arc<dyn ObjectStore>| RestoreOptions {
@@ -305,7 +305,7 @@ async fn a_repeated_restore_keeps_its_packs_and_leaves_a_folder_that_another_att
     let abandoned = keys().await;
     let pack = abandoned.iter().find(|key| key.ends_with(".car")).unwrap();
     let restored = original.restore("completed", through(Arc::new(memory.clone()))).await.unwrap();
-    assert!(restored.abandoned_folder.unwrap().ends_with(pack.split('/').next().unwrap()));
+    assert!(restored.abandoned_prefix.unwrap().ends_with(pack.split('/').next().unwrap()));
     let kept = keys().await;
     assert!(abandoned.iter().all(|key| kept.contains(key)));
 
@@ -313,7 +313,7 @@ async fn a_repeated_restore_keeps_its_packs_and_leaves_a_folder_that_another_att
     let again = FaultyObjects::new(Arc::new(memory.clone()));
     let options = through(Arc::new(again.clone()));
     let restored = original.restore("new", options.clone()).await.unwrap();
-    assert_eq!((restored.abandoned_folder, again.bytes_put()), (None, 0));
+    assert_eq!((restored.abandoned_prefix, again.bytes_put()), (None, 0));
     let server = builder(&original.path("new")).bucket_opener(options.bucket_opener.unwrap()).start().await.unwrap();
     original.assert_is_in(&server).await;
     stop([server]).await;
@@ -322,19 +322,19 @@ async fn a_repeated_restore_keeps_its_packs_and_leaves_a_folder_that_another_att
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_bucket_forms_no_node_and_a_lost_block_stays_queued() {
     let original = Original::destroyed(Vec::new()).await;
-    for wrong in [Path::new("bucket"), &original.folder, &original.path("unmounted")] {
+    for wrong in [Path::new("bucket"), &original.prefix, &original.path("unmounted")] {
         let options = RestoreOptions { bucket: Some(wrong.display().to_string()), ..RestoreOptions::default() };
         original.restore("new", options).await.unwrap_err();
         assert!(!original.path("new").exists());
     }
-    for (path, mut pack) in objects(&original.folder.join("packs")) {
+    for (path, mut pack) in objects(&original.prefix.join("packs")) {
         if let Some(at) = pack.windows(64).position(|bytes| bytes == [39; 64]) {
             pack[at + 100] ^= 1;
             fs::write(path, pack).unwrap();
         }
     }
     original.restore("new", original.with_bucket()).await.unwrap_err();
-    let options = RestoreOptions { on_lack: OnMissingBlocks::GoOn, ..original.with_bucket() };
+    let options = RestoreOptions { on_missing: OnMissingBlocks::GoOn, ..original.with_bucket() };
     assert_eq!(original.restore("new", options).await.unwrap().lack.blocks, 1);
     let server = builder(&original.path("new")).start().await.unwrap();
     assert_eq!(server.node().bucket(BucketOperation::Status).await.unwrap().backlog_blocks, 1);
@@ -350,8 +350,8 @@ async fn a_wrong_bucket_forms_no_node_and_a_lost_block_stays_queued() {
 async fn a_cluster_that_was_restored_without_many_blocks_saves_its_later_writes() {
     let small = (0..1_100_u32).map(|number| Block::hash(HashCode::Sha2_256, number.to_string()));
     let original = Original::destroyed(small.collect()).await;
-    fs::remove_dir_all(original.folder.join("packs")).unwrap();
-    let lossy = RestoreOptions { on_lack: OnMissingBlocks::GoOn, ..original.with_bucket() };
+    fs::remove_dir_all(original.prefix.join("packs")).unwrap();
+    let lossy = RestoreOptions { on_missing: OnMissingBlocks::GoOn, ..original.with_bucket() };
     let lost = original.restore("new", lossy.clone()).await.unwrap().lack.blocks;
     let server = builder(&original.path("new")).start().await.unwrap();
     let status = server.node().bucket(BucketOperation::Status).await.unwrap();
@@ -360,7 +360,7 @@ async fn a_cluster_that_was_restored_without_many_blocks_saves_its_later_writes(
     checkpoint(&server).await;
     stop([server]).await;
 
-    let new = Original { folder: status.folder.into(), ..original };
+    let new = Original { prefix: status.folder.into(), ..original };
     let again = new.restore("again", RestoreOptions { bucket: None, ..lossy }).await.unwrap();
     assert_eq!(again.lack.blocks, lost);
     let server = builder(&new.path("again")).start().await.unwrap();
@@ -381,7 +381,7 @@ async fn a_lost_bucket_is_replaced_by_an_outdated_mirror_or_an_empty_bucket() {
     let move_to = |name| BucketOperation::MoveAcceptingLoss(original.path(name).display().to_string());
     // The restored blocks have no local copies.
     original.restore("new", original.with_bucket()).await.unwrap();
-    copy_folder(&original.path("bucket"), &original.path("mirror"));
+    copy_directory(&original.path("bucket"), &original.path("mirror"));
     let server = start().await;
     put(&server, blocks(40..42)).await;
     checkpoint(&server).await;
@@ -393,7 +393,7 @@ async fn a_lost_bucket_is_replaced_by_an_outdated_mirror_or_an_empty_bucket() {
     fs::remove_dir_all(original.path("bucket")).unwrap();
     let server = start().await;
     server.node().bucket(BucketOperation::Detach).await.unwrap();
-    let folder = server.node().bucket(move_to("mirror")).await.unwrap().folder;
+    let prefix = server.node().bucket(move_to("mirror")).await.unwrap().folder;
     checkpoint(&server).await;
     until(|| server.node().bucket_status().damaged_packs == 0).await;
     assert_eq!(state(&server, &original.root).await, before);
@@ -402,22 +402,22 @@ async fn a_lost_bucket_is_replaced_by_an_outdated_mirror_or_an_empty_bucket() {
     assert!(fs::read(original.path("read")).unwrap() == content().as_bytes());
     stop([server]).await;
 
-    fs::remove_dir_all(&folder).unwrap();
+    fs::remove_dir_all(&prefix).unwrap();
     let server = start().await;
-    assert_eq!(server.node().bucket(move_to("mirror")).await.unwrap().folder, folder);
+    assert_eq!(server.node().bucket(move_to("mirror")).await.unwrap().folder, prefix);
     checkpoint(&server).await;
     assert_has(&server, blocks(40..42)).await;
     stop([server]).await;
-    assert!(repository(Path::new(&folder)).find(None).await.is_ok());
+    assert!(repository(Path::new(&prefix)).find(None).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_move_refuses_a_held_copy_and_only_an_abandoned_prefix_names_its_successor() {
     let (original, server) = Original::start(Vec::new()).await;
-    let (old, new) = (&original.folder, &original.path("copy").join(original.folder.file_name().unwrap()));
+    let (old, new) = (&original.prefix, &original.path("copy").join(original.prefix.file_name().unwrap()));
     let move_to =
         async |name| server.node().bucket(BucketOperation::Move(original.path(name).display().to_string())).await;
-    let successor = async |folder: &Path| repository(folder).moved_to().await.unwrap().map(PathBuf::from);
+    let successor = async |prefix: &Path| repository(prefix).moved_to().await.unwrap().map(PathBuf::from);
     let stored = server.node().bucket_status().last_checkpoint;
     until(|| stored <= server.node().bucket_status().last_point).await;
     move_to("copy").await.unwrap_err();
@@ -426,16 +426,16 @@ async fn a_move_refuses_a_held_copy_and_only_an_abandoned_prefix_names_its_succe
     assert_eq!(successor(old).await, None);
 
     move_to("copy").await.unwrap_err();
-    copy_folder(old, new);
+    copy_directory(old, new);
     fs::create_dir(new.join("holders")).unwrap();
     fs::write(new.join("holders/rehearsal"), "marker").unwrap();
     assert!(move_to("copy").await.unwrap_err().to_string().contains("another cluster holds the copy"));
     fs::remove_dir_all(new.join("holders")).unwrap();
-    copy_folder(old, new);
+    copy_directory(old, new);
     move_to("copy").await.unwrap();
     assert_eq!((successor(old).await.as_ref(), successor(new).await), (Some(new), None));
     checkpoint(&server).await;
     stop([server]).await;
-    copy_folder(&old.join("notices"), &new.join("notices"));
+    copy_directory(&old.join("notices"), &new.join("notices"));
     assert_eq!(successor(new).await, None);
 }

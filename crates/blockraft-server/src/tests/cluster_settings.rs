@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::settings_records::{PARTS, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
 use blockraft_node::swarm::SharingPolicy;
-use blockraft_node::{GcMode, Consistency};
+use blockraft_node::{Consistency, GcMode};
 use futures::FutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -17,10 +17,10 @@ use crate::cluster_settings::{
 };
 use crate::settings::shared::{EffectiveSettings, checked};
 use crate::tests::settle::{WATCHDOG, settle};
-use crate::tests::stored_cluster::{PATIENCE, StoredCluster, stop, until};
+use crate::tests::stored_cluster::{StoredCluster, TEST_TIMEOUT, stop, until};
 use crate::{Server, ServerBuilder};
 
-pub(super) fn lone(dir: &Path) -> ServerBuilder {
+pub(super) fn single_node(dir: &Path) -> ServerBuilder {
     Server::builder(dir.join("data"))
         .create_if_missing()
         .set("disk_reserve_bytes", 0)
@@ -44,16 +44,16 @@ pub(super) fn block(text: &'static str) -> (Block, String) {
 }
 
 pub(super) async fn status(server: &Server, path: &str) -> u16 {
-    let (mut stream, mut answer) = (TcpStream::connect(server.http_gateway().unwrap()).await.unwrap(), String::new());
+    let (mut stream, mut response) = (TcpStream::connect(server.http_gateway().unwrap()).await.unwrap(), String::new());
     let request = format!("GET {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
-    stream.read_to_string(&mut answer).await.unwrap();
-    answer[9..12].parse().unwrap()
+    stream.read_to_string(&mut response).await.unwrap();
+    response[9..12].parse().unwrap()
 }
 
 async fn until_status_says(client: &Client, words: &str) {
     let said = async || differences(client, &client.status_all().await).await.unwrap().concat();
-    settle(words, PATIENCE, async || said().await.contains(words).then_some(())).await;
+    settle(words, TEST_TIMEOUT, async || said().await.contains(words).then_some(())).await;
 }
 
 #[test]
@@ -61,9 +61,9 @@ fn each_key_changes_its_own_value_and_no_other() {
     let own = EffectiveSettings { sharing: Some(SharingPolicy::Off), ..EffectiveSettings::default() };
     let mut shared = own.clone();
     let texts = ["a.example=www", "ALL", "continuous"].into_iter().chain(std::iter::repeat("77"));
-    for (place, (key, text)) in KEYS[1..].iter().filter(|key| **key != "pin_expiry_paused").zip(texts).enumerate() {
+    for (index, (key, text)) in KEYS[1..].iter().filter(|key| **key != "pin_expiry_paused").zip(texts).enumerate() {
         shared = shared.under(&[((*key).to_owned(), checked(key, text).unwrap().to_owned())].into()).0;
-        assert!(shared.unusual().contains_key(*key) && shared.unusual().len() == place + 1, "{key}");
+        assert!(shared.unusual().contains_key(*key) && shared.unusual().len() == index + 1, "{key}");
     }
     assert!(own.unusual().is_empty());
 }
@@ -79,7 +79,7 @@ fn a_site_that_a_member_cannot_serve_costs_no_other() {
 }
 
 #[test]
-fn a_mistake_is_refused_with_its_cure() {
+fn an_error_is_refused_with_advice() {
     for (key, text, words) in [
         ("colect", "off", "did you mean collect?"),
         ("pin_expiry_paused", "maybe", "true or false"),
@@ -96,9 +96,9 @@ fn a_mistake_is_refused_with_its_cure() {
 
 #[tokio::test]
 async fn the_settings_check_refuses_an_emptied_denylist() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("denied.txt");
-    let builder = || lone(folder.path()).set(DENYLIST, file.display());
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("denied.txt");
+    let builder = || single_node(dir.path()).set(DENYLIST, file.display());
     fs::write(&file, "/ipns/a.test").unwrap();
     let server = builder().start().await.unwrap();
     for (text, is_valid) in [("", false), ("#", true)] {
@@ -110,10 +110,10 @@ async fn the_settings_check_refuses_an_emptied_denylist() {
 
 #[tokio::test]
 async fn both_denylists_hold_and_damage_lifts_no_denial() {
-    let folder = tempfile::tempdir().unwrap();
-    let ([(first, own), (second, common)], file) = (["own", "common"].map(block), folder.path().join("denied.txt"));
+    let dir = tempfile::tempdir().unwrap();
+    let ([(first, own), (second, common)], file) = (["own", "common"].map(block), dir.path().join("denied.txt"));
     fs::write(&file, format!("{own}\n!{common}\n")).unwrap();
-    let server = lone(folder.path()).set(DENYLIST, file.display()).start().await.unwrap();
+    let server = single_node(dir.path()).set(DENYLIST, file.display()).start().await.unwrap();
     assert!(server.node().put_many_once(vec![first, second]).await.iter().all(Result::is_ok));
     let client = admin(&server).await;
     let statuses = async || [status(&server, &own).await, status(&server, &common).await];
@@ -150,10 +150,10 @@ async fn both_denylists_hold_and_damage_lifts_no_denial() {
 
 #[tokio::test]
 async fn a_value_overrides_the_own_one_until_it_is_unset_and_rivals_leave_a_whole_value() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = lone(folder.path()).set("collect", "continuous").start().await.unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let server = single_node(dir.path()).set("collect", "continuous").start().await.unwrap();
     let client = admin(&server).await;
-    let mode = async || server.node().until_settings_hold().await.map(|()| server.node().collection_policy().mode);
+    let mode = async || server.node().until_settings_hold().await.map(|()| server.node().gc_policy().mode);
     set(&client, "collect", "off").await.unwrap();
     assert_eq!(mode().await.unwrap(), GcMode::Off);
     unset(&client, "collect").await.unwrap();
@@ -202,23 +202,23 @@ async fn a_cluster_without_settings_waits_for_no_lost_leader() {
 
 #[tokio::test]
 async fn a_denylist_over_four_mebibytes_is_appended_to_and_survives_restarts() {
-    let (folder, [(_, first), (_, added)]) = (tempfile::tempdir().unwrap(), ["first", "added"].map(block));
-    let mut server = lone(folder.path()).start().await.unwrap();
+    let (dir, [(_, first), (_, added)]) = (tempfile::tempdir().unwrap(), ["first", "added"].map(block));
+    let mut server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     set(&client, DENYLIST, &format!("{first}\n{}\n", "#".repeat(SHORT_VALUE_BYTES_MAX))).await.unwrap();
     deny(&client, &added).await.unwrap();
     set(&client, "collect", "off").await.unwrap();
     assert_eq!([status(&server, &first).await, status(&server, &added).await], [410, 410]);
     server.shutdown().await.unwrap();
-    server = lone(folder.path()).start().await.unwrap();
+    server = single_node(dir.path()).start().await.unwrap();
     assert_eq!([status(&server, &first).await, status(&server, &added).await], [410, 410]);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_member_serves_nothing_until_it_can_read_a_denylist() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = lone(folder.path()).start().await.unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     let (name, target) = (format!("{SETTINGS}{DENYLIST}"), "bafkqaaa".parse().ok());
     client.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();

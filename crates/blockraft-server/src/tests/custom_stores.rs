@@ -12,10 +12,10 @@ use crate::{ErrorKind, Server};
 
 #[tokio::test]
 async fn custom_stores_keep_the_data_and_no_empty_store_takes_their_place() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let (disk, table) = (MemoryDisk::new(), MemoryTable::new());
     let start = |disk: MemoryDisk, table: MemoryTable, is_new| {
-        let builder = Server::builder(folder.path()).create_if_missing();
+        let builder = Server::builder(dir.path()).create_if_missing();
         let builder = builder.log(async move |_| Ok(disk.open())).table(async move |_| Ok(table));
         let builder = builder.block_store(async move |context| {
             assert_eq!(context.is_new(), is_new);
@@ -28,7 +28,7 @@ async fn custom_stores_keep_the_data_and_no_empty_store_takes_their_place() {
     server.node().put(block.clone()).await.expect("put");
     server.shutdown().await.expect("stopped");
 
-    let defaults = Server::builder(folder.path()).start().await.expect_err("refused");
+    let defaults = Server::builder(dir.path()).start().await.expect_err("refused");
     assert_eq!(defaults.kind(), ErrorKind::Configuration, "{defaults:#}");
     let emptied = start(MemoryDisk::new(), MemoryTable::new(), false).await.expect_err("refused");
     assert_eq!(emptied.kind(), ErrorKind::LogDamaged, "{emptied:#}");
@@ -43,8 +43,8 @@ async fn custom_stores_keep_the_data_and_no_empty_store_takes_their_place() {
 
 #[tokio::test]
 async fn a_directory_that_ran_on_the_default_stores_keeps_them() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let builder = || Server::builder(folder.path()).create_if_missing();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let builder = || Server::builder(dir.path()).create_if_missing();
     builder().start().await.expect("created").shutdown().await.expect("stopped");
     let refused = builder().log(async |_| Ok(MemoryDisk::new().open())).start().await.expect_err("refused");
     assert_eq!(refused.kind(), ErrorKind::Configuration, "{refused:#}");
@@ -53,9 +53,9 @@ async fn a_directory_that_ran_on_the_default_stores_keeps_them() {
 
 #[tokio::test]
 async fn the_error_of_a_custom_store_keeps_its_type() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let failing = async |_| Err::<MemoryTable, _>(io::Error::from(io::ErrorKind::StorageFull).into());
-    let refused = Server::builder(folder.path()).create_if_missing().table(failing).start().await.expect_err("refused");
+    let refused = Server::builder(dir.path()).create_if_missing().table(failing).start().await.expect_err("refused");
     assert_eq!(
         (refused.kind(), refused.find_cause().map(io::Error::kind)),
         (ErrorKind::Storage, Some(io::ErrorKind::StorageFull))
@@ -64,8 +64,8 @@ async fn the_error_of_a_custom_store_keeps_its_type() {
 
 #[tokio::test]
 async fn the_cache_setting_reaches_both_default_stores_and_is_refused_without_them() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let builder = |mib: i32| Server::builder(folder.path()).create_if_missing().set("database_cache_bytes", mib << 20);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let builder = |mib: i32| Server::builder(dir.path()).create_if_missing().set("database_cache_bytes", mib << 20);
     let custom = builder(100).table(async |_| Ok(MemoryTable::new()));
     let custom = custom.block_store(async |context| Ok(SegmentStore::open(context.path(), Options::default())?));
     for refused in [builder(15), custom] {
@@ -73,8 +73,7 @@ async fn the_cache_setting_reaches_both_default_stores_and_is_refused_without_th
     }
     builder(100).start().await.expect("created").shutdown().await.expect("stopped");
     for database in ["catalog", "blocks/index"] {
-        let log =
-            std::fs::read_to_string(folder.path().join("node-1").join(database).join("LOG")).expect("RocksDB's log");
+        let log = std::fs::read_to_string(dir.path().join("node-1").join(database).join("LOG")).expect("RocksDB's log");
         assert!(log.contains(&format!("capacity : {}", 50 << 20)), "{database}");
     }
 }

@@ -59,7 +59,7 @@ async fn an_old_copy_of_a_data_directory_is_never_served_again() {
     let (cluster, mut servers) = three_servers().await;
     put(&servers[2], 1).await;
     servers.remove(2).shutdown().await.expect("stopped");
-    let copy = cluster.folder.path().join("copy");
+    let copy = cluster.dir.path().join("copy");
     assert!(Command::new("cp").arg("-a").args([&cluster.dir(3), &copy]).status().expect("run").success());
     let third = cluster.serve(3, &[]).await.expect("started");
     // Without node 2, node 1 sees node 3 acknowledge the next entries, or lead in a new term.

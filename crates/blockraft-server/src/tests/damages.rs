@@ -14,23 +14,23 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::timeout;
 
-use super::stored_cluster::{BLOCKS, COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};
-use crate::repair_advice::cure_for;
+use super::stored_cluster::{BLOCKS, COMPACTING, StoredCluster, TEST_TIMEOUT, blocks, files, serves_all, stop, until};
+use crate::repair_advice::advice_for;
 use crate::{ErrorKind, Server, ServerError};
 
 #[tokio::test]
-async fn single_damages_heal_or_name_their_cure() {
-    let sound = sound_cluster().await;
+async fn single_damages_heal_or_name_a_fix() {
+    let intact = intact_cluster().await;
     let mut table = BTreeMap::new();
     for seed in 0..rounds(9, 9) {
-        *table.entry(case(&sound, seed).await).or_insert(0) += 1;
+        *table.entry(case(&intact, seed).await).or_insert(0) += 1;
     }
     for ((part, outcome), count) in &table {
         println!("{count:4}  {part:?}: {outcome:?}");
     }
     let may_refuse = |part: &Part| matches!(part, Part::Log | Part::Watermark | Part::SmallFiles);
     table.retain(|(part, outcome), _| {
-        !(*outcome == Outcome::Serves || *outcome == Outcome::NamesCure && may_refuse(part))
+        !(*outcome == Outcome::Serves || *outcome == Outcome::GivesAdvice && may_refuse(part))
     });
     assert!(table.is_empty(), "{table:?}");
 }
@@ -49,12 +49,12 @@ enum Part {
 enum Outcome {
     /// The node serves every block alone.
     Serves,
-    NamesCure,
+    GivesAdvice,
     Failed(String),
 }
 
 /// Half of the blocks are in a sealed segment of node 3, and the log names only the other half.
-async fn sound_cluster() -> StoredCluster {
+async fn intact_cluster() -> StoredCluster {
     let cluster = StoredCluster::formed(3);
     cluster.fill(&[1, 2, 3], &blocks()[..60], COMPACTING).await;
     let small = Options { segment_bytes_max: 64 << 10, reserve_bytes: 0, ..Options::default() };
@@ -66,10 +66,10 @@ async fn sound_cluster() -> StoredCluster {
     cluster
 }
 
-async fn case(sound: &StoredCluster, seed: usize) -> (Part, Outcome) {
-    let (cluster, part) = (sound.copy(), PARTS[seed % PARTS.len()]);
+async fn case(intact: &StoredCluster, seed: usize) -> (Part, Outcome) {
+    let (cluster, part) = (intact.copy(), PARTS[seed % PARTS.len()]);
     let damage = damage(&cluster.dir(3), part, seed);
-    let (peers, third) = tokio::join!(cluster.serve_all(&[1, 2], &[]), timeout(PATIENCE, heal(&cluster)));
+    let (peers, third) = tokio::join!(cluster.serve_all(&[1, 2], &[]), timeout(TEST_TIMEOUT, heal(&cluster)));
     until(|| peers[0].node().status().catalog.blocks == u64::from(BLOCKS)).await;
     assert!(serves_all(&peers[0]).await, "{damage}: a block is lost");
     stop(peers).await;
@@ -80,7 +80,7 @@ async fn case(sound: &StoredCluster, seed: usize) -> (Part, Outcome) {
         },
         Ok(Err(error)) => {
             let error = error.into_anyhow();
-            cure_for(&error).map_or_else(|| Outcome::Failed(format!("{error:#}")), |_| Outcome::NamesCure)
+            advice_for(&error).map_or_else(|| Outcome::Failed(format!("{error:#}")), |_| Outcome::GivesAdvice)
         }
         Err(_) => Outcome::Failed("not healed in time".to_owned()),
     };
@@ -132,14 +132,14 @@ fn damage(dir: &Path, part: Part, seed: usize) -> String {
 
 /// `None` for the operator's settings, and for the reports that RocksDB never reads.
 fn part_of(name: &str) -> Option<Part> {
-    let folders = [
+    let dirs = [
         ("blocks/index/", Part::Index),
         ("blocks/", Part::Segments),
         ("catalog/", Part::Catalog),
         ("log/watermark", Part::Watermark),
         ("log/", Part::Log),
     ];
-    let part = folders.iter().find(|(prefix, _)| name.starts_with(*prefix)).map_or(Part::SmallFiles, |(_, part)| *part);
+    let part = dirs.iter().find(|(prefix, _)| name.starts_with(*prefix)).map_or(Part::SmallFiles, |(_, part)| *part);
     ["/LOG", "/OPTIONS", "blockraft.toml"].iter().all(|other| !name.contains(*other)).then_some(part)
 }
 

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use crate::Server;
 use crate::tasks::BackgroundTasks;
 use crate::tests::settle::settle;
-use crate::tests::stored_cluster::PATIENCE;
+use crate::tests::stored_cluster::TEST_TIMEOUT;
 
 /// Starts a server, and an upload that waits for its body.
 async fn uploading(dir: &Path, drain_timeout_seconds: u64) -> (Server, TcpStream) {
@@ -43,7 +43,7 @@ async fn a_shutdown_waits_for_an_upload_and_serves_native_clients_meanwhile() {
     let client = Client::connect(ClientConfig::load(server.client_dir().unwrap()).unwrap()).await.unwrap();
     let node = server.node().clone();
     let stopped = tokio::spawn(server.shutdown());
-    settle("the drain begins", PATIENCE, async || node.health().await.is_shutting_down.then_some(())).await;
+    settle("the drain begins", TEST_TIMEOUT, async || node.health().await.is_shutting_down.then_some(())).await;
     assert!(node.count(Consistency::Linearizable).await.is_ok());
     drop(node);
     client.open_import().await.unwrap().end().await.unwrap();
@@ -58,7 +58,7 @@ async fn a_shutdown_waits_for_an_upload_and_serves_native_clients_meanwhile() {
 async fn a_shutdown_cuts_an_upload_off_at_the_timeout() {
     let dir = tempfile::tempdir().unwrap();
     let (server, upload) = uploading(&dir.path().join("data"), 1).await;
-    timeout(PATIENCE, server.shutdown()).await.unwrap().unwrap();
+    timeout(TEST_TIMEOUT, server.shutdown()).await.unwrap().unwrap();
     let text = response(upload).await;
     assert!(!text.ends_with("0\r\n\r\n") && !text.contains("\"Hash\""), "{text}");
 }
@@ -69,10 +69,10 @@ async fn a_failure_ends_a_drain_at_once() {
     let (server, _upload) = uploading(&dir.path().join("data"), 3_600).await;
     let (node, mut tasks) = (server.node().clone(), BackgroundTasks::of(server.node()));
     let stopped = tokio::spawn(server.shutdown());
-    settle("the drain begins", PATIENCE, async || node.health().await.is_shutting_down.then_some(())).await;
+    settle("the drain begins", TEST_TIMEOUT, async || node.health().await.is_shutting_down.then_some(())).await;
     drop(node);
     tasks.spawn("doomed", async { panic!("injected") });
-    let error = timeout(PATIENCE, stopped).await.unwrap().unwrap().unwrap_err().into_anyhow();
+    let error = timeout(TEST_TIMEOUT, stopped).await.unwrap().unwrap().unwrap_err().into_anyhow();
     assert!(format!("{error:#}").contains("`doomed` panicked"), "{error:#}");
 }
 
@@ -85,7 +85,7 @@ async fn during_the_shutdown_delay_only_the_readiness_check_fails() {
     let (api, gateway) = (server.http_api().unwrap(), server.http_gateway().unwrap());
     let (node, mut tasks) = (server.node().clone(), BackgroundTasks::of(server.node()));
     let stopped = tokio::spawn(server.shutdown());
-    settle("the delay begins", PATIENCE, async || node.health().await.is_shutting_down.then_some(())).await;
+    settle("the delay begins", TEST_TIMEOUT, async || node.health().await.is_shutting_down.then_some(())).await;
     drop(node);
     for (address, request, status) in [
         (api, "GET /ready", 503),
@@ -101,7 +101,7 @@ async fn during_the_shutdown_delay_only_the_readiness_check_fails() {
     }
     // A failure ends the delay at once.
     tasks.spawn("doomed", async { panic!("injected") });
-    assert!(timeout(PATIENCE, stopped).await.unwrap().unwrap().is_err());
+    assert!(timeout(TEST_TIMEOUT, stopped).await.unwrap().unwrap().is_err());
 }
 
 const FORM: &str = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\nhello\r\n--b--\r\n";

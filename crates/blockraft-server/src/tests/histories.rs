@@ -49,7 +49,7 @@ impl Pair {
     async fn lose_first_disk(&self) -> Server {
         let first = self.start(self.short_plan()).await;
         let admitted = async {
-            self.answer_of(1).await;
+            self.response_of(1).await;
             let client = ClientConfig::load(&self.volume("a").join("client")).expect("readable");
             admit(&client, &self.addresses[1].into()).await.expect("admitted");
         };
@@ -60,7 +60,7 @@ impl Pair {
         second
     }
 
-    async fn answer_of(&self, member: usize) -> InquiryResponse {
+    async fn response_of(&self, member: usize) -> InquiryResponse {
         let credentials = self.secret.admin().expect("issued");
         let address = self.addresses[member].into();
         settle("an answer", WATCHDOG, async || ask(&address, &credentials, self.secret.cluster()).await.ok()).await
@@ -69,7 +69,7 @@ impl Pair {
     /// Starts `a`, and waits until it says that it won't bootstrap.
     async fn assert_no_bootstrap(&self, plan: ClusterPlan) {
         let vetoed = settle("a veto", WATCHDOG, async || {
-            matches!(self.answer_of(0).await, InquiryResponse::Empty(empty) if empty.veto.is_some()).then_some(())
+            matches!(self.response_of(0).await, InquiryResponse::Empty(empty) if empty.veto.is_some()).then_some(())
         });
         let has_started = tokio::select! {
             _ = self.start(plan) => true,

@@ -18,7 +18,7 @@ use super::settle::WATCHDOG;
 use super::stored_cluster::{files, stop, until};
 use crate::Server;
 use crate::backup::ClusterSource;
-use crate::backup::repository::{BackupError, CreatedBackup, VerifyDepth, OnMissingBlocks, Repository};
+use crate::backup::repository::{BackupError, CreatedBackup, OnMissingBlocks, Repository, VerifyDepth};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
 use crate::recover::{further_checkpoint, survey};
@@ -33,11 +33,17 @@ async fn cluster(dir: &Path, members: usize) -> Vec<Server> {
 }
 
 /// Damages each copy of the block that consists of `byte`.
-fn damage(folder: &Path, byte: u8) {
-    for path in files(folder).iter().filter(|path| path.extension().is_some_and(|end| end == "segment" || end == "car"))
+fn damage(directory: &Path, byte: u8) {
+    for path in
+        files(directory).iter().filter(|path| path.extension().is_some_and(|end| end == "segment" || end == "car"))
     {
-        if let Some(place) = fs::read(path).unwrap().chunks(1_024).position(|chunk| chunk == [byte; 1_024]) {
-            fs::File::options().write(true).open(path).unwrap().write_all_at(&[!byte], place as u64 * 1_024).unwrap();
+        if let Some(chunk_index) = fs::read(path).unwrap().chunks(1_024).position(|chunk| chunk == [byte; 1_024]) {
+            fs::File::options()
+                .write(true)
+                .open(path)
+                .unwrap()
+                .write_all_at(&[!byte], chunk_index as u64 * 1_024)
+                .unwrap();
         }
     }
 }
@@ -79,11 +85,11 @@ async fn the_blocks_of_a_missing_pack_are_lost_but_not_those_of_an_unmounted_buc
     // Unlike an unmount, a rename would let an upload under way make the folder anew.
     let stored = server.node().bucket_status().last_checkpoint;
     until(|| stored <= server.node().bucket_status().last_point).await;
-    let (folder, away) = (server.node().bucket_status().folder, bucket.path().join("away"));
-    fs::rename(&folder, &away).unwrap();
+    let (directory, away) = (server.node().bucket_status().folder, bucket.path().join("away"));
+    fs::rename(&directory, &away).unwrap();
     assert!(matches!(back_up(home.path(), 2).await, Err(BackupError::Source(_))));
     fs::remove_dir_all(away.join("packs")).unwrap();
-    fs::rename(away, folder).unwrap();
+    fs::rename(away, directory).unwrap();
     let created = back_up(home.path(), 60).await.unwrap();
     assert!(!created.lost.is_empty() && created.new_blocks + created.backup.lost_blocks == 40);
     stop([server]).await;
@@ -103,14 +109,14 @@ async fn checkpoints_go_on_without_a_lost_block_and_the_last_whole_one_stays() {
     for _ in 0..2 {
         checkpoint(&server).await;
     }
-    let folder: Target = server.node().bucket_status().folder.parse().unwrap();
+    let directory: Target = server.node().bucket_status().folder.parse().unwrap();
     stop([server]).await;
 
-    let repository = Repository::new(folder.open(&S3Settings::new()).unwrap());
+    let repository = Repository::new(directory.open(&S3Settings::new()).unwrap());
     assert_eq!(repository.find(None).await.unwrap().lost_blocks, 1);
     let whole = repository.whole_checkpoint(VerifyDepth::Blocks).await.unwrap().unwrap();
     assert_eq!(whole.blocks, 0);
     let dir = home.path().join("node-1");
-    assert_eq!(further_checkpoint(&dir, Position::ZERO).await.unwrap(), Some((whole, folder.to_string())));
+    assert_eq!(further_checkpoint(&dir, Position::ZERO).await.unwrap(), Some((whole, directory.to_string())));
     assert_eq!(further_checkpoint(&dir, survey(&dir).unwrap().remnant.reach()).await.unwrap(), None);
 }

@@ -10,13 +10,13 @@ use blockraft_types::{Incarnation, NodeId};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::bucket::key_file::KeyFile;
-use crate::data_dir::NodeFile;
 use crate::bootstrap::decision::{BootstrapDecider, BootstrapStep};
 use crate::bootstrap::inquiry::InquiryResponse;
+use crate::bucket::key_file::KeyFile;
+use crate::data_dir::NodeFile;
 use crate::renewal_token::RenewalToken;
 use crate::token::JoinToken;
-use crate::{ClusterPlan, ClusterSecret, address, revoked_keys, address_file};
+use crate::{ClusterPlan, ClusterSecret, address, address_file, revoked_keys};
 
 /// Like `check_parser`, with each input in a private file of this name. `parse` gets the file's directory.
 pub(crate) fn check_file(name: &str, samples: &[impl AsRef<[u8]>], mut parse: impl FnMut(&Path, &[u8]) -> bool) {

@@ -10,7 +10,7 @@ use crate::Server;
 use crate::cluster_settings::denylists::{appended_rules, denylist_blocks};
 use crate::cluster_settings::{ClusterSettingError, DENYLIST, deny, deny_in, get, named_denylists, set, unset};
 use crate::init;
-use crate::tests::cluster_settings::{admin, block, lone, status};
+use crate::tests::cluster_settings::{admin, block, single_node, status};
 use crate::tests::stored_cluster::until;
 
 const PUBLIC: &str = "http_denylist.public";
@@ -34,8 +34,8 @@ async fn lose_list_blocks(server: &Server, client: &Client) -> Vec<Multihash> {
 
 #[tokio::test]
 async fn a_refresh_lifts_no_takedown_of_another_list() {
-    let (folder, [(_, own), (_, old), (_, new)]) = (tempfile::tempdir().unwrap(), ["own", "old", "new"].map(block));
-    let server = lone(folder.path()).start().await.unwrap();
+    let (dir, [(_, own), (_, old), (_, new)]) = (tempfile::tempdir().unwrap(), ["own", "old", "new"].map(block));
+    let server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     let denied = async || [status(&server, &own).await, status(&server, &old).await, status(&server, &new).await];
     set(&client, PUBLIC, &large(&old)).await.unwrap();
@@ -62,8 +62,8 @@ async fn a_refresh_lifts_no_takedown_of_another_list() {
 
 #[tokio::test]
 async fn a_list_file_is_hidden_and_survives_unpinning_gc_and_a_damaged_local_copy() {
-    let (folder, (_, denied)) = (tempfile::tempdir().unwrap(), block("denied"));
-    let server = lone(folder.path()).start().await.unwrap();
+    let (dir, (_, denied)) = (tempfile::tempdir().unwrap(), block("denied"));
+    let server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     set(&client, DENYLIST, &large(&denied)).await.unwrap();
     let parts = client.references(PARTS, None, 100, Consistency::Linearizable).await.unwrap();
@@ -80,16 +80,16 @@ async fn a_list_file_is_hidden_and_survives_unpinning_gc_and_a_damaged_local_cop
     assert_eq!(client.collect(None, CollectPurpose::Remove).await.unwrap().blocks, 0);
     server.shutdown().await.unwrap();
 
-    fs::write(init::lone_data_dir(&folder.path().join("data")).join("cluster-denylist"), "# cut off").unwrap();
-    let server = lone(folder.path()).start().await.unwrap();
+    fs::write(init::single_node_data_dir(&dir.path().join("data")).join("cluster-denylist"), "# cut off").unwrap();
+    let server = single_node(dir.path()).start().await.unwrap();
     assert_eq!([status(&server, &denied).await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
-    let (folder, (_, denied)) = (tempfile::tempdir().unwrap(), block("denied"));
-    let server = lone(folder.path()).start().await.unwrap();
+    let (dir, (_, denied)) = (tempfile::tempdir().unwrap(), block("denied"));
+    let server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     set(&client, DENYLIST, &large(&denied)).await.unwrap();
     assert_eq!(status(&server, &denied).await, 410);
@@ -99,7 +99,7 @@ async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
     assert!(names.iter().all(|name| owners.get(name).is_some_and(|key| key == DENYLIST)), "{owners:?}");
     server.shutdown().await.unwrap();
 
-    let (server, (_, added)) = (lone(folder.path()).start().await.unwrap(), block("added"));
+    let (server, (_, added)) = (single_node(dir.path()).start().await.unwrap(), block("added"));
     let statuses = async |server: &Server| {
         [status(server, &denied).await, status(server, &added).await, status(server, "/ipfs/bafkqaaa").await]
     };
@@ -112,7 +112,7 @@ async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
     assert!(matches!(exception, Err(ClusterSettingError::NotInForce { .. })), "{exception:?}");
     server.shutdown().await.unwrap();
 
-    let server = lone(folder.path()).start().await.unwrap();
+    let server = single_node(dir.path()).start().await.unwrap();
     assert_eq!(statuses(&server).await, [410, 410, 200]);
     set(&admin(&server).await, DENYLIST, &large(&added)).await.unwrap();
     assert_eq!(statuses(&server).await, [404, 410, 200]);
@@ -122,10 +122,10 @@ async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
 /// A disk that was full for a while can leave the copy behind the member's other settings.
 #[tokio::test]
 async fn appended_rules_apply_beside_an_outdated_copy_of_a_list_whose_blocks_are_lost() {
-    let (folder, [(_, old), (_, added)]) = (tempfile::tempdir().unwrap(), ["old", "added"].map(block));
-    let server = lone(folder.path()).start().await.unwrap();
+    let (dir, [(_, old), (_, added)]) = (tempfile::tempdir().unwrap(), ["old", "added"].map(block));
+    let server = single_node(dir.path()).start().await.unwrap();
     let (client, copy) =
-        (admin(&server).await, init::lone_data_dir(&folder.path().join("data")).join("cluster-denylist"));
+        (admin(&server).await, init::single_node_data_dir(&dir.path().join("data")).join("cluster-denylist"));
     set(&client, DENYLIST, &large(&old)).await.unwrap();
     deny(&client, &added).await.unwrap();
     until(|| fs::read_to_string(&copy).unwrap().contains(&added)).await;
@@ -133,21 +133,21 @@ async fn appended_rules_apply_beside_an_outdated_copy_of_a_list_whose_blocks_are
     server.shutdown().await.unwrap();
 
     fs::write(&copy, large(&old)).unwrap();
-    let server = lone(folder.path()).start().await.unwrap();
+    let server = single_node(dir.path()).start().await.unwrap();
     assert_eq!([status(&server, &old).await, status(&server, &added).await], [410, 410]);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test]
 async fn rules_are_appended_to_a_list_file_on_a_full_disk_and_apply_when_the_call_returns() {
-    let (folder, [(_, old), (_, added)]) = (tempfile::tempdir().unwrap(), ["old", "added"].map(block));
-    let server = lone(folder.path()).start().await.unwrap();
+    let (dir, [(_, old), (_, added)]) = (tempfile::tempdir().unwrap(), ["old", "added"].map(block));
+    let server = single_node(dir.path()).start().await.unwrap();
     set(&admin(&server).await, DENYLIST, &large(&old)).await.unwrap();
     server.shutdown().await.unwrap();
 
-    let disk = rustix::fs::statvfs(folder.path()).unwrap();
+    let disk = rustix::fs::statvfs(dir.path()).unwrap();
     let reserve = disk.f_bavail * disk.f_frsize * 5 / 4;
-    let server = lone(folder.path()).set("disk_reserve_bytes", reserve).start().await.unwrap();
+    let server = single_node(dir.path()).set("disk_reserve_bytes", reserve).start().await.unwrap();
     let client = admin(&server).await;
     deny(&client, &added).await.unwrap();
     assert_eq!([status(&server, &old).await, status(&server, &added).await], [410, 410]);

@@ -42,13 +42,13 @@ fn a_secret_survives_editors_and_shells_and_other_texts_are_refused_without_a_qu
 }
 
 #[test]
-fn spellings_of_a_list_give_one_plan_and_mistakes_are_named() {
+fn notations_of_a_list_give_one_plan_and_errors_are_named() {
     let secret = ClusterSecret::generate().expect("made");
     let plan = |name, members| ClusterPlan::new(name, members, secret.clone()).map(|plan| plan.listed());
     let plain = plan("a", "a=a.example:1,b=b.example:1").expect("valid");
-    for spelling in ["b.example:1, a.example:1,", "A = A.example:1\r\nb=b.example:1\r\n", "\"a.example:1 b.example:1\""]
+    for notation in ["b.example:1, a.example:1,", "A = A.example:1\r\nb=b.example:1\r\n", "\"a.example:1 b.example:1\""]
     {
-        assert_eq!(plan("A\r", spelling).expect(spelling), plain);
+        assert_eq!(plan("A\r", notation).expect(notation), plain);
     }
     for (members, said) in [
         ("b:1,c:1", "not among the members (b, c)"),

@@ -16,12 +16,12 @@ use blockraft_types::{GroupId, Incarnation, NodeId};
 use futures::future::join_all;
 use tokio::time::timeout;
 
-use super::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};
-use crate::repair_advice::cure_for;
+use super::stored_cluster::{COMPACTING, StoredCluster, TEST_TIMEOUT, blocks, files, serves_all, stop, until};
 use crate::data_dir::{DataDir, NodeFile};
 use crate::rebuild::previous_stores::aside;
 use crate::rebuild::replacement::{POSTPONED, request_rebuild};
 use crate::recover::{recover, survey};
+use crate::repair_advice::advice_for;
 use crate::tests::settle::settle;
 use crate::{ErrorKind, Server};
 
@@ -32,7 +32,7 @@ async fn filled(nodes: &[u64], settings: &[(&str, u64)]) -> StoredCluster {
 }
 
 async fn assert_heals(cluster: &StoredCluster, server: Server, peers: Vec<Server>) {
-    timeout(PATIENCE, cluster.healed(&server)).await.expect("healed in time");
+    timeout(TEST_TIMEOUT, cluster.healed(&server)).await.expect("healed in time");
     until(|| server.node().status().exchange.sweep == SweepStatus::Done).await;
     stop(peers).await;
     assert!(serves_all(&server).await);
@@ -85,7 +85,7 @@ async fn a_rebuild_outlasts_restarts_without_a_vote_and_keeps_the_blocks() {
         }
     }
     let mut servers = cluster.serve_all(&[1, 2, 3], &[]).await;
-    timeout(PATIENCE, cluster.healed(&servers[0])).await.expect("the peer healed in time");
+    timeout(TEST_TIMEOUT, cluster.healed(&servers[0])).await.expect("the peer healed in time");
     assert_heals(&cluster, servers.remove(2), servers).await;
 }
 
@@ -103,17 +103,17 @@ async fn damage_that_no_client_meets_stops_the_node_once_the_others_are_there() 
     let third = cluster.serve(3, &[]).await.unwrap();
     assert_eq!(third.node().status().driver.core.lost_tail, None, "a restart alone costs no log");
     let peers = cluster.serve_all(&[1, 2], &[]).await;
-    timeout(PATIENCE, third.stopped()).await.expect("stopped in time");
+    timeout(TEST_TIMEOUT, third.stopped()).await.expect("stopped in time");
     assert_eq!(third.shutdown().await.unwrap_err().kind(), ErrorKind::CatalogDamaged);
     assert_heals(&cluster, cluster.serve(3, &[]).await.unwrap(), peers).await;
 }
 
 #[tokio::test]
-async fn a_lone_node_rebuilds_from_a_whole_log_but_not_for_a_passing_error() {
+async fn a_single_node_rebuilds_from_a_whole_log_but_not_for_a_passing_error() {
     let cluster = filled(&[1], &[]).await;
     let catalog = cluster.dir(1).join("catalog");
     let in_use = RocksTable::open(&catalog, &RocksTableOptions::default()).unwrap();
-    assert_eq!(cure_for(&cluster.serve(1, &[]).await.unwrap_err().into_anyhow()), None);
+    assert_eq!(advice_for(&cluster.serve(1, &[]).await.unwrap_err().into_anyhow()), None);
     assert!(!aside(&cluster.dir(1)).exists() && !catalog.with_extension("damaged").exists());
     drop(in_use);
     fs::remove_dir_all(&catalog).unwrap();
@@ -137,7 +137,7 @@ async fn without_a_quorum_of_others_the_node_refuses_and_loses_nothing() {
     fs::rename(&catalog, &away).unwrap();
     for _with_and_without_the_membership in 0..2 {
         let refused = cluster.serve(1, &[]).await.unwrap_err().into_anyhow();
-        assert!(cure_for(&refused).is_some_and(|cure| cure.contains("blockraft backup restore")), "{refused:#}");
+        assert!(advice_for(&refused).is_some_and(|advice| advice.contains("blockraft backup restore")), "{refused:#}");
         fs::write(cluster.dir(1).join("membership"), "damaged").unwrap();
     }
     fs::rename(away, catalog).unwrap();
@@ -146,22 +146,24 @@ async fn without_a_quorum_of_others_the_node_refuses_and_loses_nothing() {
 }
 
 #[tokio::test]
-async fn the_founder_and_a_joiner_of_a_grown_cluster_rebuild_and_never_lead_alone() {
+async fn the_initial_member_and_a_joiner_of_a_grown_cluster_rebuild_and_never_lead_alone() {
     let cluster = StoredCluster::formed(1);
     let mut servers = cluster.serve_all(&[1], &[]).await;
-    let read = |name: &str| fs::read_to_string(cluster.folder.path().join(name)).unwrap();
-    let founder = NodeFile::read(&cluster.dir(1)).unwrap();
-    let authority = Authority::from_pem(founder.cluster, &read("ca.pem"), &read("ca.key")).unwrap();
+    let read = |name: &str| fs::read_to_string(cluster.dir.path().join(name)).unwrap();
+    let initial_member = NodeFile::read(&cluster.dir(1)).unwrap();
+    let authority = Authority::from_pem(initial_member.cluster, &read("ca.pem"), &read("ca.key")).unwrap();
     for id in [2_u8, 3] {
         let (node, incarnation) = (NodeId(id.into()), Incarnation::from_bytes([id; 16]));
         let address = SocketAddr::from(([127, 0, 0, 1], 4_000 + u16::from(id)));
-        let credentials = authority.issue(&Subject::Node { cluster: founder.cluster, node, incarnation }).unwrap();
-        let file = NodeFile { node, incarnation, joined: Some(founder.members[0].address), ..founder.clone() };
+        let credentials =
+            authority.issue(&Subject::Node { cluster: initial_member.cluster, node, incarnation }).unwrap();
+        let file =
+            NodeFile { node, incarnation, joined: Some(initial_member.members[0].address), ..initial_member.clone() };
         DataDir::format(&cluster.dir(node.0), &file, &credentials, &[id; 64]).unwrap();
         servers[0].node().add_member(NewMember { node, incarnation, address: address.into() }).await.unwrap();
         servers.push(cluster.serve(node.0, &[]).await.unwrap());
         // A learner is promoted only once the leader has seen it catch up.
-        settle("promoted", PATIENCE, async || servers[0].node().promote_member(node).await.ok()).await;
+        settle("promoted", TEST_TIMEOUT, async || servers[0].node().promote_member(node).await.ok()).await;
     }
     stop(servers).await;
     cluster.fill(&[1, 2, 3], &blocks(), COMPACTING).await;
@@ -169,7 +171,7 @@ async fn the_founder_and_a_joiner_of_a_grown_cluster_rebuild_and_never_lead_alon
         fs::remove_dir_all(cluster.dir(node).join("catalog")).unwrap();
         let server = cluster.serve(node, &[]).await.unwrap();
         let count = server.node().count(Consistency::Linearizable);
-        assert!(!matches!(timeout(PATIENCE / 60, count).await, Ok(Ok(_))), "answered from an empty catalog");
+        assert!(!matches!(timeout(TEST_TIMEOUT / 60, count).await, Ok(Ok(_))), "answered from an empty catalog");
         assert!(!serves_all(&server).await);
         assert_heals(&cluster, server, cluster.serve_all(&others, &[]).await).await;
     }
@@ -185,13 +187,13 @@ async fn members_that_are_all_marked_rebuild_one_at_a_time() {
         stop([serve().await.unwrap()]).await;
         let server = serve().await.unwrap();
         assert_eq!(server.node().status().driver.core.lost_tail, None);
-        timeout(2 * PATIENCE, server.stopped()).await.expect("got its turn");
+        timeout(2 * TEST_TIMEOUT, server.stopped()).await.expect("got its turn");
         assert_eq!(away.replace(node), 0, "two members are away");
         assert_eq!(server.shutdown().await.unwrap_err().kind(), ErrorKind::CatalogDamaged);
         let server = serve().await.unwrap();
         until(|| server.node().status().driver.core.lost_tail.is_none()).await;
         away.set(0);
-        timeout(PATIENCE, cluster.healed(&server)).await.expect("healed in time");
+        timeout(TEST_TIMEOUT, cluster.healed(&server)).await.expect("healed in time");
         assert!(serves_all(&server).await);
         server
     };

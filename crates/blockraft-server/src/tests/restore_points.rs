@@ -13,8 +13,8 @@ use tokio::time::timeout;
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{StoredCluster, files, stop, until};
 use crate::Server;
-use crate::backup::repository::{BackupManifest, BackupError, VerifyDepth, Repository};
-use crate::backup::{RestoreOptions, BucketTakeover, restore};
+use crate::backup::repository::{BackupError, BackupManifest, Repository, VerifyDepth};
+use crate::backup::{BucketTakeover, RestoreOptions, restore};
 use crate::location::lasting_address;
 use crate::tests::settle::WATCHDOG;
 
@@ -27,8 +27,8 @@ fn tune(server: &Server) {
 }
 
 fn repository(server: &Server) -> Repository {
-    let folder: Target = server.node().bucket_status().folder.parse().unwrap();
-    Repository::new(folder.open(&S3Settings::new()).unwrap())
+    let prefix: Target = server.node().bucket_status().folder.parse().unwrap();
+    Repository::new(prefix.open(&S3Settings::new()).unwrap())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -106,8 +106,8 @@ async fn with_increment(home: &Path) -> (Server, PathBuf) {
     put(&server, blocks(20..21)).await;
     checkpoint(&server).await;
     assert!(1 < repository(&server).find(None).await.unwrap().layers().len());
-    let folder = server.node().bucket_status().folder.into();
-    (server, folder)
+    let prefix = server.node().bucket_status().folder.into();
+    (server, prefix)
 }
 
 fn damage(object: &Path) {
@@ -117,9 +117,9 @@ fn damage(object: &Path) {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_checkpoint_builds_on_a_damaged_chunk() {
     let home = tempfile::tempdir().unwrap();
-    let (server, folder) = with_increment(home.path()).await;
+    let (server, prefix) = with_increment(home.path()).await;
     let before = repository(&server).find(None).await.unwrap();
-    files(&folder.join("catalogs")).iter().for_each(|chunk| damage(chunk));
+    files(&prefix.join("catalogs")).iter().for_each(|chunk| damage(chunk));
     checkpoint(&server).await;
     assert!(before.time < repository(&server).find(None).await.unwrap().base());
     stop([server]).await;
@@ -128,65 +128,65 @@ async fn no_checkpoint_builds_on_a_damaged_chunk() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_restore_point_builds_on_a_missing_layer() {
     let home = tempfile::tempdir().unwrap();
-    let (server, folder) = with_increment(home.path()).await;
+    let (server, prefix) = with_increment(home.path()).await;
     // The leader checks a new checkpoint before it removes the old one.
     until(|| server.node().bucket_status().checkpoints == 1).await;
     let repository = repository(&server);
-    fs::remove_file(files(&folder.join("catalogs")).into_iter().max().unwrap()).unwrap();
+    fs::remove_file(files(&prefix.join("catalogs")).into_iter().max().unwrap()).unwrap();
     put(&server, blocks(21..22)).await;
     stop([server]).await;
     let last = repository.find(None).await.unwrap();
-    assert!(last.blocks == 22 && last.needed_chunks().all(|(key, ..)| folder.join(key).exists()));
+    assert!(last.blocks == 22 && last.needed_chunks().all(|(key, ..)| prefix.join(key).exists()));
 }
 
 /// The number of different dumps below the checkpoints that have all their chunks.
-fn intact_dumps(folder: &Path) -> usize {
+fn intact_dumps(prefix: &Path) -> usize {
     let read = |path: PathBuf| BackupManifest::decode(path.file_name()?.to_str()?, &fs::read(&path).ok()?).ok();
-    let all = fs::read_dir(folder.join("manifests")).unwrap().filter_map(|entry| read(entry.ok()?.path()));
-    let intact = all.filter(|state| state.needed_chunks().all(|(key, ..)| folder.join(key).exists()));
+    let all = fs::read_dir(prefix.join("manifests")).unwrap().filter_map(|entry| read(entry.ok()?.path()));
+    let intact = all.filter(|state| state.needed_chunks().all(|(key, ..)| prefix.join(key).exists()));
     intact.map(|state| state.base()).collect::<BTreeSet<_>>().len()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_independent_dumps_outlast_increments_a_purge_and_the_loss_of_all_chunks() {
     let home = tempfile::tempdir().unwrap();
-    let (server, folder) = with_increment(home.path()).await;
+    let (server, prefix) = with_increment(home.path()).await;
     let (node, mut policy) = (server.node(), ColdPolicy::default());
     (policy.beat, policy.small_catalog_bytes) = (Duration::from_millis(5), 0);
     node.set_cold_policy(policy);
-    until(|| 2 <= intact_dumps(&folder)).await;
+    until(|| 2 <= intact_dumps(&prefix)).await;
     for _ in 0..3 {
         checkpoint(&server).await;
-        until(|| 2 <= intact_dumps(&folder)).await;
+        until(|| 2 <= intact_dumps(&prefix)).await;
     }
 
     node.delete_once(*blocks(0..1)[0].multihash()).await.unwrap();
     let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
-    until(|| wanted <= node.bucket_status().purge_done && 2 <= intact_dumps(&folder)).await;
+    until(|| wanted <= node.bucket_status().purge_done && 2 <= intact_dumps(&prefix)).await;
 
-    fs::rename(folder.join("catalogs"), home.path().join("lost")).unwrap();
+    fs::rename(prefix.join("catalogs"), home.path().join("lost")).unwrap();
     node.begin_catalog_audit(AuditScope::Digests).await.unwrap();
-    until(|| 2 <= intact_dumps(&folder)).await;
+    until(|| 2 <= intact_dumps(&prefix)).await;
     stop([server]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_heir_of_an_earlier_point_heals_its_packs_before_it_removes_their_spares() {
     let home = tempfile::tempdir().unwrap();
-    let (server, folder) = with_increment(home.path()).await;
+    let (server, prefix) = with_increment(home.path()).await;
     let (repository, time) = (repository(&server), server.node().bucket_status().last_checkpoint.unwrap());
     server.node().delete_once(*blocks(20..21)[0].multihash()).await.unwrap();
     checkpoint(&server).await;
     stop([server]).await;
     // As if the original had healed its first pack after that time.
-    let pack = files(&folder.join("packs")).into_iter().min().unwrap();
-    let (index, name) = (folder.join("indexes").join(pack.file_stem().unwrap()), format!("{:032x}", 1_u128 << 72));
-    let spare = folder.join(format!("packs/{name}.car"));
+    let pack = files(&prefix.join("packs")).into_iter().min().unwrap();
+    let (index, name) = (prefix.join("indexes").join(pack.file_stem().unwrap()), format!("{:032x}", 1_u128 << 72));
+    let spare = prefix.join(format!("packs/{name}.car"));
     fs::copy(&index, index.with_file_name(name)).unwrap();
     fs::copy(&pack, &spare).unwrap();
     damage(&pack);
 
-    let takeover = BucketTakeover::new(folder.file_name().unwrap().to_str().unwrap());
+    let takeover = BucketTakeover::new(prefix.file_name().unwrap().to_str().unwrap());
     let options = RestoreOptions {
         address: Some(lasting_address().into()),
         bucket: Some(home.path().join("bucket").display().to_string()),

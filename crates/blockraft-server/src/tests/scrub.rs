@@ -9,7 +9,7 @@ use blockraft_node::Consistency;
 use futures::future::join_all;
 use tokio::time::timeout;
 
-use crate::tests::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, stop, until};
+use crate::tests::stored_cluster::{COMPACTING, StoredCluster, TEST_TIMEOUT, stop, until};
 use crate::{ErrorKind, Server};
 
 /// Stopped members that have all blocks, and whose logs name none of them.
@@ -27,8 +27,8 @@ fn blocks() -> Vec<Block> {
     (1..=BLOCKS).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte as u8; 32 << 10])).collect()
 }
 
-fn first_segment(folder: &Path) -> Option<PathBuf> {
-    let paths = fs::read_dir(folder).ok()?.map(|entry| entry.expect("listed").path());
+fn first_segment(dir: &Path) -> Option<PathBuf> {
+    let paths = fs::read_dir(dir).ok()?.map(|entry| entry.expect("listed").path());
     let is_segment = |path: &Path| path.extension().is_some_and(|extension| extension == "segment");
     paths.filter_map(|path| if is_segment(&path) { Some(path) } else { first_segment(&path) }).min()
 }
@@ -45,8 +45,8 @@ async fn flipped_bytes_heal_by_default_and_stay_without_the_scrub() {
     let segment = first_segment(&cluster.dir(3)).expect("a segment");
     let mut bytes = fs::read(&segment).expect("read");
     for byte in [5, 15, 25] {
-        let place = bytes.chunks(1_024).position(|chunk| chunk == [byte; 1_024]).expect("stored");
-        bytes[place * 1_024 + 512] ^= 1;
+        let chunk_index = bytes.chunks(1_024).position(|chunk| chunk == [byte; 1_024]).expect("stored");
+        bytes[chunk_index * 1_024 + 512] ^= 1;
     }
     fs::write(segment, bytes).expect("written");
 
@@ -123,18 +123,18 @@ async fn a_running_node_rescues_a_removed_segment_and_stops_without_its_log() {
     fs::remove_dir_all(cluster.dir(1).join("log")).expect("removed");
     let error = server.node().scrub_now().step().await.expect_err("the log is gone");
     assert!(error.to_string().contains("was removed or unmounted"), "{error}");
-    timeout(PATIENCE, server.stopped()).await.expect("stopped in time");
+    timeout(TEST_TIMEOUT, server.stopped()).await.expect("stopped in time");
     assert!(matches!(server.shutdown().await.expect_err("failed").kind(), ErrorKind::Storage | ErrorKind::Failed));
 }
 
 #[tokio::test]
 async fn no_segment_is_rescued_into_a_bare_mount_point() {
     let cluster = filled(1).await;
-    let (server, folder) = (serve(&cluster, 1, OFF).await, cluster.dir(1).join("blocks"));
-    fs::rename(&folder, folder.with_extension("away")).and_then(|()| fs::create_dir(&folder)).expect("replaced");
+    let (server, dir) = (serve(&cluster, 1, OFF).await, cluster.dir(1).join("blocks"));
+    fs::rename(&dir, dir.with_extension("away")).and_then(|()| fs::create_dir(&dir)).expect("replaced");
     let error = server.node().scrub_now().step().await.expect_err("the store is gone");
     assert!(error.to_string().contains("was removed or unmounted"), "{error}");
-    assert!(first_segment(&folder).is_none());
+    assert!(first_segment(&dir).is_none());
     let _may_have_stopped_by_itself = server.shutdown().await;
 }
 

@@ -21,7 +21,7 @@ use crate::tests::settle::eventually;
 use crate::{Server, ServerBuilder, ServerError};
 
 pub(super) struct StoredCluster {
-    pub(super) folder: TempDir,
+    pub(super) dir: TempDir,
     network: Network,
 }
 
@@ -30,7 +30,7 @@ impl StoredCluster {
         let cluster = Self::empty();
         // Never bound or dialled: the members talk within the process.
         let addresses = (1..=members).map(|port| SocketAddr::from(([127, 0, 0, 1], 4_000 + port))).collect();
-        init::run(InitOptions { dir: cluster.folder.path().to_owned(), addresses }).unwrap();
+        init::run(InitOptions { dir: cluster.dir.path().to_owned(), addresses }).unwrap();
         // Each start takes a free port for clients, so that no test can hold the port of another.
         for dir in (1..=members).map(|node| cluster.dir(node.into())) {
             let mut file = NodeFile::read(&dir).unwrap();
@@ -41,12 +41,12 @@ impl StoredCluster {
     }
 
     fn empty() -> Self {
-        Self { folder: tempfile::tempdir().unwrap(), network: Network::new() }
+        Self { dir: tempfile::tempdir().unwrap(), network: Network::new() }
     }
 
     pub(super) fn copy(&self) -> Self {
         let copy = Self::empty();
-        let copied = Command::new("cp").arg("-a").arg(self.folder.path().join(".")).arg(copy.folder.path()).status();
+        let copied = Command::new("cp").arg("-a").arg(self.dir.path().join(".")).arg(copy.dir.path()).status();
         assert!(copied.unwrap().success());
         copy
     }
@@ -65,7 +65,7 @@ impl StoredCluster {
     }
 
     pub(super) fn dir(&self, node: u64) -> PathBuf {
-        self.folder.path().join(format!("node-{node}"))
+        self.dir.path().join(format!("node-{node}"))
     }
 
     pub(super) async fn serve(&self, node: u64, settings: &[(&str, u64)]) -> Result<Server, ServerError> {
@@ -102,7 +102,7 @@ impl StoredCluster {
 }
 
 pub(super) async fn until(holds: impl Fn() -> bool) {
-    eventually("the condition holds", PATIENCE, || holds().then_some(())).await;
+    eventually("the condition holds", TEST_TIMEOUT, || holds().then_some(())).await;
 }
 
 pub(super) async fn stop(servers: impl IntoIterator<Item = Server>) {
@@ -126,9 +126,9 @@ pub(super) async fn serves_all(server: &Server) -> bool {
     true
 }
 
-/// All files below `folder`, in order.
-pub(super) fn files(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+/// All files below `dir`, in order.
+pub(super) fn files(dir: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let mut found: Vec<PathBuf> =
         paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect();
     found.sort();
@@ -137,4 +137,4 @@ pub(super) fn files(folder: &Path) -> Vec<PathBuf> {
 
 pub(super) const BLOCKS: u8 = 120;
 pub(super) const COMPACTING: &[(&str, u64)] = &[("log_seconds_max", 1)];
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const TEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -117,23 +117,23 @@ fn off<T>() -> Result<T, SwarmError> {
     Err(SwarmErrorKind::Off.because("a fake"))
 }
 
-fn lone(dir: &Path) -> ServerBuilder {
+fn single_node(dir: &Path) -> ServerBuilder {
     Server::builder(dir).create_if_missing().set("disk_reserve_bytes", 0).swarm_opener(Arc::new(Opener))
 }
 
 #[tokio::test]
 async fn a_swarm_needs_a_setting_runs_on_its_own_threads_and_ends_with_the_server() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let swarm_folder = folder.path().join("node-1/swarm");
-    let server = lone(folder.path()).set("swarm_fetch", false).start().await.expect("created");
-    assert!(server.node().swarm().is_none() && !swarm_folder.exists());
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let swarm_dir = dir.path().join("node-1/swarm");
+    let server = single_node(dir.path()).set("swarm_fetch", false).start().await.expect("created");
+    assert!(server.node().swarm().is_none() && !swarm_dir.exists());
     server.shutdown().await.expect("stopped");
 
     for _start in 0..2 {
-        let server = lone(folder.path()).set("swarm_fetch", true).start().await.expect("the stores were closed");
+        let server = single_node(dir.path()).set("swarm_fetch", true).start().await.expect("the stores were closed");
         let swarm = Arc::downgrade(&server.node().swarm().expect("attached and kept"));
         assert_eq!(swarm.upgrade().expect("kept").status().id, "swarm");
-        assert!(swarm_folder.is_dir());
+        assert!(swarm_dir.is_dir());
         server.shutdown().await.expect("stopped");
         assert!(swarm.upgrade().is_none());
     }
@@ -141,25 +141,25 @@ async fn a_swarm_needs_a_setting_runs_on_its_own_threads_and_ends_with_the_serve
 
 #[tokio::test]
 async fn a_start_with_a_swarm_fails_cleanly() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let data = folder.path().join("data");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let data = dir.path().join("data");
     let refused = async |builder: ServerBuilder, kind, words| {
         let error = builder.start().await.expect_err("refused");
         assert!(error.kind() == kind && format!("{error:#}").contains(words), "{error:?}");
     };
     let without_opener = Server::builder(&data).create_if_missing().set("swarm_fetch", true);
     refused(without_opener, ErrorKind::Configuration, "blockraft-swarm").await;
-    refused(lone(&data).set("swarm_listen", "wrong"), ErrorKind::Configuration, "no address").await;
-    let without_list = lone(&data).set("swarm_fetch", true).set("http_denylist", data.join("absent").display());
+    refused(single_node(&data).set("swarm_listen", "wrong"), ErrorKind::Configuration, "no address").await;
+    let without_list = single_node(&data).set("swarm_fetch", true).set("http_denylist", data.join("absent").display());
     refused(without_list, ErrorKind::Configuration, "absent").await;
     assert!(!data.exists());
 
     // The swarm's error comes first, as the swarm is opened before HTTP.
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let without_http = || lone(&data).set("http_api", taken.local_addr().expect("bound"));
+    let without_http = || single_node(&data).set("http_api", taken.local_addr().expect("bound"));
     refused(without_http().set("swarm_listen", "taken"), ErrorKind::Network, "the port is taken").await;
     refused(without_http().set("swarm_fetch", true), ErrorKind::Network, "HTTP").await;
-    let server = lone(&data).start().await.expect("the failed starts have closed their parts");
+    let server = single_node(&data).start().await.expect("the failed starts have closed their parts");
     server.shutdown().await.expect("stopped");
 }
 
@@ -170,8 +170,8 @@ async fn a_swarm_follows_the_settings_of_the_cluster() {
 
     use crate::cluster_settings::{DENYLIST, set};
 
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let server = lone(folder.path()).set("swarm_share", "all").start().await.expect("created");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = single_node(dir.path()).set("swarm_share", "all").start().await.expect("created");
     let config = ClientConfig::load(server.client_dir().expect("made")).expect("readable");
     let (client, node) = (Client::connect(config).await.expect("connected"), server.node());
     let name = Multihash::of(HashCode::Sha2_256, b"denied");
@@ -189,12 +189,12 @@ async fn a_swarm_follows_the_settings_of_the_cluster() {
 
 #[tokio::test]
 async fn a_swarm_without_a_gateway_follows_the_denylist() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let [first, second] = ["first", "second"].map(|text| Multihash::of(HashCode::Sha2_256, text.as_bytes()));
-    let list = folder.path().join("denied.txt");
+    let list = dir.path().join("denied.txt");
     let deny = |name| fs::write(&list, format!("/ipfs/{}", Cid::v1(Codec::DAG_PB, name))).expect("written");
     deny(first);
-    let builder = lone(&folder.path().join("data")).set("swarm_share", "all").set("http_denylist", list.display());
+    let builder = single_node(&dir.path().join("data")).set("swarm_share", "all").set("http_denylist", list.display());
     let server = builder.start().await.expect("created");
     let swarm = server.node().swarm().expect("attached");
     assert_eq!((swarm.shares(first).await, swarm.shares(second).await), (false, true));

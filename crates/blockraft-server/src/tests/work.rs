@@ -29,7 +29,7 @@ use super::counting::{Counters, KINDS, Work};
 use super::settle::{WATCHDOG, settle};
 use super::stored_cluster::until;
 use crate::backup::repository::Repository;
-use crate::backup::{RestoreOptions, BucketTakeover, restore_through};
+use crate::backup::{BucketTakeover, RestoreOptions, restore_through};
 use crate::bucket::opener::DefaultOpener;
 
 /// Per block: lookups, their bytes, table writes, block reads and log entries.
@@ -159,8 +159,8 @@ async fn take_over(original: Running, counters: &Counters) {
 
     let repository = Repository::new(opener.open(&prefix).await.unwrap());
     let checkpoint = repository.find(None).await.unwrap();
-    let folder = Path::new(&prefix).file_name().unwrap().display().to_string();
-    let takeover = Some(BucketTakeover { folder, wait: Duration::ZERO });
+    let prefix_name = Path::new(&prefix).file_name().unwrap().display().to_string();
+    let takeover = Some(BucketTakeover { folder: prefix_name, wait: Duration::ZERO });
     let options = RestoreOptions { bucket: Some(address), takeover, ..RestoreOptions::default() };
     let (new, wrapper) = (home.path().join("new"), counters.clone());
     counters.take();

@@ -29,8 +29,8 @@ impl UnconfirmedBlocks {
     }
 
     pub(crate) fn note_cancel(&mut self, cid: &Bytes) {
-        if let Some(place) = self.unconfirmed.iter().position(|(sent, _)| sent == cid) {
-            self.unconfirmed.drain(..=place);
+        if let Some(index) = self.unconfirmed.iter().position(|(sent, _)| sent == cid) {
+            self.unconfirmed.drain(..=index);
             self.confirms = true;
         }
     }

@@ -9,10 +9,10 @@ use libp2p::{Multiaddr, PeerId, Stream};
 use tokio::sync::{mpsc, watch};
 
 use crate::address::without_id;
-use crate::bitswap::responder::WantResponder;
-use crate::bitswap::requester::send_wants;
 use crate::bitswap::inbox::BitswapInbox;
 use crate::bitswap::peer::{BitswapPeer, StreamRequest};
+use crate::bitswap::requester::send_wants;
+use crate::bitswap::responder::WantResponder;
 use crate::counters::SwarmCounters;
 use crate::share::SharePolicy;
 use crate::tasks::SwarmTasks;
@@ -20,7 +20,7 @@ use crate::tasks::SwarmTasks;
 #[derive(Debug)]
 pub(crate) struct BitswapExchange {
     peers: watch::Sender<HashMap<PeerId, Arc<BitswapPeer>>>,
-    answers: WantResponder,
+    responder: WantResponder,
     pub(crate) inbox: BitswapInbox,
     tasks: SwarmTasks,
 }
@@ -36,8 +36,9 @@ pub(crate) struct PeerRegistration {
 
 impl BitswapExchange {
     pub(crate) fn new(share: SharePolicy, counters: &Arc<SwarmCounters>, tasks: SwarmTasks) -> Arc<Self> {
-        let (answers, inbox) = (WantResponder::new(share, Arc::clone(counters)), BitswapInbox::new(Arc::clone(counters)));
-        Arc::new(Self { peers: watch::Sender::default(), answers, inbox, tasks })
+        let (responder, inbox) =
+            (WantResponder::new(share, Arc::clone(counters)), BitswapInbox::new(Arc::clone(counters)));
+        Arc::new(Self { peers: watch::Sender::default(), responder, inbox, tasks })
     }
 
     pub(crate) fn peer(&self, id: PeerId) -> Option<Arc<BitswapPeer>> {
@@ -72,7 +73,7 @@ impl BitswapExchange {
         if is_new {
             let (exchange, peer) = (Arc::clone(self), Arc::clone(&linked));
             self.tasks.spawn(async move {
-                peer.gone.run_until_cancelled(join(send_wants(&peer), exchange.answers.serve(&peer))).await;
+                peer.gone.run_until_cancelled(join(send_wants(&peer), exchange.responder.serve(&peer))).await;
             });
         } else {
             linked.wants.repeat();
@@ -86,11 +87,11 @@ impl PeerRegistration {
     pub(crate) fn accept(&self, mut stream: Stream) {
         // Kubo keeps a stream of wants open to every peer.
         stream.ignore_for_keep_alive();
-        let place = Arc::clone(&self.peer.streams).try_acquire_owned();
-        if place.is_ok() || !self.peer.wants.is_empty() {
+        let permit = Arc::clone(&self.peer.streams).try_acquire_owned();
+        if permit.is_ok() || !self.peer.wants.is_empty() {
             let (exchange, peer) = (Arc::clone(&self.exchange), Arc::clone(&self.peer));
             self.exchange.tasks.spawn(async move {
-                let _place = place;
+                let _place = permit;
                 peer.gone.run_until_cancelled(exchange.inbox.read(&peer, stream)).await;
             });
         }

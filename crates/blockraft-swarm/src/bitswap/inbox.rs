@@ -12,9 +12,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 use tracing::debug;
 
-use crate::bitswap::receive_budget::{ReceiveBudget, permits};
-use crate::bitswap::message::{MESSAGE_BYTES_MAX, BitswapMessage, BlockPayload};
+use crate::bitswap::message::{BitswapMessage, BlockPayload, MESSAGE_BYTES_MAX};
 use crate::bitswap::peer::BitswapPeer;
+use crate::bitswap::receive_budget::{ReceiveBudget, permits};
 use crate::bitswap::wants::ReceivedBlock;
 use crate::counters::SwarmCounters;
 
@@ -22,18 +22,18 @@ use crate::counters::SwarmCounters;
 pub(crate) struct BitswapInbox {
     counters: Arc<SwarmCounters>,
     /// The bytes of blocks, from reception to storage.
-    pub(crate) blocks_room: Arc<Semaphore>,
-    pub(crate) intake: Arc<ReceiveBudget>,
+    pub(crate) blocks_budget: Arc<Semaphore>,
+    pub(crate) receive_budget: Arc<ReceiveBudget>,
     /// The bytes of long messages from peers of which this node wants nothing.
-    strangers_room: Arc<Semaphore>,
+    unknown_peers_budget: Arc<Semaphore>,
 }
 
 impl BitswapInbox {
     pub(crate) fn new(counters: Arc<SwarmCounters>) -> Self {
-        let room = |bytes| Arc::new(Semaphore::new(bytes));
-        let blocks_room = room(BLOCKS_ROOM_BYTES);
-        let intake = Arc::new(ReceiveBudget::new(Arc::clone(&blocks_room)));
-        Self { counters, blocks_room, intake, strangers_room: room(STRANGERS_ROOM_BYTES) }
+        let budget = |bytes| Arc::new(Semaphore::new(bytes));
+        let blocks_budget = budget(BLOCKS_BUDGET_BYTES);
+        let receive_budget = Arc::new(ReceiveBudget::new(Arc::clone(&blocks_budget)));
+        Self { counters, blocks_budget, receive_budget, unknown_peers_budget: budget(UNKNOWN_PEERS_BUDGET_BYTES) }
     }
 
     /// Takes the messages of a stream, until the end or the first fault.
@@ -56,36 +56,37 @@ impl BitswapInbox {
 
     async fn next(&self, peer: &BitswapPeer, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         let length = timeout(IDLE_TIME_MAX, read_length(stream)).await??;
-        let (is_long, is_stranger) = (SHORT_BYTES_MAX < length, peer.wants.is_empty());
+        let (is_long, is_unknown_peer) = (SHORT_BYTES_MAX < length, peer.wants.is_empty());
         let reading = if is_long { &peer.reading_long } else { &peer.reading_short };
-        let _reading = if is_stranger {
+        let _reading = if is_unknown_peer {
             // A wait would keep the stream's window in memory.
             reading.try_acquire_many(permits(length)).map_err(io::Error::other)?
         } else {
             reading.acquire_many(permits(length)).await.map_err(io::Error::other)?
         };
-        let body = if is_long && !is_stranger {
-            self.intake.read(stream, length, &peer.pulse).await.map(|(bytes, room)| (bytes, Some(room)))
+        let body = if is_long && !is_unknown_peer {
+            self.receive_budget.read(stream, length, &peer.liveness).await.map(|(bytes, budget)| (bytes, Some(budget)))
         } else {
-            let room = is_long.then(|| Arc::clone(&self.strangers_room).try_acquire_many_owned(permits(length)));
-            let room = room.transpose().map_err(io::Error::other)?;
-            read_body(peer, stream, length).await.map(|bytes| (bytes, room))
+            let budget =
+                is_long.then(|| Arc::clone(&self.unknown_peers_budget).try_acquire_many_owned(permits(length)));
+            let budget = budget.transpose().map_err(io::Error::other)?;
+            read_body(peer, stream, length).await.map(|bytes| (bytes, budget))
         };
         let whole =
             body.and_then(|body| (body.0.len() == length).then_some(body).ok_or(io::ErrorKind::UnexpectedEof.into()));
-        let (bytes, mut room) =
+        let (bytes, mut budget) =
             whole.inspect_err(|error| debug!(peer = %peer.id, length, %error, "lost_bitswap_message"))?;
         let message = BitswapMessage::read(bytes.into()).ok_or_else(|| invalid("the message is malformed"))?;
-        if room.is_none() && !message.blocks.is_empty() && !peer.wants.is_empty() {
+        if budget.is_none() && !message.blocks.is_empty() && !peer.wants.is_empty() {
             // The wait doesn't count as the peer's silence.
-            let _arrival = peer.pulse.arrival();
-            room = Some(self.intake.room(length).await?);
+            let _arrival = peer.liveness.arrival();
+            budget = Some(self.receive_budget.reserve(length).await?);
         }
-        self.take(peer, message, room.map(Arc::new));
+        self.take(peer, message, budget.map(Arc::new));
         Ok(())
     }
 
-    fn take(&self, peer: &BitswapPeer, message: BitswapMessage, room: Option<Arc<OwnedSemaphorePermit>>) {
+    fn take(&self, peer: &BitswapPeer, message: BitswapMessage, budget: Option<Arc<OwnedSemaphorePermit>>) {
         if let Some(wantlist) = message.wantlist {
             peer.ledger.update(wantlist);
         }
@@ -94,12 +95,12 @@ impl BitswapInbox {
             // The node keeps small blocks for a while, and a slice would keep the whole message.
             let data =
                 if payload.data.len() < COPIED_BELOW { Bytes::copy_from_slice(&payload.data) } else { payload.data };
-            peer.wants.deliver(ReceivedBlock { block: Block::hash(code, data), room: room.clone() })
+            peer.wants.deliver(ReceivedBlock { block: Block::hash(code, data), permit: budget.clone() })
         };
         let count = message.blocks.len();
         let dropped = message.blocks.into_iter().map(is_wanted).filter(|is_wanted| !is_wanted).count();
         if dropped < count {
-            *peer.pulse.delivered.lock() = Instant::now();
+            *peer.liveness.delivered.lock() = Instant::now();
         }
         if 0 < dropped {
             self.counters.change(|status| status.dropped_blocks += dropped as u64);
@@ -131,7 +132,7 @@ async fn read_length(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<usize>
 
 async fn read_body(peer: &BitswapPeer, stream: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; length];
-    let filled = timeout(MESSAGE_TIME_MAX, peer.pulse.fill(stream, &mut bytes, |_| {})).await??;
+    let filled = timeout(MESSAGE_TIME_MAX, peer.liveness.fill(stream, &mut bytes, |_| {})).await??;
     bytes.truncate(filled);
     Ok(bytes)
 }
@@ -140,9 +141,9 @@ fn invalid(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
-pub(crate) const BLOCKS_ROOM_BYTES: usize = 64 << 20;
+pub(crate) const BLOCKS_BUDGET_BYTES: usize = 64 << 20;
 
-const STRANGERS_ROOM_BYTES: usize = 16 << 20;
+const UNKNOWN_PEERS_BUDGET_BYTES: usize = 16 << 20;
 
 /// A message up to this length is read within its peer's own room, which a whole ledger of wants fits into. The load of
 /// other peers holds wants up only behind the same peer's short blocks.

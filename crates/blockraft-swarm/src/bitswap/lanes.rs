@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_node::internal::{MemoryBudget, ReclaimableValue, MemoryReservation};
+use blockraft_node::internal::{MemoryBudget, MemoryReservation, ReclaimableValue};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
@@ -40,7 +40,7 @@ impl SendLanes {
     }
 
     /// Waits for room for the blocks of one message.
-    pub(crate) async fn room(&self, peer: &BitswapPeer, bytes: u32) -> SendPermit {
+    pub(crate) async fn acquire(&self, peer: &BitswapPeer, bytes: u32) -> SendPermit {
         let is_slow = || peer.reads_slowly.load(Ordering::Relaxed);
         if is_slow() || self.quick.available_permits() < self.lane_bytes / 2 || self.budget.spare() < bytes as usize {
             // A message that is read ahead can't change lanes, so such messages must never fill one.
@@ -56,10 +56,10 @@ impl SendLanes {
     pub(crate) async fn carry(
         &self,
         peer: &BitswapPeer,
-        mut room: SendPermit,
+        mut permit: SendPermit,
         send: impl Future<Output = io::Result<()>>,
     ) -> io::Result<()> {
-        let Some(held) = room.lane.as_mut().filter(|held| 0 < held.num_permits()) else { return send.await };
+        let Some(held) = permit.lane.as_mut().filter(|held| 0 < held.num_permits()) else { return send.await };
         let begun = Instant::now();
         let sent = tokio::select! {
             sent = send => sent,

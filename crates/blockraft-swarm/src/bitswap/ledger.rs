@@ -60,7 +60,7 @@ impl Ledger {
                 continue;
             }
             if !state.wants.contains_key(&entry.cid) {
-                state.make_room(now);
+                state.make_space(now);
                 // A slice would keep the whole message in memory.
                 state.insert(Bytes::copy_from_slice(&entry.cid), Want::default(), now);
             }
@@ -126,13 +126,13 @@ impl LedgerState {
     }
 
     fn remove(&mut self, cid: &Bytes) -> Option<Want> {
-        let (place, want) = self.wants.remove(cid)?;
-        self.queue.remove(&place);
+        let (position, want) = self.wants.remove(cid)?;
+        self.queue.remove(&position);
         Some(want)
     }
 
     /// A deferred want gives way to a new want.
-    fn make_room(&mut self, now: Instant) {
+    fn make_space(&mut self, now: Instant) {
         if WANTS_MAX <= self.wants.len()
             && let Some(last) = self.queue.last_entry().filter(|last| now < last.key().0)
         {

@@ -67,12 +67,12 @@ impl SenderLiveness {
     }
 
     /// Resolves when an answer is overdue. Other blocks may come first, so their bytes extend the time.
-    pub(crate) async fn silence(&self, patience: Duration) {
+    pub(crate) async fn silence(&self, silence_timeout: Duration) {
         until(|begun| {
             if 0 < self.arriving.load(Ordering::Relaxed) {
-                return Instant::now() + patience;
+                return Instant::now() + silence_timeout;
             }
-            (begun.max(*self.heard.lock()) + patience).min(begun.max(*self.delivered.lock()) + ANSWER_TIME_MAX)
+            (begun.max(*self.heard.lock()) + silence_timeout).min(begun.max(*self.delivered.lock()) + RESPONSE_TIME_MAX)
         })
         .await;
     }
@@ -99,6 +99,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 const STREAM_SILENCE_MAX: Duration = Duration::from_secs(300);
 
 /// For a sender of messages without blocks.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(120);
 
 const BEAT_TIME: Duration = Duration::from_secs(45);

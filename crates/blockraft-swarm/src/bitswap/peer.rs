@@ -13,8 +13,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::bitswap::ledger::Ledger;
-use crate::bitswap::message::MESSAGE_BYTES_MAX;
 use crate::bitswap::liveness::SenderLiveness;
+use crate::bitswap::message::MESSAGE_BYTES_MAX;
 use crate::bitswap::wants::OutgoingWants;
 
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub(crate) struct BitswapPeer {
     pub(crate) gone: CancellationToken,
     pub(crate) wants: OutgoingWants,
     pub(crate) ledger: Ledger,
-    pub(crate) pulse: SenderLiveness,
+    pub(crate) liveness: SenderLiveness,
     /// Places for this node's questions about presence, which fetches that find nothing may fill.
     pub(crate) presences: Semaphore,
     /// Places for this node's wants of blocks.
@@ -72,7 +72,7 @@ impl BitswapPeer {
             gone: CancellationToken::new(),
             wants: OutgoingWants::default(),
             ledger: Ledger::default(),
-            pulse: SenderLiveness::default(),
+            liveness: SenderLiveness::default(),
             presences: Semaphore::new(PRESENCES_MAX),
             blocks: Semaphore::new(BLOCKS_MAX),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
@@ -112,7 +112,7 @@ impl BitswapPeer {
             ping::Failure::Unsupported => false,
         };
         let is_newest = self.connections.lock().last().is_some_and(|(id, _)| *id == connection);
-        let is_busy = self.is_reading() || self.served.lock().elapsed() < DRAIN_TIME || self.pulse.is_beating();
+        let is_busy = self.is_reading() || self.served.lock().elapsed() < DRAIN_TIME || self.liveness.is_beating();
         is_late && !(is_newest && is_busy)
     }
 

@@ -17,8 +17,8 @@ use crate::bitswap::shared_budget::crowded;
 
 #[derive(Debug)]
 pub(crate) struct ReceiveBudget {
-    blocks_room: Arc<Semaphore>,
-    parts_room: Semaphore,
+    blocks_budget: Arc<Semaphore>,
+    parts_budget: Semaphore,
     meter: Mutex<ThroughputMeter>,
 }
 
@@ -32,9 +32,9 @@ struct ThroughputMeter {
 }
 
 impl ReceiveBudget {
-    pub(crate) fn new(blocks_room: Arc<Semaphore>) -> Self {
+    pub(crate) fn new(blocks_budget: Arc<Semaphore>) -> Self {
         let meter = Mutex::new(ThroughputMeter { begun: Instant::now(), current: 0, last: 0, peak: 0 });
-        Self { blocks_room, parts_room: Semaphore::new(PARTS_ROOM_BYTES), meter }
+        Self { blocks_budget, parts_budget: Semaphore::new(PARTS_BUDGET_BYTES), meter }
     }
 
     /// Reads to the end, or `length_max` bytes, which must fit into the room for blocks. Returns them with their room.
@@ -44,17 +44,17 @@ impl ReceiveBudget {
         &self,
         stream: &mut (impl AsyncRead + Unpin),
         length_max: usize,
-        pulse: &SenderLiveness,
+        liveness: &SenderLiveness,
     ) -> io::Result<(Vec<u8>, OwnedSemaphorePermit)> {
-        let (_arrival, mut bytes, mut filled) = (pulse.arrival(), Vec::new(), 0);
+        let (_arrival, mut bytes, mut filled) = (liveness.arrival(), Vec::new(), 0);
         let (mut parts, mut whole) = (Vec::new(), None);
         while filled == bytes.len() && filled < length_max {
             let step = FIRST_BYTES.max(4 * filled);
             let mut length = if length_max < step + step / 2 { length_max } else { step };
-            if let Ok(part) = self.parts_room.try_acquire_many(permits(length - filled)) {
+            if let Ok(part) = self.parts_budget.try_acquire_many(permits(length - filled)) {
                 parts.push(part);
             } else {
-                (whole, length) = (Some(self.room(length_max).await?), length_max);
+                (whole, length) = (Some(self.reserve(length_max).await?), length_max);
                 parts.clear();
             }
             let before = core::mem::replace(&mut bytes, vec![0; length]);
@@ -63,27 +63,27 @@ impl ReceiveBudget {
             drop(before);
             filled += tokio::select! {
                 biased;
-                read = pulse.fill(stream, rest, |part| self.meter.lock().add(part)) => read?,
+                read = liveness.fill(stream, rest, |part| self.meter.lock().add(part)) => read?,
                 () = self.outstayed(), if whole.is_some() => return Err(io::ErrorKind::ResourceBusy.into()),
             };
         }
         bytes.truncate(filled);
         bytes.shrink_to_fit();
         match whole.and_then(|mut whole| whole.split(filled)) {
-            Some(room) => Ok((bytes, room)),
-            None => Ok((bytes, self.room(filled).await?)),
+            Some(permit) => Ok((bytes, permit)),
+            None => Ok((bytes, self.reserve(filled).await?)),
         }
     }
 
     /// Waits for a part of the room for blocks.
-    pub(crate) async fn room(&self, length: usize) -> io::Result<OwnedSemaphorePermit> {
-        Arc::clone(&self.blocks_room).acquire_many_owned(permits(length)).await.map_err(io::Error::other)
+    pub(crate) async fn reserve(&self, length: usize) -> io::Result<OwnedSemaphorePermit> {
+        Arc::clone(&self.blocks_budget).acquire_many_owned(permits(length)).await.map_err(io::Error::other)
     }
 
     /// Resolves when others wait for room, although this node's link could carry much more.
     async fn outstayed(&self) {
         loop {
-            crowded(&self.blocks_room).await;
+            crowded(&self.blocks_budget).await;
             if self.meter.lock().is_far_below_peak() {
                 return;
             }
@@ -112,7 +112,7 @@ pub(crate) const fn permits(length: usize) -> u32 {
     length as u32 // at most the room
 }
 
-const PARTS_ROOM_BYTES: usize = 32 << 20;
+const PARTS_BUDGET_BYTES: usize = 32 << 20;
 
 const FIRST_BYTES: usize = 16 << 10;
 

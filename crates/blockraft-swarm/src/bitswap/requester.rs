@@ -33,17 +33,17 @@ pub(crate) async fn ask(peer: &BitswapPeer, cid: &Cid, first: WantType) -> Resul
 async fn want(peer: &BitswapPeer, cid: &Cid, wanted: WantType) -> Result<WantReply, FetchFailure> {
     let failed = |reason: &str| FetchFailure::Failed(reason.to_owned());
     let asking = async {
-        let (places, patience) = match wanted {
-            WantType::Presence => (&peer.presences, PRESENCE_PATIENCE),
-            WantType::Block => (&peer.blocks, BLOCK_PATIENCE),
+        let (slots, silence_timeout) = match wanted {
+            WantType::Presence => (&peer.presences, PRESENCE_TIMEOUT),
+            WantType::Block => (&peer.blocks, BLOCK_TIMEOUT),
         };
-        let _place = places.acquire().await;
+        let _place = slots.acquire().await;
         peer.note_use();
         let (ticket, reply) = peer.wants.add(cid, wanted);
         tokio::select! {
             biased;
             reply = reply => reply.map_err(|_| failed("takes no Bitswap messages")),
-            () = peer.pulse.silence(patience) => Err(failed("sent no answer, or wrong bytes")),
+            () = peer.liveness.silence(silence_timeout) => Err(failed("sent no answer, or wrong bytes")),
             never = ticket.remind() => match never {},
         }
     };
@@ -52,12 +52,12 @@ async fn want(peer: &BitswapPeer, cid: &Cid, wanted: WantType) -> Result<WantRep
 
 /// Sends wants and cancels, on a separate stream, which unread blocks can't hold up.
 pub(crate) async fn send_wants(peer: &BitswapPeer) {
-    let mut outlet = OutboundStream::to(peer);
+    let mut outbound = OutboundStream::to(peer);
     loop {
-        outlet.idle(peer.wants.changed.notified()).await;
+        outbound.idle(peer.wants.changed.notified()).await;
         for entries in peer.wants.changes().chunks(ENTRIES_MAX) {
             let wantlist = Some(Wantlist { entries: entries.to_vec(), is_full: false });
-            if outlet.send(&BitswapMessage { wantlist, ..BitswapMessage::default() }.frame()).await.is_err() {
+            if outbound.send(&BitswapMessage { wantlist, ..BitswapMessage::default() }.frame()).await.is_err() {
                 peer.wants.fail();
                 break;
             }
@@ -76,9 +76,9 @@ impl fmt::Display for FetchFailure {
 
 pub(crate) const CLOSED: &str = "closed the connection";
 
-const PRESENCE_PATIENCE: Duration = Duration::from_secs(10);
+const PRESENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// On a thin link the first frame takes long. Other suppliers are asked much earlier.
-const BLOCK_PATIENCE: Duration = Duration::from_secs(30);
+const BLOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
 const ENTRIES_MAX: usize = 256;

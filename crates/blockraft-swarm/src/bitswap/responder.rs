@@ -51,7 +51,7 @@ struct OutgoingMessage {
     frame: Vec<u8>,
     blocks: u64,
     block_bytes: u64,
-    room: SendPermit,
+    permit: SendPermit,
 }
 
 impl WantResponder {
@@ -65,17 +65,17 @@ impl WantResponder {
         let (ready, mut outgoing) = mpsc::channel(MESSAGES_AHEAD);
         let reading = async {
             let mut next = None;
-            while let Ok(place) = ready.reserve().await {
+            while let Ok(slot) = ready.reserve().await {
                 let planned = self.plan(peer, &mut next).await;
-                let room = self.lanes.room(peer, planned.bytes as u32).await; // less than a message
-                let read = planned.read(self.share.node.clone(), Arc::clone(peer), room);
-                place.send(AbortOnDropHandle::new(tokio::spawn(read)));
+                let permit = self.lanes.acquire(peer, planned.bytes as u32).await; // less than a message
+                let read = planned.read(self.share.node.clone(), Arc::clone(peer), permit);
+                slot.send(AbortOnDropHandle::new(tokio::spawn(read)));
             }
         };
         let sending = async {
-            let mut outlet = OutboundStream::to(peer);
-            while let Some(Ok(message)) = outlet.idle(async { Some(outgoing.recv().await?.await) }).await {
-                if let Err(error) = self.lanes.carry(peer, message.room, outlet.send(&message.frame)).await {
+            let mut outbound = OutboundStream::to(peer);
+            while let Some(Ok(message)) = outbound.idle(async { Some(outgoing.recv().await?.await) }).await {
+                if let Err(error) = self.lanes.carry(peer, message.permit, outbound.send(&message.frame)).await {
                     debug!(peer = %peer.id, %error, "answer_not_sent");
                     // On a new connection, a peer sends all wants again.
                     return peer.is_stalled.store(true, Ordering::Relaxed);
@@ -99,7 +99,7 @@ impl WantResponder {
     async fn plan(&self, peer: &BitswapPeer, next: &mut Option<ResolvedWant>) -> PlannedMessage {
         loop {
             let (mut presences, mut blocks, mut bytes) = (Vec::new(), Vec::new(), 0);
-            while presences.len() + blocks.len() < ANSWERS_MAX
+            while presences.len() + blocks.len() < RESPONSES_MAX
                 && let Some(found) = self.next_want(peer, next.take()).await
             {
                 let length = found.shared.as_ref().map_or(0, |shared| shared.length);
@@ -115,8 +115,9 @@ impl WantResponder {
                     }
                     (Some(_), Some(_)) => presences.push(BlockPresence { cid: found.cid, is_absent: false }),
                     (Some(want), None) => {
-                        presences
-                            .extend(want.wants_absence.then(|| BlockPresence { cid: found.cid.clone(), is_absent: true }));
+                        presences.extend(
+                            want.wants_absence.then(|| BlockPresence { cid: found.cid.clone(), is_absent: true }),
+                        );
                         peer.ledger.defer(found.cid, want);
                     }
                     (None, _) => {}
@@ -141,7 +142,10 @@ impl WantResponder {
             };
             match self.share.length(name).await {
                 Ok(length) => {
-                    return Some(ResolvedWant { cid, shared: length.map(|length| SharedBlock { cid: parsed, name, length }) });
+                    return Some(ResolvedWant {
+                        cid,
+                        shared: length.map(|length| SharedBlock { cid: parsed, name, length }),
+                    });
                 }
                 Err(error) => {
                     if let Some(want) = peer.ledger.finish(&cid) {
@@ -155,16 +159,16 @@ impl WantResponder {
 
 impl PlannedMessage {
     /// The store checks checksums, and the peer hashes the bytes.
-    async fn read(self, node: Node, peer: Arc<BitswapPeer>, room: SendPermit) -> OutgoingMessage {
+    async fn read(self, node: Node, peer: Arc<BitswapPeer>, permit: SendPermit) -> OutgoingMessage {
         let batch = node.batch(self.blocks.iter().map(|(.., block)| block.name).collect(), Consistency::Local).await;
-        let read = async |place| batch.as_ref().map_err(Clone::clone)?.read_vouched(place).await;
+        let read = async |slot| batch.as_ref().map_err(Clone::clone)?.read_vouched(slot).await;
         let read = join_all((0..self.blocks.len()).map(read)).await;
         let payloads = self.blocks.into_iter().zip(read).filter_map(|((cid, want, block), read)| {
             BlockPayload::of(&block.cid, read.map_err(|error| unread(&peer, cid, want, &error)).ok()??.bytes().clone())
         });
         let message = BitswapMessage { wantlist: None, blocks: payloads.collect(), presences: self.presences };
         let block_bytes = message.blocks.iter().map(|block| block.data.len() as u64).sum();
-        OutgoingMessage { frame: message.frame(), blocks: message.blocks.len() as u64, block_bytes, room }
+        OutgoingMessage { frame: message.frame(), blocks: message.blocks.len() as u64, block_bytes, permit }
     }
 }
 
@@ -179,7 +183,7 @@ const MESSAGE_BYTES: usize = 128 << 10;
 
 const MESSAGES_AHEAD: usize = 8;
 
-const ANSWERS_MAX: usize = 256;
+const RESPONSES_MAX: usize = 256;
 
 /// A block up to this length is sent in place of HAVE.
 const SMALL_BYTES_MAX: usize = 1_024;

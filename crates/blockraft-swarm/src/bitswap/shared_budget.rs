@@ -5,10 +5,10 @@ use core::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
-/// Resolves when a message has been on its way for a while, and others wait for `room`. A waiter takes all free permits.
-pub(crate) async fn crowded(room: &Semaphore) {
+/// Resolves when a message has been on its way for a while, and others wait for `budget`. A waiter takes all free permits.
+pub(crate) async fn crowded(budget: &Semaphore) {
     sleep(CROWDED_TIME_MAX).await;
-    while 0 < room.available_permits() {
+    while 0 < budget.available_permits() {
         sleep(LOOK_PERIOD).await;
     }
 }

@@ -59,7 +59,7 @@ pub(crate) enum WantReply {
 #[derive(Clone, Debug)]
 pub(crate) struct ReceivedBlock {
     pub(crate) block: Block,
-    pub(crate) room: Option<Arc<OwnedSemaphorePermit>>,
+    pub(crate) permit: Option<Arc<OwnedSemaphorePermit>>,
 }
 
 /// A want. Dropping the value before the reply cancels the want.
@@ -140,7 +140,8 @@ impl OutgoingWants {
         let entry = |(number, cid): (u32, Cid)| {
             let priority = i32::MAX - (first.wrapping_add(number) % (1 << 30)).cast_signed();
             let waiters = cid.multihash().and_then(|name| state.waiters.get(name));
-            let wants_presence = waiters.is_some_and(|all| all.iter().all(|waiter| waiter.wanted == WantType::Presence));
+            let wants_presence =
+                waiters.is_some_and(|all| all.iter().all(|waiter| waiter.wanted == WantType::Presence));
             let (cancels, wants_absence) = (waiters.is_none(), waiters.is_some());
             WantlistEntry { cid: cid.to_bytes().into(), priority, cancels, wants_presence, wants_absence }
         };

@@ -56,22 +56,22 @@ impl KeyspaceMap {
         late.into_iter().for_each(|contact| self.note(contact, PeerStatus::Unheard));
     }
 
-    pub(crate) fn note(&mut self, contact: DhtContact, standing: PeerStatus) {
-        if let Err(place) = self.points.binary_search(&contact.point) {
-            self.points.insert(place, contact.point);
+    pub(crate) fn note(&mut self, contact: DhtContact, status: PeerStatus) {
+        if let Err(index) = self.points.binary_search(&contact.point) {
+            self.points.insert(index, contact.point);
         }
         // The addresses of a peer that wasn't heard may have been false.
-        if self.peers.get(&contact.point).is_none_or(|(_, known)| *known <= standing) {
-            self.peers.insert(contact.point, (contact, standing));
+        if self.peers.get(&contact.point).is_none_or(|(_, known)| *known <= status) {
+            self.peers.insert(contact.point, (contact, status));
         }
     }
 
     /// The closest live peers of a key and the others among them, unless a gap may hide a closer peer.
     pub(crate) fn holders(&self, key: KeyspacePoint) -> Result<Vec<&(DhtContact, PeerStatus)>, KeyspaceGap> {
         let (mut holders, mut live, mut radius) = (Vec::new(), 0, u64::MAX);
-        for holder @ (contact, standing) in self.around(key) {
+        for holder @ (contact, status) in self.around(key) {
             holders.push(holder);
-            live += usize::from(*standing == PeerStatus::Live);
+            live += usize::from(*status == PeerStatus::Live);
             if live == REPLICAS {
                 radius = contact.point ^ key;
                 break;
@@ -96,7 +96,7 @@ impl KeyspaceMap {
 impl KeyspaceGap {
     /// A key in the cell, found by trial, since peers hash the key of a request. Some demand the form of a peer id.
     pub(crate) fn key(self) -> Vec<u8> {
-        let (mut key, (last, by_cell)) = ([&[0x12, 32][..], &[0; 32]].concat(), &mut *TRIALS.lock());
+        let (mut key, (last, by_cell)) = ([&[0x12, 32][..], &[0; 32]].concat(), &mut *KEY_ATTEMPTS.lock());
         let cell_of = |point: KeyspacePoint| (point >> CELL_BITS) as usize;
         while by_cell[cell_of(self.0)] == 0 {
             *last += 1;
@@ -112,7 +112,7 @@ impl KeyspaceGap {
 }
 
 /// The last trial, and the first that fell into each cell, or zero. A cell takes thousands of trials, so none is repeated.
-static TRIALS: Mutex<(u32, [u32; CELLS])> = Mutex::new((0, [0; CELLS]));
+static KEY_ATTEMPTS: Mutex<(u32, [u32; CELLS])> = Mutex::new((0, [0; CELLS]));
 
 const REUSE_TIME_MAX: Duration = Duration::from_secs(600);
 

@@ -37,7 +37,7 @@ struct LookupCandidate {
     open: usize,
     /// How often answers have brought further addresses.
     corrections: usize,
-    has_answered: bool,
+    has_responded: bool,
 }
 
 pub(crate) enum LookupAction {
@@ -70,30 +70,30 @@ impl DhtLookup {
 
     pub(crate) fn next(&mut self, table: &RoutingTable) -> LookupAction {
         self.candidates.retain(|_, peer| peer.contact.id != table.id);
-        let (now, patience) = (Instant::now(), self.patience(table));
-        let (mut places, mut young, mut unasked, mut wake) = (0, 0, None, None::<Instant>);
+        let (now, response_timeout) = (Instant::now(), self.response_timeout(table));
+        let (mut counted, mut young, mut unasked, mut wake) = (0, 0, None, None::<Instant>);
         for peer in self.candidates.values_mut() {
             // Before the first answer, every known peer is a hope.
-            if self.end <= now || (REPLICAS <= places && patience.is_some()) {
+            if self.end <= now || (REPLICAS <= counted && response_timeout.is_some()) {
                 break;
             }
-            let is_awaited = patience.is_none() || peer.is_awaited(table);
+            let is_awaited = response_timeout.is_none() || peer.is_awaited(table);
             match peer.asked {
-                _ if peer.has_answered => {}
+                _ if peer.has_responded => {}
                 None if REQUESTS_MAX <= self.requests => continue,
                 None if !is_awaited => return peer.ask(&mut self.requests),
                 None => unasked = unasked.or(Some(peer)),
                 Some(asked) => {
-                    let due = patience.map_or(self.end, |patience| asked + patience);
+                    let due = response_timeout.map_or(self.end, |response_timeout| asked + response_timeout);
                     if peer.open == 0 || !is_awaited || due <= now {
                         continue;
                     }
-                    let is_young = now < asked + TURN;
+                    let is_young = now < asked + REQUEST_STAGGER;
                     young += usize::from(is_young);
-                    wake = Some(wake.unwrap_or(self.end).min(if is_young { asked + TURN } else { due }));
+                    wake = Some(wake.unwrap_or(self.end).min(if is_young { asked + REQUEST_STAGGER } else { due }));
                 }
             }
-            places += 1;
+            counted += 1;
         }
         match unasked.filter(|_| young < SIDE_BY_SIDE_MAX) {
             Some(peer) => peer.ask(&mut self.requests),
@@ -105,8 +105,8 @@ impl DhtLookup {
     pub(crate) fn take(&mut self, from: KeyspacePoint, closer: Option<&[DhtContact]>) {
         let Some(peer) = self.candidates.get_mut(&(from ^ self.target)) else { return };
         peer.open -= 1;
-        let Some(closer) = closer.filter(|_| !peer.has_answered) else { return };
-        peer.has_answered = true;
+        let Some(closer) = closer.filter(|_| !peer.has_responded) else { return };
+        peer.has_responded = true;
         self.times.push(peer.asked.map(|asked| asked.elapsed()).unwrap_or_default());
         self.times.sort_unstable();
         let witness = Some(peer.contact.id);
@@ -115,13 +115,14 @@ impl DhtLookup {
 
     /// Marks the peers that were in the way. Without any answer the fault is probably this node's, and all marks end.
     pub(crate) fn finish(self, table: &mut RoutingTable) -> Option<ClosestPeers> {
-        let Some(patience) = self.patience(table) else {
+        let Some(response_timeout) = self.response_timeout(table) else {
             (table.late, table.misleading) = Default::default();
             return None;
         };
         let misleading = self.misleading();
         misleading.iter().for_each(|peer| table.misleading.insert(*peer));
-        let is_real = |peer: &LookupCandidate| peer.has_answered || peer.witness.is_none_or(|id| !misleading.contains(&id));
+        let is_real =
+            |peer: &LookupCandidate| peer.has_responded || peer.witness.is_none_or(|id| !misleading.contains(&id));
         let real = || self.candidates.iter().filter(|(_, peer)| is_real(peer));
         // Dead peers count, since they take places in the answers.
         let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
@@ -129,11 +130,11 @@ impl DhtLookup {
         for (_, peer) in real() {
             if REPLICAS <= live.len() {
                 break;
-            } else if peer.has_answered {
+            } else if peer.has_responded {
                 live.push(peer.contact.clone());
             } else if 0 < peer.open {
                 late.push(peer.contact.clone());
-                if peer.asked.is_some_and(|asked| patience <= asked.elapsed()) {
+                if peer.asked.is_some_and(|asked| response_timeout <= asked.elapsed()) {
                     table.late.insert(peer.contact.id);
                 }
             } else if peer.asked.is_some() {
@@ -142,19 +143,19 @@ impl DhtLookup {
         }
         late.append(&mut failed);
         late.truncate(REPLICAS);
-        let answered = self.candidates.values().take(REPLICAS).filter(|peer| peer.has_answered).count();
-        let is_doubtful = 2 * answered < self.candidates.len().min(REPLICAS);
+        let responded_count = self.candidates.values().take(REPLICAS).filter(|peer| peer.has_responded).count();
+        let is_doubtful = 2 * responded_count < self.candidates.len().min(REPLICAS);
         Some(ClosestPeers { target: self.target, live, late, radius, is_doubtful })
     }
 
     /// A peer is asked again at new addresses, so that an old or false address hides nobody.
     fn add(&mut self, DhtContact { id, point, mut addresses }: DhtContact, witness: Option<PeerId>) {
         let contact = DhtContact { id, point, addresses: Vec::new() };
-        let new = LookupCandidate { contact, witness, asked: None, open: 0, corrections: 0, has_answered: false };
+        let new = LookupCandidate { contact, witness, asked: None, open: 0, corrections: 0, has_responded: false };
         let peer = self.candidates.entry(point ^ self.target).or_insert(new);
         peer.witness = peer.witness.filter(|only| Some(*only) == witness);
         addresses.retain(|address| !peer.contact.addresses.contains(address));
-        if !addresses.is_empty() && !peer.has_answered && peer.corrections < CORRECTIONS_MAX {
+        if !addresses.is_empty() && !peer.has_responded && peer.corrections < CORRECTIONS_MAX {
             peer.contact.addresses.splice(..0, addresses);
             peer.corrections += usize::from(witness.is_some());
             peer.asked = None;
@@ -162,17 +163,17 @@ impl DhtLookup {
     }
 
     /// How long a peer is awaited; `None` before the first answer. A quick minority doesn't set the pace.
-    fn patience(&self, table: &RoutingTable) -> Option<Duration> {
+    fn response_timeout(&self, table: &RoutingTable) -> Option<Duration> {
         let median = *self.times.get(self.times.len() / 2)?;
-        let open = self.candidates.values().filter(|peer| 0 < peer.open && !peer.has_answered);
+        let open = self.candidates.values().filter(|peer| 0 < peer.open && !peer.has_responded);
         let is_minority = self.times.len() < open.filter(|peer| peer.is_awaited(table)).count();
-        Some((3 * median).max(if is_minority { 3 * PATIENCE_MIN } else { PATIENCE_MIN }))
+        Some((3 * median).max(if is_minority { 3 * RESPONSE_TIMEOUT_MIN } else { RESPONSE_TIMEOUT_MIN }))
     }
 
     /// The only witnesses of many peers that haven't answered, unless that holds for most who answered.
     fn misleading(&self) -> HashSet<PeerId> {
         let mut counts = HashMap::<PeerId, usize>::new();
-        let unheard = self.candidates.values().filter(|peer| peer.asked.is_some() && !peer.has_answered);
+        let unheard = self.candidates.values().filter(|peer| peer.asked.is_some() && !peer.has_responded);
         unheard.filter_map(|peer| peer.witness).for_each(|witness| *counts.entry(witness).or_default() += 1);
         counts.retain(|_, count| UNHEARD_MAX < *count);
         if 2 * counts.len() <= self.times.len() { counts.into_keys().collect() } else { HashSet::new() }
@@ -191,12 +192,12 @@ impl LookupCandidate {
     }
 }
 
-pub(crate) const PATIENCE_MIN: Duration = Duration::from_secs(1);
+pub(crate) const RESPONSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
-/// Requests to the closest peers that are younger than [`TURN`].
+/// Requests to the closest peers that are younger than [`REQUEST_STAGGER`].
 const SIDE_BY_SIDE_MAX: usize = 10;
 
-const TURN: Duration = Duration::from_millis(300);
+const REQUEST_STAGGER: Duration = Duration::from_millis(300);
 
 /// More than the table has peers.
 const REQUESTS_MAX: usize = 640;

@@ -9,11 +9,11 @@ use libp2p::Stream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::address::without_id;
-use crate::dht::lookup::{ClosestPeers, DhtLookup, LookupAction, PATIENCE_MIN};
-use crate::dht::message::{DhtResponse, DhtMessage};
+use crate::dht::lookup::{ClosestPeers, DhtLookup, LookupAction, RESPONSE_TIMEOUT_MIN};
+use crate::dht::message::{DhtMessage, DhtResponse};
 use crate::dht::space::{DhtContact, point_of};
 use crate::dht::streams::OpenedStream;
-use crate::host::{SwarmHost, DialPurpose};
+use crate::host::{DialPurpose, SwarmHost};
 
 impl SwarmHost {
     /// Sends a request to ever closer peers, and shows each answer to `see`. `None` if nobody has answered.
@@ -30,7 +30,7 @@ impl SwarmHost {
             let result = match next {
                 LookupAction::Ask(contact) => {
                     let from = contact.point;
-                    open.push(self.clone().request(contact, request.clone()).map(move |answer| (from, answer)));
+                    open.push(self.clone().request(contact, request.clone()).map(move |response| (from, response)));
                     continue;
                 }
                 LookupAction::Wait(until) => timeout_at(until, open.next()).await.ok().flatten(),
@@ -40,9 +40,9 @@ impl SwarmHost {
                     result => result,
                 },
             };
-            if let Some((from, answer)) = result {
-                lookup.take(from, answer.as_ref().map(|answer| answer.closer.as_slice()));
-                answer.into_iter().for_each(&mut see);
+            if let Some((from, response)) = result {
+                lookup.take(from, response.as_ref().map(|response| response.closer.as_slice()));
+                response.into_iter().for_each(&mut see);
             }
         }
         self.leave_running(open);
@@ -52,7 +52,7 @@ impl SwarmHost {
     pub(crate) async fn request(self, mut contact: DhtContact, request: DhtMessage) -> Option<DhtResponse> {
         let begun = Instant::now();
         let asking = async { exchange(&mut self.open(&contact).await?.0, &request.framed(), request.kind).await };
-        let answer = timeout(REQUEST_TIME_MAX, asking).await.ok().flatten();
+        let response = timeout(REQUEST_TIME_MAX, asking).await.ok().flatten();
         // Only a dial proves an address.
         if let Some(dialled) = self.exchange.peer(contact.id).filter(|peer| !peer.is_inbound) {
             let proven = without_id(&dialled.address);
@@ -61,15 +61,15 @@ impl SwarmHost {
         }
         contact.addresses.truncate(KEPT_ADDRESSES_MAX);
         let mut table = self.table.lock();
-        if answer.is_none() {
+        if response.is_none() {
             table.note_failure(&contact);
             return None;
         }
-        if begun.elapsed() < PATIENCE_MIN {
+        if begun.elapsed() < RESPONSE_TIMEOUT_MIN {
             table.late.remove(contact.id);
         }
-        table.note_answer(contact);
-        answer
+        table.note_response(contact);
+        response
     }
 
     pub(crate) async fn open(&self, contact: &DhtContact) -> Option<OpenedStream> {
@@ -87,7 +87,7 @@ impl SwarmHost {
         while successes.len() < open.len() {
             successes.extend(open.next().await.flatten());
         }
-        let end = Instant::now() + begun.elapsed().max(PATIENCE_MIN);
+        let end = Instant::now() + begun.elapsed().max(RESPONSE_TIMEOUT_MIN);
         while let Ok(Some(result)) = timeout_at(end, open.next()).await {
             successes.extend(result);
         }
@@ -97,10 +97,10 @@ impl SwarmHost {
 
     /// Lets requests for which nobody waits run to their end, if there is room.
     pub(crate) fn leave_running(&self, open: FuturesUnordered<impl Future<Output: Send> + Send + 'static>) {
-        if let Ok(places) = Arc::clone(&self.unawaited).try_acquire_many_owned(open.len() as u32) {
-            self.tasks.spawn(open.fold(places, |mut places, _| {
-                drop(places.split(1));
-                core::future::ready(places)
+        if let Ok(permits) = Arc::clone(&self.unawaited).try_acquire_many_owned(open.len() as u32) {
+            self.tasks.spawn(open.fold(permits, |mut permits, _| {
+                drop(permits.split(1));
+                core::future::ready(permits)
             }));
         }
     }
@@ -111,9 +111,9 @@ pub(crate) async fn exchange(stream: &mut Stream, messages: &[u8], kind: i32) ->
     stream.write_all(messages).await.ok()?;
     stream.flush().await.ok()?;
     loop {
-        let answer = DhtResponse::read(stream).await?;
-        if answer.kind == kind {
-            return Some(answer);
+        let response = DhtResponse::read(stream).await?;
+        if response.kind == kind {
+            return Some(response);
         }
         tokio::task::yield_now().await;
     }

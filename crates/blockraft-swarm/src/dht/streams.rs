@@ -30,7 +30,7 @@ pub(crate) struct DhtStreams {
 #[derive(Clone, Debug)]
 struct DhtConnection {
     requests: mpsc::Sender<OpenStreamRequest>,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
 }
 
 pub(crate) struct DhtHandler {
@@ -55,20 +55,20 @@ impl DhtStreams {
 
     /// Opens a stream on the newest connection to a peer.
     pub(crate) async fn open(&self, peer: PeerId) -> Option<OpenedStream> {
-        let DhtConnection { requests, places } = self.connections.lock().get(&peer)?.last()?.clone();
+        let DhtConnection { requests, slots } = self.connections.lock().get(&peer)?.last()?.clone();
         let (request, opened) = oneshot::channel();
-        requests.send((request, places.acquire_owned().await.ok()?)).await.ok()?;
+        requests.send((request, slots.acquire_owned().await.ok()?)).await.ok()?;
         opened.await.ok()
     }
 
     pub(crate) fn has_stream(&self, peer: PeerId) -> bool {
-        let is_used = |connection: &DhtConnection| connection.places.available_permits() < STREAMS_MAX;
+        let is_used = |connection: &DhtConnection| connection.slots.available_permits() < STREAMS_MAX;
         self.connections.lock().get(&peer).is_some_and(|connections| connections.iter().any(is_used))
     }
 
     fn handler(&self, peer: PeerId) -> DhtHandler {
         let (sender, requests) = mpsc::channel(STREAMS_MAX);
-        let connection = DhtConnection { requests: sender, places: Arc::new(Semaphore::new(STREAMS_MAX)) };
+        let connection = DhtConnection { requests: sender, slots: Arc::new(Semaphore::new(STREAMS_MAX)) };
         self.connections.lock().entry(peer).or_default().push(connection);
         DhtHandler { streams: self.clone(), peer, requests, kept: None }
     }
@@ -127,7 +127,10 @@ impl ConnectionHandler for DhtHandler {
     }
 
     /// Pings cause a call every few seconds.
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<ConnectionHandlerEvent<Upgrade, OpenStreamRequest, Infallible>> {
+    fn poll(
+        &mut self,
+        context: &mut Context<'_>,
+    ) -> Poll<ConnectionHandlerEvent<Upgrade, OpenStreamRequest, Infallible>> {
         self.kept.take_if(|(_, used)| KEPT_AFTER_USE <= used.elapsed());
         let Poll::Ready(Some(request)) = self.requests.poll_recv(context) else { return Poll::Pending };
         let protocol = SubstreamProtocol::new(ReadyUpgrade::new(self.streams.protocol.clone()), request);
@@ -140,8 +143,8 @@ impl ConnectionHandler for DhtHandler {
 
     fn on_connection_event(&mut self, event: ConnectionEvent<'_, DeniedUpgrade, Upgrade, (), OpenStreamRequest>) {
         if let ConnectionEvent::FullyNegotiatedOutbound(outbound) = event {
-            let (request, place) = outbound.info;
-            drop(request.send((outbound.protocol, place)));
+            let (request, permit) = outbound.info;
+            drop(request.send((outbound.protocol, permit)));
             let free = || Arc::clone(&self.streams.kept).try_acquire_owned().ok();
             self.kept = self.kept.take().map(|(kept, _)| kept).or_else(free).map(|kept| (kept, Instant::now()));
         }

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use crate::dht::keyspace_map::{KeyspaceMap, PeerStatus};
-use crate::dht::message::{ADD_PROVIDER, FIND_NODE, DhtMessage, PeerEntry};
+use crate::dht::message::{ADD_PROVIDER, DhtMessage, FIND_NODE, PeerEntry};
 use crate::dht::requests::exchange;
 use crate::dht::space::{DhtContact, KeyspacePoint, point_of};
 use crate::host::SwarmHost;
@@ -28,7 +28,7 @@ pub(crate) struct ProvideSweep {
     host: SwarmHost,
     provider: PeerEntry,
     /// Other sweeps change it at any time.
-    atlas: Arc<Mutex<KeyspaceMap>>,
+    keyspace: Arc<Mutex<KeyspaceMap>>,
 }
 
 type SweepKey = (KeyspacePoint, Multihash);
@@ -36,14 +36,14 @@ type SweepKey = (KeyspacePoint, Multihash);
 /// The keys for one peer.
 struct ProvideBatch {
     to: DhtContact,
-    standing: PeerStatus,
+    status: PeerStatus,
     /// Framed messages, which all holders of a key share.
     records: Vec<Bytes>,
 }
 
 impl ProvideSweep {
-    pub(crate) fn new(host: SwarmHost, addresses: &[Multiaddr], atlas: Arc<Mutex<KeyspaceMap>>) -> Self {
-        Self { provider: PeerEntry::new(host.id, addresses), host, atlas }
+    pub(crate) fn new(host: SwarmHost, addresses: &[Multiaddr], keyspace: Arc<Mutex<KeyspaceMap>>) -> Self {
+        Self { provider: PeerEntry::new(host.id, addresses), host, keyspace }
     }
 
     /// Names this node as the provider of each key to its closest live peers. Tells `count` of announced keys on the way,
@@ -65,7 +65,7 @@ impl ProvideSweep {
         while let Some((first, _)) = keys.first()
             && self.explore(*first).await.is_some()
         {
-            let is_known = |(point, _): &&SweepKey| self.atlas.lock().holders(*point).is_ok();
+            let is_known = |(point, _): &&SweepKey| self.keyspace.lock().holders(*point).is_ok();
             let (region, rest) = keys.split_at(keys.iter().take(REGION_KEYS_MAX).take_while(is_known).count().max(1));
             if self.announce(region).await.is_none() {
                 break;
@@ -79,15 +79,15 @@ impl ProvideSweep {
     /// Closes the gaps around a key.
     async fn explore(&self, key: KeyspacePoint) -> Option<()> {
         loop {
-            let Some(gap) = self.atlas.lock().holders(key).err() else { return Some(()) };
-            let (request, hints) = (DhtMessage::new(FIND_NODE, &gap.key()), || self.atlas.lock().hints(gap));
+            let Some(gap) = self.keyspace.lock().holders(key).err() else { return Some(()) };
+            let (request, hints) = (DhtMessage::new(FIND_NODE, &gap.key()), || self.keyspace.lock().hints(gap));
             let mut closest = self.host.look_up(request.clone(), hints(), drop).await?;
             for _ in 0..REPEATED_LOOKUPS_MAX {
                 if closest.is_doubtful {
                     closest = self.host.look_up(request.clone(), hints(), drop).await?;
                 }
             }
-            self.atlas.lock().take(closest);
+            self.keyspace.lock().take(closest);
         }
     }
 
@@ -97,13 +97,13 @@ impl ProvideSweep {
         let failed = Arc::<Mutex<Vec<ProvideBatch>>>::default();
         loop {
             let (awaited, others, mut lagging) = (FuturesUnordered::new(), FuturesUnordered::new(), HashMap::new());
-            for (point, parcel) in self.parcels(keys, &mut sent).await? {
+            for (point, batch) in self.batches(keys, &mut sent).await? {
                 let mut deliveries = &others;
-                if parcel.standing == PeerStatus::Live {
-                    lagging.insert(point, parcel.to.clone());
+                if batch.status == PeerStatus::Live {
+                    lagging.insert(point, batch.to.clone());
                     deliveries = &awaited;
                 }
-                deliveries.push(parcel.deliver(self.host.clone(), Arc::clone(&failed)).boxed());
+                deliveries.push(batch.deliver(self.host.clone(), Arc::clone(&failed)).boxed());
             }
             self.host.leave_running(others);
             let asked = awaited.len();
@@ -115,7 +115,7 @@ impl ProvideSweep {
                 // A short outage may have broken these deliveries, and have ended before their replacements.
                 if has_blamed {
                     let again = take(&mut *failed.lock()).into_iter();
-                    let again = again.map(|parcel| parcel.deliver(self.host.clone(), Arc::default()).boxed());
+                    let again = again.map(|batch| batch.deliver(self.host.clone(), Arc::default()).boxed());
                     self.host.leave_running(again.collect::<FuturesUnordered<_>>());
                 }
                 return is_taken.then_some(());
@@ -130,29 +130,34 @@ impl ProvideSweep {
                 }
             }
             has_blamed = true;
-            lagging.into_values().for_each(|contact| self.atlas.lock().note(contact, PeerStatus::Lagging));
+            lagging.into_values().for_each(|contact| self.keyspace.lock().note(contact, PeerStatus::Lagging));
         }
     }
 
     /// What the holders of the keys lack, by holder. `sent` has pairs of a holder and a key's index.
-    async fn parcels(&self, keys: &[SweepKey], sent: &mut HashSet<(KeyspacePoint, usize)>) -> Option<HashMap<KeyspacePoint, ProvideBatch>> {
-        let mut parcels = HashMap::new();
-        let mut message = DhtMessage { kind: ADD_PROVIDER, providers: vec![self.provider.clone()], ..DhtMessage::default() };
+    async fn batches(
+        &self,
+        keys: &[SweepKey],
+        sent: &mut HashSet<(KeyspacePoint, usize)>,
+    ) -> Option<HashMap<KeyspacePoint, ProvideBatch>> {
+        let mut batches = HashMap::new();
+        let mut message =
+            DhtMessage { kind: ADD_PROVIDER, providers: vec![self.provider.clone()], ..DhtMessage::default() };
         for (index, (point, name)) in keys.iter().enumerate() {
             name.as_bytes().clone_into(&mut message.key);
             let record = Bytes::from(message.framed());
             loop {
-                if let Ok(holders) = self.atlas.lock().holders(*point) {
-                    for (to, standing) in holders.into_iter().filter(|(to, _)| sent.insert((to.point, index))) {
-                        let empty = || ProvideBatch { to: to.clone(), standing: *standing, records: Vec::new() };
-                        parcels.entry(to.point).or_insert_with(empty).records.push(record.clone());
+                if let Ok(holders) = self.keyspace.lock().holders(*point) {
+                    for (to, status) in holders.into_iter().filter(|(to, _)| sent.insert((to.point, index))) {
+                        let empty = || ProvideBatch { to: to.clone(), status: *status, records: Vec::new() };
+                        batches.entry(to.point).or_insert_with(empty).records.push(record.clone());
                     }
                     break;
                 }
                 self.explore(*point).await?;
             }
         }
-        Some(parcels)
+        Some(batches)
     }
 }
 

@@ -53,18 +53,18 @@ impl RoutingTable {
     }
 
     /// The peers that answered their last request.
-    pub(crate) fn answering(&self) -> impl Iterator<Item = &DhtContact> {
+    pub(crate) fn responsive(&self) -> impl Iterator<Item = &DhtContact> {
         self.buckets.iter().flatten().filter(|entry| !entry.has_failed).map(|entry| &entry.contact)
     }
 
     /// The seeds for the next start.
     pub(crate) fn remembered(&self) -> Vec<PeerAddress> {
-        self.answering()
+        self.responsive()
             .map(|known| PeerAddress { peer: known.id, address: known.addresses.first().cloned() })
             .collect()
     }
 
-    pub(crate) fn note_answer(&mut self, contact: DhtContact) {
+    pub(crate) fn note_response(&mut self, contact: DhtContact) {
         let bucket = self.bucket(contact.point);
         bucket.retain(|entry| entry.contact.id != contact.id);
         let new = RoutingEntry { contact, has_failed: false };

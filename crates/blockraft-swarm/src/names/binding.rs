@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
 
-use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, Reference, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed};
 use blockraft_node::{ClusterTime, Consistency, Node, ReferenceError};
@@ -91,7 +91,12 @@ impl NameBinding {
     }
 
     /// A record whose lifetime begins at `time`.
-    pub(crate) fn sign(&self, current: CurrentNameValue, time: ClusterTime, key: &Keypair) -> Result<SignedRecord, SwarmError> {
+    pub(crate) fn sign(
+        &self,
+        current: CurrentNameValue,
+        time: ClusterTime,
+        key: &Keypair,
+    ) -> Result<SignedRecord, SwarmError> {
         let end = UNIX_EPOCH.checked_add(Duration::from_millis(time.expiry_after(self.lifetime())));
         let end = end.filter(|end| validity(*end).is_some());
         let end = end.ok_or_else(|| Failed.because("the record would expire after the year 9999: check the clocks"))?;
@@ -144,7 +149,7 @@ const PAGE: usize = 1_000;
 
 #[cfg(test)]
 mod tests {
-    use super::{NameBinding, ClusterTime, CurrentNameValue, Duration, Keypair, ReferenceTarget};
+    use super::{ClusterTime, CurrentNameValue, Duration, Keypair, NameBinding, ReferenceTarget};
 
     #[test]
     fn a_binding_has_the_layout_that_a_restore_expects() {

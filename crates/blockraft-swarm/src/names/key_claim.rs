@@ -5,7 +5,7 @@
 //! claimed in between. Whoever reads a claim first copies it into the key's record, so a member that crashes after its
 //! claim blocks nobody.
 
-use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::Failed;
 use blockraft_node::{Consistency, Node, ReferenceError};
@@ -130,7 +130,8 @@ mod tests {
 
     #[test]
     fn mutated_claims_are_read_or_rejected() {
-        let is_read = |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| ReferenceTarget(cid).record::<KeyClaim>().is_ok());
+        let is_read =
+            |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| ReferenceTarget(cid).record::<KeyClaim>().is_ok());
         check_parser(&[GOLDEN.to_vec()], is_read);
     }
 }

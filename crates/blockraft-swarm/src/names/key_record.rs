@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, Reference, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::Failed;
 use blockraft_node::{Consistency, Node, ReferenceError};
@@ -42,7 +42,10 @@ impl KeyRecord {
         Ok(StoredKeyRecord::read(node, id, consistency).await?.map(|stored| stored.record))
     }
 
-    pub(crate) async fn all(node: &Node, consistency: Consistency) -> Result<BTreeMap<PeerId, StoredKeyRecord>, SwarmError> {
+    pub(crate) async fn all(
+        node: &Node,
+        consistency: Consistency,
+    ) -> Result<BTreeMap<PeerId, StoredKeyRecord>, SwarmError> {
         references_by_id(node, Reserved::IpnsKey.prefix(), consistency, StoredKeyRecord::of).await
     }
 
@@ -111,7 +114,8 @@ mod tests {
 
     #[test]
     fn mutated_key_records_are_read_or_rejected() {
-        let is_read = |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| ReferenceTarget(cid).record::<KeyRecord>().is_ok());
+        let is_read =
+            |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| ReferenceTarget(cid).record::<KeyRecord>().is_ok());
         check_parser(&[GOLDEN.to_vec()], is_read);
     }
 }

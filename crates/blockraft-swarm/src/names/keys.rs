@@ -23,9 +23,9 @@ use crate::names::key_format::decode;
 
 #[derive(Debug)]
 pub(crate) struct KeyStore {
-    folder: PathBuf,
+    dir: PathBuf,
     /// Held during a change. Caches the public keys by name, so that storing a key doesn't read all the others.
-    turn: Mutex<BTreeMap<String, PublicKey>>,
+    public_keys: Mutex<BTreeMap<String, PublicKey>>,
     is_changed: AtomicBool,
     /// The result of the last [`ids`](Self::ids), with the time of each read, so that only changed files are read again
     /// before [`REREAD_PERIOD`] has passed.
@@ -37,18 +37,14 @@ type FileStamp = (u64, u64, i64, i64);
 
 impl KeyStore {
     /// Opens the folder, and returns the key of the node's peer id, which the first start makes.
-    pub(crate) fn open(swarm_folder: &Path) -> Result<(Self, Keypair), SwarmError> {
+    pub(crate) fn open(swarm_dir: &Path) -> Result<(Self, Keypair), SwarmError> {
         let keys = Self {
-            folder: swarm_folder.join("keys"),
-            turn: Mutex::default(),
+            dir: swarm_dir.join("keys"),
+            public_keys: Mutex::default(),
             is_changed: AtomicBool::new(false),
             ids: Mutex::default(),
         };
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&keys.folder)
-            .map_err(|error| failed(&keys.folder, &error))?;
+        DirBuilder::new().recursive(true).mode(0o700).create(&keys.dir).map_err(|error| failed(&keys.dir, &error))?;
         let own = match keys.get(OWN) {
             Err(error) if error.kind == Absent => keys.store(OWN, None)?,
             read => read?,
@@ -72,7 +68,7 @@ impl KeyStore {
     /// A key, and the bytes of its file.
     fn load(&self, name: &str) -> Result<(Keypair, Vec<u8>), SwarmError> {
         let damaged =
-            || Failed.because(format!("{} is no key: restore or remove the file", self.folder.join(name).display()));
+            || Failed.because(format!("{} is no key: restore or remove the file", self.dir.join(name).display()));
         let bytes = self.read(name)?;
         Ok((intact(&bytes).ok_or_else(damaged)?, bytes))
     }
@@ -85,9 +81,9 @@ impl KeyStore {
     /// The ids of [`all`](Self::all) keys.
     pub(crate) fn ids(&self) -> Result<BTreeMap<String, PeerId>, SwarmError> {
         // Holds off changes, which could hide a file from the listing.
-        let (_turn, mut known) = (self.turn.lock(), self.ids.lock());
+        let (_turn, mut known) = (self.public_keys.lock(), self.ids.lock());
         let read = |name: String| {
-            let file = fs::metadata(self.folder.join(&name)).ok()?;
+            let file = fs::metadata(self.dir.join(&name)).ok()?;
             let stamp = (file.ino(), file.len(), file.ctime(), file.ctime_nsec());
             let cached = known.get(&name).filter(|(then, read, _)| *then == stamp && read.elapsed() < REREAD_PERIOD);
             let load = || Some((stamp, Instant::now(), self.get(&name).ok()?.public().to_peer_id()));
@@ -110,7 +106,7 @@ impl KeyStore {
     pub(crate) fn repair(&self, name: &str, bytes: &[u8]) -> Result<bool, SwarmError> {
         let path = self.path(not_own(name)?)?;
         let (key, bytes) = decode(bytes)?;
-        let mut cache = self.turn.lock();
+        let mut cache = self.public_keys.lock();
         match read_file(&path) {
             Ok(old) if intact(&old).is_none() => self.write(&self.remains(&key), &old)?,
             Err(error) if error.raw_os_error() == Some(EIO) => {}
@@ -122,7 +118,7 @@ impl KeyStore {
 
     /// The file for the bytes that [`repair`](Self::repair) has replaced with this key.
     fn remains(&self, key: &Keypair) -> PathBuf {
-        self.folder.join(format!(".damaged-{}", key.public().to_peer_id()))
+        self.dir.join(format!(".damaged-{}", key.public().to_peer_id()))
     }
 
     /// Fails with the fault of a file that [`all`](Self::all) leaves out.
@@ -151,7 +147,7 @@ impl KeyStore {
 
     /// Replaces the key of the peer id, once the former key is durable under another name.
     pub(crate) fn set_own(&self, bytes: &[u8]) -> Result<Keypair, SwarmError> {
-        let ((key, bytes), _turn) = (decode(bytes)?, self.turn.lock());
+        let ((key, bytes), _turn) = (decode(bytes)?, self.public_keys.lock());
         let former = self.get(OWN)?.public();
         if former != key.public() {
             let all = self.all()?;
@@ -173,7 +169,7 @@ impl KeyStore {
     }
 
     pub(crate) fn remove(&self, name: &str) -> Result<(), SwarmError> {
-        let (path, mut cache) = (self.path(not_own(name)?)?, self.turn.lock());
+        let (path, mut cache) = (self.path(not_own(name)?)?, self.public_keys.lock());
         cache.remove(name);
         self.ids.lock().remove(name);
         if let Ok(key) = self.get(name) {
@@ -183,11 +179,11 @@ impl KeyStore {
                 Ok(()) | Err(_) => {}
             }
         }
-        fs::remove_file(&path).and_then(|()| sync_directory(&self.folder)).map_err(|error| failed(&path, &error))
+        fs::remove_file(&path).and_then(|()| sync_directory(&self.dir)).map_err(|error| failed(&path, &error))
     }
 
     pub(crate) fn rename(&self, old: &str, new: &str) -> Result<Keypair, SwarmError> {
-        let (from, to, mut cache) = (self.path(not_own(old)?)?, self.path(not_own(new)?)?, self.turn.lock());
+        let (from, to, mut cache) = (self.path(not_own(old)?)?, self.path(not_own(new)?)?, self.public_keys.lock());
         let key = self.get(old)?;
         if old != new && to.try_exists().map_err(|error| failed(&to, &error))? {
             return Err(name_taken(new));
@@ -199,15 +195,15 @@ impl KeyStore {
     }
 
     fn names(&self) -> Result<impl Iterator<Item = String>, SwarmError> {
-        let entries = fs::read_dir(&self.folder).map_err(|error| failed(&self.folder, &error))?;
-        let entries = entries.collect::<io::Result<Vec<_>>>().map_err(|error| failed(&self.folder, &error))?;
+        let entries = fs::read_dir(&self.dir).map_err(|error| failed(&self.dir, &error))?;
+        let entries = entries.collect::<io::Result<Vec<_>>>().map_err(|error| failed(&self.dir, &error))?;
         Ok(entries.into_iter().filter_map(|entry| entry.file_name().into_string().ok()))
     }
 
     fn store(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
         self.path(name)?;
         let bytes = bytes.map_or_else(generate_key, Ok)?;
-        let ((key, bytes), mut all) = (decode(&bytes)?, self.turn.lock());
+        let ((key, bytes), mut all) = (decode(&bytes)?, self.public_keys.lock());
         let (public, read) = (key.public(), |name: &str| self.get(name).ok().map(|key| key.public()));
         if read(name).as_ref() == Some(&public) {
             return Ok(key);
@@ -236,13 +232,13 @@ impl KeyStore {
 
     fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), SwarmError> {
         // No name of a key begins with a dot.
-        let draft = self.folder.join(".new");
+        let draft = self.dir.join(".new");
         let create = |draft| OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(draft);
         let written = durable_file::replace_with(path, bytes, &draft, create);
         // The new key may be in place even after an error.
         self.is_changed.store(true, Ordering::SeqCst);
         // The first start has created the directories.
-        let mut parents = self.folder.ancestors().skip(1).take(2).filter(|folder| !folder.as_os_str().is_empty());
+        let mut parents = self.dir.ancestors().skip(1).take(2).filter(|dir| !dir.as_os_str().is_empty());
         written.and_then(|()| parents.try_for_each(sync_directory)).map_err(|error| failed(path, &error))
     }
 
@@ -266,7 +262,7 @@ impl KeyStore {
     }
 
     fn path(&self, name: &str) -> Result<PathBuf, SwarmError> {
-        check_key_name(name).map(|()| self.folder.join(name))
+        check_key_name(name).map(|()| self.dir.join(name))
     }
 }
 

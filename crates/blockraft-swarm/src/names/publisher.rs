@@ -19,7 +19,7 @@ use tracing::info;
 
 use crate::address::ipns_name;
 use crate::counters::SwarmCounters;
-use crate::names::binding::{NameBinding, IndexedBinding, CurrentNameValue, REFERENCE_BYTES_MAX};
+use crate::names::binding::{CurrentNameValue, IndexedBinding, NameBinding, REFERENCE_BYTES_MAX};
 use crate::names::keys::{KeyStore, OWN};
 use crate::names::record::{IpnsRecord, SignedRecord};
 use crate::names::replication::KeyReplication;
@@ -127,7 +127,7 @@ impl NamePublisher {
         if puts.is_empty() {
             return Ok(());
         }
-        match timeout(FIRST_RECORD_PATIENCE, select_ok(puts)).await.map_err(|_| Unreachable.because(TOO_SLOW))? {
+        match timeout(FIRST_RECORD_TIMEOUT, select_ok(puts)).await.map_err(|_| Unreachable.because(TOO_SLOW))? {
             // The name is bound by now, so this is no refusal.
             Err(error) if error.kind == Off => Err(Unreachable.because(error.message)),
             stored => stored.map(drop),
@@ -149,7 +149,8 @@ impl NamePublisher {
         new: impl Fn(Option<&NameBinding>) -> Option<NameBinding>,
     ) -> Result<Option<NameBinding>, SwarmError> {
         for _ in 0..ATTEMPTS_MAX {
-            let before = IndexedBinding::read(&self.node, id, Consistency::Linearizable).await?.map(|bound| bound.binding);
+            let before =
+                IndexedBinding::read(&self.node, id, Consistency::Linearizable).await?.map(|bound| bound.binding);
             let after = new(before.as_ref());
             if after == before || NameBinding::change(&self.node, id, before.as_ref(), after.as_ref()).await? {
                 return Ok(before);
@@ -166,14 +167,17 @@ impl NamePublisher {
             let SignedRecord { record: IpnsRecord { sequence, value, end, .. }, bytes } =
                 binding.sign(current, self.node.cluster_time(), key)?;
             let put = routing.put(id, bytes).await;
-            let found: Vec<IpnsRecord> = routing.get(id).await.into_iter().flatten().map(|found| found.record).collect();
+            let found: Vec<IpnsRecord> =
+                routing.get(id).await.into_iter().flatten().map(|found| found.record).collect();
             let Some((binding, now)) = self.current(id).await? else { return Ok(()) };
             // The sequence may have grown meanwhile, and a record in between may be an earlier publisher's.
             let is_signed = |found: &IpnsRecord| (found.sequence, &found.value) == (sequence, &value);
             let is_there = match routing {
                 RecordRouting::Dht(_) => found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence),
                 // A router may answer from a cache, and an earlier record of this sequence proves no renewal.
-                RecordRouting::Router(_) => put.is_ok() || found.iter().any(|found| is_signed(found) && end <= found.end),
+                RecordRouting::Router(_) => {
+                    put.is_ok() || found.iter().any(|found| is_signed(found) && end <= found.end)
+                }
             };
             let outranks = |found: &&IpnsRecord| {
                 now.sequence < found.sequence || (now.sequence == found.sequence && now.value != found.value)
@@ -184,7 +188,8 @@ impl NamePublisher {
                 let offset = offset.filter(|_| highest < u64::MAX / 2);
                 let offset =
                     offset.ok_or_else(|| Failed.because("a record of this name has too high a sequence number"))?;
-                if NameBinding::change(&self.node, id, Some(&binding), Some(&NameBinding { offset, ..binding.clone() })).await?
+                if NameBinding::change(&self.node, id, Some(&binding), Some(&NameBinding { offset, ..binding.clone() }))
+                    .await?
                 {
                     info!(name = ipns_name(id), above = highest, "raised_ipns_sequence");
                 }
@@ -199,7 +204,9 @@ impl NamePublisher {
     }
 
     async fn current(&self, id: PeerId) -> Result<Option<(NameBinding, CurrentNameValue)>, SwarmError> {
-        let Some(bound) = IndexedBinding::read(&self.node, id, Consistency::Linearizable).await? else { return Ok(None) };
+        let Some(bound) = IndexedBinding::read(&self.node, id, Consistency::Linearizable).await? else {
+            return Ok(None);
+        };
         let current = bound.current(&self.node).await?;
         Ok(Some((bound.binding, current)))
     }
@@ -248,8 +255,9 @@ impl NamePublisher {
             for (id, bound) in all {
                 let Some(key) = keys.get(&id).filter(|_| running.len() < SIDE_BY_SIDE_MAX) else { continue };
                 let sequence = bound.current(&self.node).await.ok().map(|current| current.sequence);
-                let is_due =
-                    |last: &PublishAttempt| last.due.is_some_and(|due| last.sequence != sequence || due <= Instant::now());
+                let is_due = |last: &PublishAttempt| {
+                    last.due.is_some_and(|due| last.sequence != sequence || due <= Instant::now())
+                };
                 if attempts.get(&id).is_none_or(is_due) {
                     let failures =
                         attempts.get(&id).filter(|last| last.sequence == sequence).map_or(0, |last| last.failures);
@@ -306,7 +314,7 @@ const NO_KEY: &str = "this node lacks the key: if no member has it, run `blockra
 const RENEWAL_PERIOD: Duration = Duration::from_secs(4 * 3_600);
 
 /// Less than a native client waits.
-const FIRST_RECORD_PATIENCE: Duration = Duration::from_secs(80);
+const FIRST_RECORD_TIMEOUT: Duration = Duration::from_secs(80);
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
 

@@ -304,8 +304,8 @@ impl KeyReplication {
                 }
                 // One failure is usual during an election or a shutdown.
                 let is_repeated = core::mem::replace(&mut has_failed, failure.is_some());
-                let trouble = failure.filter(|_| is_repeated).map(|error| format!("replicating IPNS keys: {error}"));
-                self.counters.note("keys", trouble);
+                let problem = failure.filter(|_| is_repeated).map(|error| format!("replicating IPNS keys: {error}"));
+                self.counters.note("keys", problem);
                 sleep(PERIOD).await;
             }
         };

@@ -92,7 +92,8 @@ impl NameResolver {
                 Some(id) => self.of_key(id, may_be_cached).await?,
                 None => self.of_domain(name, may_be_cached).await?,
             };
-            resolved = ResolvedIpnsName::new(format!("{}{rest}", step.path.trim_end_matches('/')), resolved.ttl.min(step.ttl));
+            resolved =
+                ResolvedIpnsName::new(format!("{}{rest}", step.path.trim_end_matches('/')), resolved.ttl.min(step.ttl));
         }
         if resolved.path.starts_with("/ipfs/") && is_path(&resolved.path) {
             return Ok(resolved);
@@ -146,7 +147,7 @@ impl NameResolver {
         let is_asked = |routing: &RecordRouting| asked == LookupScope::All || routing.is_dht();
         let lookups = self.routings.iter().filter(|routing| is_asked(routing)).map(|routing| routing.get(id)).collect();
         let absent = || Absent.because(format!("could not resolve name: found no valid record of {}", ipns_name(id)));
-        let found = in_turn(&self.key_lookups, best_of(lookups)).await??.ok_or_else(absent)?;
+        let found = with_permit(&self.key_lookups, best_of(lookups)).await??.ok_or_else(absent)?;
         // The quickest source may have an older record than the node has seen.
         let seen = self.cache.lock().get(&id).filter(|_| may_be_cached).map(|(seen, _)| seen.clone());
         let seen = seen.filter(|seen| found.record.sequence < seen.record.sequence);
@@ -173,7 +174,7 @@ impl NameResolver {
         if !may_be_cached {
             dns.forget_texts(&name);
         }
-        let (links, end) = in_turn(&self.domain_lookups, dns.texts(&name, "dnslink=")).await?.map_err(|error| {
+        let (links, end) = with_permit(&self.domain_lookups, dns.texts(&name, "dnslink=")).await?.map_err(|error| {
             if error.is_no_records_found() {
                 absent()
             } else {
@@ -185,9 +186,9 @@ impl NameResolver {
     }
 }
 
-async fn in_turn<T>(places: &Semaphore, lookup: impl Future<Output = T>) -> Result<T, SwarmError> {
-    let place = timeout(TURN_PATIENCE, places.acquire()).await;
-    let _place = place.map_err(|_| Unreachable.because("too many names are looked up at once: try again"))?;
+async fn with_permit<T>(slots: &Semaphore, lookup: impl Future<Output = T>) -> Result<T, SwarmError> {
+    let permit = timeout(PERMIT_TIMEOUT, slots.acquire()).await;
+    let _place = permit.map_err(|_| Unreachable.because("too many names are looked up at once: try again"))?;
     Ok(lookup.await)
 }
 
@@ -221,7 +222,7 @@ const DEPTH_MAX: usize = 8;
 
 const LOOKUPS_MAX: usize = 16;
 
-const TURN_PATIENCE: Duration = Duration::from_secs(10);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 const CACHED_MAX: usize = 1_024;
 

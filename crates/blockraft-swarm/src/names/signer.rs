@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use crate::names::binding::{NameBinding, CurrentNameValue};
+use crate::names::binding::{CurrentNameValue, NameBinding};
 use crate::names::keys::KeyStore;
 use crate::names::record::SignedRecord;
 

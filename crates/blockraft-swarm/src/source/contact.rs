@@ -95,7 +95,8 @@ impl BlockSupplier for PeerSupplier {
     }
 
     async fn ask(&self, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure> {
-        let peer = self.candidates.host.exchange.peer(self.id).ok_or_else(|| FetchFailure::Failed(CLOSED.to_owned()))?;
+        let peer =
+            self.candidates.host.exchange.peer(self.id).ok_or_else(|| FetchFailure::Failed(CLOSED.to_owned()))?;
         let received = ask(&peer, cid, first).await?;
         self.learn((!peer.is_inbound).then(|| peer.address.clone()));
         *self.has_dialled_in.lock() = peer.is_inbound;

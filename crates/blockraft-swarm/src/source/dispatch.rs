@@ -11,7 +11,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::bitswap::wants::ReceivedBlock;
-use crate::source::schedule::{SupplierResponse, NeedId, SupplierRequest, FetchSchedule, SupplierRetention};
+use crate::source::schedule::{FetchSchedule, NeedId, SupplierRequest, SupplierResponse, SupplierRetention};
 use crate::supplier::BlockSupplier;
 
 #[derive(Debug, Default)]
@@ -34,8 +34,8 @@ impl FetchDispatcher {
         received.await.expect("a need ends only with its block or its waiter")
     }
 
-    pub(crate) fn offer(&self, supplier: Arc<dyn BlockSupplier>, standing: SupplierRetention) {
-        self.schedule.lock().offer(supplier, standing);
+    pub(crate) fn offer(&self, supplier: Arc<dyn BlockSupplier>, retention: SupplierRetention) {
+        self.schedule.lock().offer(supplier, retention);
         self.changed.notify_one();
     }
 
@@ -60,8 +60,8 @@ impl FetchDispatcher {
             if *self.unsupplied.borrow() != unsupplied {
                 self.unsupplied.send_replace(unsupplied);
             }
-            let mut answered = tokio::select! {
-                Some(answered) = open.next() => Some(answered),
+            let mut completed = tokio::select! {
+                Some(completed) = open.next() => Some(completed),
                 Some(Ok(lane)) = paused.next() => {
                     self.schedule.lock().revive(lane);
                     None
@@ -69,12 +69,12 @@ impl FetchDispatcher {
                 () = self.changed.notified() => None,
                 () = sleep(period) => None,
             };
-            while let Some((question, answer)) = answered {
-                if let Some(end) = self.schedule.lock().settle(&question, answer) {
+            while let Some((question, response)) = completed {
+                if let Some(end) = self.schedule.lock().settle(&question, response) {
                     let SupplierRequest { supplier, lane, .. } = question;
                     paused.push(timeout_at(end, async move { supplier.returned().map(|()| lane).await }));
                 }
-                answered = open.next().now_or_never().flatten();
+                completed = open.next().now_or_never().flatten();
             }
         }
     }
@@ -86,8 +86,8 @@ async fn ask(question: SupplierRequest) -> (SupplierRequest, SupplierResponse) {
         let begun = Instant::now();
         Ok((question.supplier.ask(&question.cid, question.wanted).await?, begun.elapsed()))
     };
-    let answer = question.needless.run_until_cancelled(asking).await;
-    (question, answer)
+    let response = question.needless.run_until_cancelled(asking).await;
+    (question, response)
 }
 
 impl Drop for WaiterGuard<'_> {

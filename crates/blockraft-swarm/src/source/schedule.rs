@@ -73,9 +73,9 @@ struct NeededBlock {
 struct SupplierLane {
     id: String,
     supplier: Arc<dyn BlockSupplier>,
-    standing: SupplierRetention,
+    retention: SupplierRetention,
     state: SupplierState,
-    pace: SupplierRate,
+    rate: SupplierRate,
     probes: usize,
     /// One at first, since all suppliers may send the same blocks. One after a failed order too.
     probes_max: usize,
@@ -119,25 +119,26 @@ impl FetchSchedule {
     }
 
     /// Adds a supplier, or wakes a known one. `None` if there is no place.
-    pub(super) fn offer(&mut self, supplier: Arc<dyn BlockSupplier>, standing: SupplierRetention) -> Option<LaneId> {
+    pub(super) fn offer(&mut self, supplier: Arc<dyn BlockSupplier>, retention: SupplierRetention) -> Option<LaneId> {
         let name = supplier.id();
         if let Some((id, lane)) = self.lanes.iter_mut().find(|(_, lane)| lane.id == name) {
             if lane.state == SupplierState::Dormant {
                 lane.state = SupplierState::Unproven;
             }
-            if standing == SupplierRetention::Kept {
-                lane.standing = standing;
+            if retention == SupplierRetention::Kept {
+                lane.retention = retention;
             }
             return Some(*id);
         }
-        if LANES_MAX <= self.lanes.len() && standing == SupplierRetention::Passing {
-            let idle = self.lanes.iter().filter(|(_, lane)| lane.standing == SupplierRetention::Passing && lane.probes == 0);
+        if LANES_MAX <= self.lanes.len() && retention == SupplierRetention::Passing {
+            let idle =
+                self.lanes.iter().filter(|(_, lane)| lane.retention == SupplierRetention::Passing && lane.probes == 0);
             let useless = *idle.min_by_key(|(_, lane)| lane.state != SupplierState::Dormant)?.0;
             self.lanes.remove(&useless);
             self.forget_misses(useless);
         }
         self.last_id += 1;
-        self.lanes.insert(LaneId(self.last_id), SupplierLane::new(supplier, standing));
+        self.lanes.insert(LaneId(self.last_id), SupplierLane::new(supplier, retention));
         Some(LaneId(self.last_id))
     }
 
@@ -158,14 +159,14 @@ impl FetchSchedule {
     /// The questions to ask now. Each must be [settled](Self::settle).
     pub(super) fn questions(&mut self) -> Vec<SupplierRequest> {
         let now = Instant::now();
-        let mut questions = self.orders(now);
+        let mut questions = self.block_requests(now);
         let is_seeking = self.needs.values().any(|need| need.sought_since.is_some());
         let is_large = PAIRS_MAX < self.needs.len() * self.lanes.len();
         for (id, lane) in &mut self.lanes {
-            let places = lane.places_for_probes(now);
+            let slots = lane.slots_for_probes(now);
             // A supplier that lacked one block may be the fastest for the others.
-            let scouts = lane.probes == 0 && !lane.pace.is_busy() && lane.scouting.until <= now;
-            if places == 0 || !(is_seeking || scouts) {
+            let scouts = lane.probes == 0 && !lane.rate.is_busy() && lane.scouting.until <= now;
+            if slots == 0 || !(is_seeking || scouts) {
                 continue;
             }
             let is_due = |need: &NeededBlock| {
@@ -175,10 +176,10 @@ impl FetchSchedule {
             let due = self.needs.iter_mut().filter(|(_, need)| is_due(need));
             let (mut chosen, mut others): (Vec<_>, Vec<_>) = due.partition(|(_, need)| need.sought_since.is_some());
             chosen.sort_by_key(|(_, need)| need.misses.get(id).map(|miss| miss.until));
-            if is_large && lane.standing == SupplierRetention::Passing && chosen.len() < places {
+            if is_large && lane.retention == SupplierRetention::Passing && chosen.len() < slots {
                 lane.rested = now + REST;
             }
-            chosen.truncate(places);
+            chosen.truncate(slots);
             if scouts && let Some(newest) = others.pop() {
                 lane.scouting.extend(now, PAUSE_MAX);
                 chosen.push(newest);
@@ -188,45 +189,46 @@ impl FetchSchedule {
         questions
     }
 
-    fn orders(&mut self, now: Instant) -> Vec<SupplierRequest> {
+    fn block_requests(&mut self, now: Instant) -> Vec<SupplierRequest> {
         let delivering = self.lanes.iter_mut().filter(|(_, lane)| lane.state == SupplierState::Delivering);
-        let (mut lanes, mut orders): (Vec<_>, _) = (delivering.map(|(id, lane)| (*id, lane)).collect(), Vec::new());
-        for (id, need) in self.needs.iter_mut().filter(|(_, need)| need.last_order().is_none()) {
+        let (mut lanes, mut block_requests): (Vec<_>, _) =
+            (delivering.map(|(id, lane)| (*id, lane)).collect(), Vec::new());
+        for (id, need) in self.needs.iter_mut().filter(|(_, need)| need.last_block_request().is_none()) {
             let is_sought = !lanes.iter().any(|(lane, _)| need.is_new_to(*lane));
             need.sought_since = is_sought.then(|| need.sought_since.unwrap_or(now));
             if let Some(lane) = fastest(&mut lanes, need, now) {
-                orders.push(ask((id, need), lane, WantType::Block, now));
+                block_requests.push(ask((id, need), lane, WantType::Block, now));
             }
         }
         if lanes.len() < 2 {
-            return orders;
+            return block_requests;
         }
         // From the end of the slow supplier's queue, so that the two seldom send the same block.
         for (id, need) in self.needs.iter_mut().rev() {
-            let Some((holder, since)) = need.last_order() else { continue };
-            let slow = lanes.iter().find(|(lane, _)| *lane == holder).map(|(_, lane)| lane.pace.forecast(now));
+            let Some((holder, since)) = need.last_block_request() else { continue };
+            let slow = lanes.iter().find(|(lane, _)| *lane == holder).map(|(_, lane)| lane.rate.forecast(now));
             let Some(lane) = fastest(&mut lanes, need, now) else { continue };
-            let fast = lane.1.pace.forecast(now);
+            let fast = lane.1.rate.forecast(now);
             if 2 * fast + JITTER <= now - since && slow.is_none_or(|slow| fast < slow) {
-                orders.push(ask((id, need), lane, WantType::Block, now));
+                block_requests.push(ask((id, need), lane, WantType::Block, now));
             }
         }
-        orders
+        block_requests
     }
 
     /// Takes an answer. Returns the end of a pause that begins for the supplier.
-    pub(super) fn settle(&mut self, question: &SupplierRequest, answer: SupplierResponse) -> Option<Instant> {
+    pub(super) fn settle(&mut self, question: &SupplierRequest, response: SupplierResponse) -> Option<Instant> {
         let (now, lane) = (Instant::now(), self.lanes.get_mut(&question.lane)?);
         let mut need = self.needs.get_mut(&question.need);
         if let Some(need) = &mut need {
             need.open.retain(|(lane, ..)| *lane != question.lane);
         }
         match question.wanted {
-            WantType::Block => lane.pace.end(),
+            WantType::Block => lane.rate.end(),
             WantType::Presence => lane.probes -= 1,
         }
-        match answer {
-            None => lane.pace.overtaken(now),
+        match response {
+            None => lane.rate.overtaken(now),
             Some(Ok((received, took))) => {
                 lane.delivered(question.wanted, took, now);
                 if need.is_some_and(|need| need.misses.contains_key(&question.lane)) {
@@ -247,7 +249,7 @@ impl FetchSchedule {
     /// Whether an order may soon be late enough for another supplier.
     pub(super) fn is_racing(&self) -> bool {
         let delivering = self.lanes.values().filter(|lane| lane.state == SupplierState::Delivering);
-        1 < delivering.count() && self.lanes.values().any(|lane| lane.pace.is_busy())
+        1 < delivering.count() && self.lanes.values().any(|lane| lane.rate.is_busy())
     }
 
     /// The blocks for which more suppliers are needed. The known ones have a head start, so that strangers needn't
@@ -269,26 +271,35 @@ impl FetchSchedule {
         let oldest = self.needs.values().next().filter(|need| SLOW_AFTER <= need.begun.elapsed());
         let need = self.needs.values().find(|need| need.sought_since.is_some()).or(oldest)?;
         let mut lanes: Vec<_> = self.lanes.iter().collect();
-        lanes.sort_by_key(|(_, lane)| lane.standing != SupplierRetention::Kept);
+        lanes.sort_by_key(|(_, lane)| lane.retention != SupplierRetention::Kept);
         let lines = lanes.into_iter().map(move |(id, lane)| {
             let applies = need.misses.contains_key(id) || lane.state != SupplierState::Delivering;
             let miss = lane.last_miss.as_ref().filter(|_| applies).map(ToString::to_string);
-            format!("{}: {}", lane.supplier.name(), miss.as_deref().unwrap_or(NO_ANSWER))
+            format!("{}: {}", lane.supplier.name(), miss.as_deref().unwrap_or(NO_RESPONSE))
         });
         Some((need.cid.clone(), lines))
     }
 }
 
-fn fastest<'a>(lanes: &'a mut [(LaneId, &mut SupplierLane)], need: &NeededBlock, now: Instant) -> Option<(LaneId, &'a mut SupplierLane)> {
-    let free = lanes.iter_mut().filter(|(id, lane)| lane.pace.has_place() && need.is_new_to(*id));
-    free.min_by_key(|(_, lane)| lane.pace.forecast(now)).map(|(id, lane)| (*id, &mut **lane))
+fn fastest<'a>(
+    lanes: &'a mut [(LaneId, &mut SupplierLane)],
+    need: &NeededBlock,
+    now: Instant,
+) -> Option<(LaneId, &'a mut SupplierLane)> {
+    let free = lanes.iter_mut().filter(|(id, lane)| lane.rate.has_capacity() && need.is_new_to(*id));
+    free.min_by_key(|(_, lane)| lane.rate.forecast(now)).map(|(id, lane)| (*id, &mut **lane))
 }
 
-fn ask((id, need): (&NeedId, &mut NeededBlock), (at, lane): (LaneId, &mut SupplierLane), wanted: WantType, now: Instant) -> SupplierRequest {
+fn ask(
+    (id, need): (&NeedId, &mut NeededBlock),
+    (at, lane): (LaneId, &mut SupplierLane),
+    wanted: WantType,
+    now: Instant,
+) -> SupplierRequest {
     need.open.push((at, wanted, now));
     let needless = match wanted {
         WantType::Block => {
-            lane.pace.begin(now);
+            lane.rate.begin(now);
             need.ended.clone()
         }
         // A late answer still shows that the supplier has the content.
@@ -297,7 +308,14 @@ fn ask((id, need): (&NeedId, &mut NeededBlock), (at, lane): (LaneId, &mut Suppli
             CancellationToken::new()
         }
     };
-    SupplierRequest { need: *id, lane: at, cid: need.cid.clone(), supplier: Arc::clone(&lane.supplier), wanted, needless }
+    SupplierRequest {
+        need: *id,
+        lane: at,
+        cid: need.cid.clone(),
+        supplier: Arc::clone(&lane.supplier),
+        wanted,
+        needless,
+    }
 }
 
 impl NeededBlock {
@@ -309,22 +327,22 @@ impl NeededBlock {
         !self.is_open_at(id) && !self.misses.contains_key(&id)
     }
 
-    fn last_order(&self) -> Option<(LaneId, Instant)> {
+    fn last_block_request(&self) -> Option<(LaneId, Instant)> {
         self.open.iter().rfind(|(_, wanted, _)| *wanted == WantType::Block).map(|(lane, _, since)| (*lane, *since))
     }
 }
 
 impl SupplierLane {
-    fn new(supplier: Arc<dyn BlockSupplier>, standing: SupplierRetention) -> Self {
+    fn new(supplier: Arc<dyn BlockSupplier>, retention: SupplierRetention) -> Self {
         let (probes, last_miss, after_failure, scouting) = Default::default();
-        let (id, pace, next_repeat) = (supplier.id(), SupplierRate::new(supplier.wants_max()), Instant::now());
+        let (id, rate, next_repeat) = (supplier.id(), SupplierRate::new(supplier.wants_max()), Instant::now());
         let (state, probes_max, rested) = (SupplierState::Unproven, 1, Instant::now());
         Self {
             id,
             supplier,
-            standing,
+            retention,
             state,
-            pace,
+            rate,
             probes,
             probes_max,
             rested,
@@ -335,7 +353,7 @@ impl SupplierLane {
         }
     }
 
-    fn places_for_probes(&self, now: Instant) -> usize {
+    fn slots_for_probes(&self, now: Instant) -> usize {
         if self.state == SupplierState::Dormant || now < self.after_failure.until.max(self.rested) {
             return 0;
         }
@@ -343,10 +361,11 @@ impl SupplierLane {
     }
 
     fn delivered(&mut self, wanted: WantType, took: Duration, now: Instant) {
-        (self.state, self.standing, self.after_failure) = (SupplierState::Delivering, SupplierRetention::Kept, Backoff::default());
+        (self.state, self.retention, self.after_failure) =
+            (SupplierState::Delivering, SupplierRetention::Kept, Backoff::default());
         match wanted {
-            WantType::Block => self.pace.delivered(took, now),
-            WantType::Presence => self.pace.probed(took),
+            WantType::Block => self.rate.delivered(took, now),
+            WantType::Presence => self.rate.probed(took),
         }
     }
 
@@ -364,11 +383,11 @@ impl SupplierLane {
             return None;
         }
         // Some suppliers are silent about a block that they lack, so a failed probe ends no orders.
-        if self.standing == SupplierRetention::Passing {
+        if self.retention == SupplierRetention::Passing {
             self.state = SupplierState::Dormant;
         } else if wanted == WantType::Block {
             (self.state, self.probes_max) = (SupplierState::Unproven, 1);
-            self.pace.failed();
+            self.rate.failed();
         }
         (self.after_failure.until <= now).then(|| {
             self.after_failure.extend(now, PAUSE_MAX);
@@ -391,7 +410,7 @@ impl Backoff {
     }
 }
 
-pub(super) const NO_ANSWER: &str = "no answer yet";
+pub(super) const NO_RESPONSE: &str = "no answer yet";
 
 const HEAD_START: Duration = Duration::from_secs(1);
 

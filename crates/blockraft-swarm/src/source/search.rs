@@ -22,12 +22,12 @@ use reqwest::Url;
 use tokio::time::{Instant, sleep};
 
 use crate::address::PeerAddress;
-use crate::candidates::{SupplierCandidates, ProviderFinder};
+use crate::candidates::{ProviderFinder, SupplierCandidates};
 use crate::providers::{Provider, ProviderSelection};
 use crate::routers::DelegatedRouter;
 use crate::source::contact::PeerSupplier;
 use crate::source::dispatch::FetchDispatcher;
-use crate::source::schedule::{Backoff, NO_ANSWER, SupplierRetention};
+use crate::source::schedule::{Backoff, NO_RESPONSE, SupplierRetention};
 use crate::supplier::HttpSupplier;
 
 #[derive(Debug)]
@@ -51,7 +51,7 @@ pub(super) enum FinderResult {
 impl fmt::Display for FinderResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Pending => f.write_str(NO_ANSWER),
+            Self::Pending => f.write_str(NO_RESPONSE),
             Self::Providers(0) => f.write_str("knows no provider"),
             Self::Providers(count) => write!(f, "providers found: {count}"),
             Self::Failed(reason) => f.write_str(reason),
@@ -87,8 +87,8 @@ impl SupplierSearch {
         contacts.into_iter().for_each(|contact| self.dispatch.offer_anew(contact));
     }
 
-    pub(super) fn add_site(&self, url: Url, standing: SupplierRetention) {
-        self.dispatch.offer(Arc::new(HttpSupplier { gateway: self.candidates.gateways.open(&url), url }), standing);
+    pub(super) fn add_site(&self, url: Url, retention: SupplierRetention) {
+        self.dispatch.offer(Arc::new(HttpSupplier { gateway: self.candidates.gateways.open(&url), url }), retention);
     }
 
     fn contact(&self, id: PeerId) -> Arc<PeerSupplier> {
@@ -137,9 +137,9 @@ impl SupplierSearch {
                 let pause = pauses.get(&name);
                 if pause.is_none_or(|pause| pause.until <= Instant::now()) && running.insert(name) {
                     let is_first = pause.is_none() && pauses.len() < LOOKUPS_MAX;
-                    let turn = if is_first { LookupPhase::First } else { LookupPhase::Later };
+                    let phase = if is_first { LookupPhase::First } else { LookupPhase::Later };
                     lookups.push(async move {
-                        self.look_up(finder, turn, &cid).await;
+                        self.look_up(finder, phase, &cid).await;
                         name
                     });
                 }
@@ -156,20 +156,20 @@ impl SupplierSearch {
     }
 
     /// Ends when the block is supplied. Further providers of the root are still of use.
-    async fn look_up(&self, finder: &ProviderFinder, turn: LookupPhase, cid: &Cid) {
+    async fn look_up(&self, finder: &ProviderFinder, phase: LookupPhase, cid: &Cid) {
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
         let lookup = async {
-            let places = if turn == LookupPhase::First { &finder.first_lookups } else { &finder.later_lookups };
-            let place = Arc::clone(places).acquire_owned().await;
+            let slots = if phase == LookupPhase::First { &finder.first_lookups } else { &finder.later_lookups };
+            let permit = Arc::clone(slots).acquire_owned().await;
             let (found, responses) = match &finder.router {
                 Some(router) => (self.ask_router(router, cid).await, 1),
                 None => self.ask_dht(cid).await,
             };
             // Keeping the place limits the request rate of all stuck fetches together.
-            if turn == LookupPhase::Later {
+            if phase == LookupPhase::Later {
                 self.candidates.host.tasks.spawn(async move {
                     sleep(REST_PER_RESPONSE * responses).await;
-                    drop(place);
+                    drop(permit);
                 });
             }
             found
@@ -202,9 +202,9 @@ impl SupplierSearch {
     /// Returns the number of providers, and of responses.
     async fn ask_dht(&self, cid: &Cid) -> (Result<usize, String>, u32) {
         let (host, Some(name)) = (&self.candidates.host, cid.multihash()) else { return (Ok(0), 0) };
-        let (mut answers, mut selection, mut responses) = (host.providers(*name), ProviderSelection::default(), 0);
+        let (mut results, mut selection, mut responses) = (host.providers(*name), ProviderSelection::default(), 0);
         while !selection.is_full()
-            && let Some(providers) = answers.next().await
+            && let Some(providers) = results.next().await
         {
             responses += 1;
             providers.into_iter().for_each(|provider| self.add_provider(provider, &mut selection));

@@ -12,7 +12,7 @@ pub(super) struct SupplierRate {
     gap: Duration,
     /// Since when the next block could have come.
     due: Instant,
-    orders: u32,
+    in_flight: u32,
     window: u32,
     window_max: u32,
 }
@@ -20,21 +20,21 @@ pub(super) struct SupplierRate {
 impl SupplierRate {
     pub(super) fn new(wants_max: usize) -> Self {
         let (window_max, due) = (u32::try_from(wants_max).unwrap_or(u32::MAX), Instant::now());
-        Self { latency: LATENCY_MAX, gap: Duration::ZERO, due, orders: 0, window: FIRST_WINDOW, window_max }
+        Self { latency: LATENCY_MAX, gap: Duration::ZERO, due, in_flight: 0, window: FIRST_WINDOW, window_max }
     }
 
-    pub(super) fn has_place(&self) -> bool {
-        self.orders < self.window.min(self.window_max)
+    pub(super) fn has_capacity(&self) -> bool {
+        self.in_flight < self.window.min(self.window_max)
     }
 
     pub(super) const fn is_busy(&self) -> bool {
-        0 < self.orders
+        0 < self.in_flight
     }
 
     /// How long one more order would take. The time grows while the supplier is silent.
     pub(super) fn forecast(&self, now: Instant) -> Duration {
         let late = if self.is_busy() { now - self.due } else { Duration::ZERO };
-        self.latency + self.gap.max(late) * (self.orders + 1)
+        self.latency + self.gap.max(late) * (self.in_flight + 1)
     }
 
     /// A probe has brought its block, in up to two round trips.
@@ -46,11 +46,11 @@ impl SupplierRate {
         if !self.is_busy() {
             self.due = now + self.latency;
         }
-        self.orders += 1;
+        self.in_flight += 1;
     }
 
     pub(super) const fn end(&mut self) {
-        self.orders -= 1;
+        self.in_flight -= 1;
     }
 
     pub(super) fn delivered(&mut self, took: Duration, now: Instant) {

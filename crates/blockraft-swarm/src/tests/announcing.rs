@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Codec, HashCode, Multihash};
-use blockraft_catalog::{PinId, DagNodeId};
+use blockraft_catalog::{DagNodeId, PinId};
 use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 use blockraft_types::LogIndex;
 use futures::future::join_all;
@@ -14,7 +14,7 @@ use tokio::sync::Barrier;
 
 use crate::address::PeerAddress;
 use crate::announcer::PendingAnnouncements;
-use crate::backlog::{AnnounceBacklog, BacklogKey, AnnouncePriority};
+use crate::backlog::{AnnounceBacklog, AnnouncePriority, BacklogKey};
 use crate::bitswap::peer::BitswapPeer;
 use crate::dht::space::point_of;
 use crate::host::dialled_surplus;
@@ -45,7 +45,7 @@ async fn old_new_and_late_shared_pins_are_announced_and_no_other_block() {
     let late = Block::hash(HashCode::Sha2_256, "late");
     let root = origin.list(&[below.clone(), denied.clone(), late.cid(Codec::RAW)]).await;
     let (pins, name) = (origin.node.pin_set(), "public/late".to_owned().try_into().unwrap());
-    pins.order(pins.prepare_root(&root).await.unwrap(), name, Default::default()).await.unwrap();
+    pins.pin_request(pins.prepare_root(&root).await.unwrap(), name, Default::default()).await.unwrap();
     origin.pin(&new, "public/new").await;
     until(async || dht.knows(&new).await).await;
     assert!(!dht.knows(&root).await, "the pin is incomplete");
@@ -56,7 +56,7 @@ async fn old_new_and_late_shared_pins_are_announced_and_no_other_block() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_marked_pins_are_announced_once_without_a_trouble() {
+async fn many_marked_pins_are_announced_once_without_a_problem() {
     let (dht, mut origin) = (DhtServer::start().await, Member::new(|_| {}).await);
     join_all((0..100).map(async |number| origin.pin(&origin.leaf(format!("{number}")).await, "public/root").await))
         .await;
@@ -64,7 +64,7 @@ async fn many_marked_pins_are_announced_once_without_a_trouble() {
     origin.reopen().await;
     until(async || {
         let status = origin.swarm.status();
-        assert_eq!(status.troubles, [""; 0]);
+        assert_eq!(status.problems, [""; 0]);
         (status.announced, status.announce_backlog) == (100, 0)
     })
     .await;
@@ -88,7 +88,7 @@ async fn a_fetch_finds_the_provider_of_its_root_for_a_block_that_is_not_announce
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dht_that_does_not_answer_is_a_trouble_and_keeps_the_backlog() {
+async fn a_dht_that_does_not_respond_is_a_problem_and_keeps_the_backlog() {
     let dht = DhtServer::start().await;
     let origin = Member::new(|config| {
         announcing(&dht)(config);
@@ -97,21 +97,21 @@ async fn a_dht_that_does_not_answer_is_a_trouble_and_keeps_the_backlog() {
     let origin = origin.await;
     origin.pin(&origin.leaf("root").await, "public/root").await;
     until(async || {
-        origin.swarm.status().troubles.iter().any(|trouble| trouble.contains("swarm_bootstrap and swarm_dht"))
+        origin.swarm.status().problems.iter().any(|problem| problem.contains("swarm_bootstrap and swarm_dht"))
     })
     .await;
     assert_eq!((origin.swarm.status().announced, origin.swarm.status().announce_backlog), (0, 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn private_addresses_in_the_public_dht_are_a_trouble() {
+async fn private_addresses_in_the_public_dht_are_a_problem() {
     let dht = DhtServer::start().await;
     let origin = Member::new(|config| {
         announcing(&dht)(config);
         config.dht = "public".to_owned();
     });
     let origin = origin.await;
-    until(async || origin.swarm.status().troubles.iter().any(|trouble| trouble.contains("swarm_addresses"))).await;
+    until(async || origin.swarm.status().problems.iter().any(|problem| problem.contains("swarm_addresses"))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -127,11 +127,11 @@ async fn servers_whose_connections_break_together_still_get_the_key() {
 
 #[test]
 fn the_newest_roots_overtake_a_running_batch_on_the_free_tracks() {
-    let vertex = |number| DagNodeId::of(&unknown(number)).unwrap();
+    let dag_node = |number| DagNodeId::of(&unknown(number)).unwrap();
     let key = |number| BacklogKey {
-        vertex: vertex(number),
+        dag_node: dag_node(number),
         rank: AnnouncePriority::NewRoot,
-        has_graph: false,
+        has_dag: false,
         new_pin: None,
         is_announced: false,
     };
@@ -235,15 +235,23 @@ async fn the_longest_idle_of_too_many_dialled_peers_leave() {
 #[test]
 fn roots_come_first_and_other_blocks_leave_half_of_the_budget_to_files() {
     let key = |number, rank| BacklogKey {
-        vertex: DagNodeId::of(&unknown(number)).unwrap(),
+        dag_node: DagNodeId::of(&unknown(number)).unwrap(),
         rank,
-        has_graph: true,
+        has_dag: true,
         new_pin: None,
         is_announced: false,
     };
     let mut backlog = AnnounceBacklog::new(4);
-    let ranks =
-        [AnnouncePriority::Other, AnnouncePriority::Other, AnnouncePriority::Other, AnnouncePriority::Entry, AnnouncePriority::Entry, AnnouncePriority::Entry, AnnouncePriority::OldRoot, AnnouncePriority::NewRoot];
+    let ranks = [
+        AnnouncePriority::Other,
+        AnnouncePriority::Other,
+        AnnouncePriority::Other,
+        AnnouncePriority::Entry,
+        AnnouncePriority::Entry,
+        AnnouncePriority::Entry,
+        AnnouncePriority::OldRoot,
+        AnnouncePriority::NewRoot,
+    ];
     (0..).zip(ranks).for_each(|(number, rank)| backlog.push(key(number, rank)));
     backlog.push(key(3, AnnouncePriority::Entry));
     assert_eq!(backlog.left_out, 2);
@@ -259,8 +267,8 @@ fn the_newest_incomplete_pins_are_read_at_every_look_and_the_others_in_turns() {
         incomplete.insert(*pin);
     }
     let (older, newest) = pins.split_at(5_000 - 512);
-    for turn in older.chunks(1_536) {
-        assert!(incomplete.next_look() == [turn, newest].concat());
+    for chunk in older.chunks(1_536) {
+        assert!(incomplete.next_look() == [chunk, newest].concat());
     }
     incomplete.remove(pins[0]);
     assert!(incomplete.next_look() == [&older[1..=1_536], newest].concat());

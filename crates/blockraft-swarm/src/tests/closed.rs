@@ -45,8 +45,8 @@ fn a_key_file_is_read_as_it_was_saved_and_never_shown() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_peers_with_the_same_key_connect() {
     let origin = closed("1").await;
-    for stranger in [closed("2").await, Member::sharing().await] {
-        for (from, to) in [(&stranger, &origin), (&origin, &stranger)] {
+    for unknown_peer in [closed("2").await, Member::sharing().await] {
+        for (from, to) in [(&unknown_peer, &origin), (&origin, &unknown_peer)] {
             let error = from.swarm.connect(&to.address()).await.unwrap_err();
             assert!(error.message.contains("swarm_key_file"), "{error}");
         }
@@ -69,13 +69,13 @@ async fn a_peer_that_greets_without_the_key_and_waits_is_told_from_a_silent_one(
 
 #[test]
 fn a_key_ends_the_dials_to_remembered_peers_of_the_open_network() {
-    let (folder, peer) = (tempfile::tempdir().unwrap(), format!("/dns/a.example/tcp/1/p2p/{}", PeerId::random()));
-    fs::write(folder.path().join("peers"), format!("/ipfs/kad/1.0.0 {peer}\n{peer}\n")).unwrap();
+    let (dir, peer) = (tempfile::tempdir().unwrap(), format!("/dns/a.example/tcp/1/p2p/{}", PeerId::random()));
+    fs::write(dir.path().join("peers"), format!("/ipfs/kad/1.0.0 {peer}\n{peer}\n")).unwrap();
     let (mut config, file) = (SwarmConfig::new("unused"), key_file("1"));
     config.bootstrap = vec![peer];
     for (key_file, count) in [(None, 1), (Some(file.path().into()), 0)] {
         config.key_file = key_file;
-        assert_eq!(PeerCacheFile::new(folder.path(), &SwarmPlan::of(&config).unwrap()).read().len(), count);
+        assert_eq!(PeerCacheFile::new(dir.path(), &SwarmPlan::of(&config).unwrap()).read().len(), count);
     }
 }
 

@@ -21,7 +21,7 @@ use crate::transport::transport;
 
 pub(super) struct DhtServer {
     pub(super) address: String,
-    orders: mpsc::UnboundedSender<ServerCommand>,
+    commands: mpsc::UnboundedSender<ServerCommand>,
 }
 
 type Server = Swarm<kad::Behaviour<MemoryStore>>;
@@ -59,7 +59,7 @@ impl DhtServer {
         let mut swarm = Swarm::new(transport, kademlia, id, libp2p::swarm::Config::with_tokio_executor());
         swarm.listen_on("/ip4/127.0.0.1/tcp/0".parse().unwrap()).unwrap();
         let SwarmEvent::NewListenAddr { address, .. } = swarm.select_next_some().await else { panic!("no address") };
-        let (orders, mut ordered) = mpsc::unbounded_channel::<ServerCommand>();
+        let (commands, mut ordered) = mpsc::unbounded_channel::<ServerCommand>();
         tokio::spawn(async move {
             loop {
                 tokio::select! {
@@ -79,11 +79,11 @@ impl DhtServer {
                             store(swarm.behaviour_mut().store_mut(), request);
                         }
                     }
-                    Some(order) = ordered.recv() => order(&mut swarm),
+                    Some(command) = ordered.recv() => command(&mut swarm),
                 }
             }
         });
-        Self { address: format!("{address}/p2p/{id}"), orders }
+        Self { address: format!("{address}/p2p/{id}"), commands }
     }
 
     pub(super) fn join(&self, config: &mut SwarmConfig) {
@@ -102,7 +102,7 @@ impl DhtServer {
 
     pub(super) async fn with_swarm<T: Send + 'static>(&self, act: impl FnOnce(&mut Server) -> T + Send + 'static) -> T {
         let (done, result) = oneshot::channel();
-        self.orders.send(Box::new(|swarm| drop(done.send(act(swarm))))).unwrap();
+        self.commands.send(Box::new(|swarm| drop(done.send(act(swarm))))).unwrap();
         result.await.unwrap()
     }
 
@@ -117,7 +117,8 @@ fn store(store: &mut MemoryStore, request: kad::InboundRequest) {
         kad::InboundRequest::AddProvider { record: Some(record) } => store.add_provider(record).unwrap(),
         kad::InboundRequest::PutRecord { record: Some(new), .. } => {
             let name = PeerId::from_bytes(new.key.as_ref().strip_prefix(b"/ipns/").unwrap()).unwrap();
-            let rank = |bytes| IpnsRecord::validate(name, bytes, SystemTime::now()).map(|read| (read.sequence, read.end));
+            let rank =
+                |bytes| IpnsRecord::validate(name, bytes, SystemTime::now()).map(|read| (read.sequence, read.end));
             let old = store.get(&new.key).map(|old| old.value.clone()).unwrap_or_default();
             if rank(&old) < rank(&new.value) {
                 store.put(new).unwrap();

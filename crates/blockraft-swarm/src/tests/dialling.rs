@@ -24,9 +24,9 @@ use crate::tests::closed::closed;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::dns_server::dns_server;
 use crate::tests::member::{Member, until};
-use crate::transport::handshakes::{ARRIVALS_MAX, PendingHandshakes};
 use crate::transport::filtered;
-use crate::transport::layers::{MuxedConnection, ConnectionLayers};
+use crate::transport::handshakes::{ARRIVALS_MAX, PendingHandshakes};
+use crate::transport::layers::{ConnectionLayers, MuxedConnection};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_websocket_carries_blocks_both_ways_behind_the_filter_and_with_a_key() {
@@ -63,14 +63,14 @@ async fn a_secure_websocket_needs_a_trusted_certificate_for_its_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redirect_an_endless_answer_and_a_huge_frame_end_the_dial() {
+async fn a_redirect_an_endless_response_and_a_huge_frame_end_the_dial() {
     let aside = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let redirect = format!("HTTP/1.1 302 Found\r\nLocation: ws://{}/\r\n\r\n", aside.local_addr().unwrap());
     let endless = format!("HTTP/1.1 101 Switching Protocols\r\nServer: {}", "a".repeat(33 << 10));
     let mut listener = Tcp::default().boxed();
     listener.listen_on(ListenerId::next(), "/ip4/127.0.0.1/tcp/0".parse().unwrap()).unwrap();
     let address = listener.select_next_some().await.into_new_address().unwrap();
-    for (answer, failure) in [
+    for (response, failure) in [
         (redirect.as_bytes(), DialFailure::WebSocket),
         (endless.as_bytes(), DialFailure::WebSocket),
         (&[0x82, 127, 0, 0, 0, 0, 1, 0, 0, 0], DialFailure::Handshake),
@@ -82,7 +82,7 @@ async fn a_redirect_an_endless_answer_and_a_huge_frame_end_the_dial() {
                 server.send_response(&Response::Accept { key, protocol: None }).await.unwrap();
             }
             let mut socket = server.into_inner();
-            let _may_be_cut_off = socket.write_all(answer).await;
+            let _may_be_cut_off = socket.write_all(response).await;
             socket
         });
         assert_eq!(dialled.err(), Some(failure));
@@ -127,7 +127,7 @@ async fn a_list_without_an_id_leads_to_a_peer_with_only_a_websocket() {
     let peers = vec![format!("{LIST}/"), "/dnsaddr/none.example".to_owned()];
     let member = Member::new(|config| (config.dns_server, config.peers) = (server, peers)).await;
     member.fetch(&origin.leaf("from a listed peer").await, &[]).await.unwrap();
-    until(async || member.swarm.status().troubles.concat().contains("none.example: DNS lists no peer")).await;
+    until(async || member.swarm.status().problems.concat().contains("none.example: DNS lists no peer")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -177,10 +177,10 @@ async fn silent_incoming_connections_keep_no_peer_out() {
 #[test]
 fn the_source_with_the_most_handshakes_loses_its_oldest() {
     let mut arrivals = PendingHandshakes::default();
-    let mut places = vec![arrivals.admit("192.0.2.1".parse().ok())];
+    let mut permits = vec![arrivals.admit("192.0.2.1".parse().ok())];
     drop(arrivals.admit("192.0.2.2".parse().ok()));
-    places.extend((0..ARRIVALS_MAX).map(|number| arrivals.admit(format!("2001:db8::{number}").parse().ok())));
-    let lost = (0..places.len()).filter(|index| places[*index].try_recv() == Err(TryRecvError::Closed));
+    permits.extend((0..ARRIVALS_MAX).map(|number| arrivals.admit(format!("2001:db8::{number}").parse().ok())));
+    let lost = (0..permits.len()).filter(|index| permits[*index].try_recv() == Err(TryRecvError::Closed));
     assert_eq!(lost.collect::<Vec<_>>(), [1]);
 }
 
@@ -189,7 +189,8 @@ fn plain() -> ConnectionLayers {
 }
 
 async fn dial(layers: ConnectionLayers, address: String) -> Result<MuxedConnection, DialFailure> {
-    let mut transport = filtered(layers, DialFilter::new(&["127.0.0.1".into()]).unwrap(), DnsResolver::new(None).unwrap());
+    let mut transport =
+        filtered(layers, DialFilter::new(&["127.0.0.1".into()]).unwrap(), DnsResolver::new(None).unwrap());
     transport.dial(address.parse().unwrap(), OPTIONS).unwrap().await.map_err(|error| DialFailure::of_io(&error))
 }
 

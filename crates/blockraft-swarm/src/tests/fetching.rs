@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, Codec, HashCode, Multihash};
 use blockraft_catalog::ReferenceChange;
 use blockraft_node::swarm::{FetchError, FetchRequest, SharingPolicy};
-use blockraft_node::token::{TokenScope, Token, TokenName};
+use blockraft_node::token::{Token, TokenName, TokenScope};
 use blockraft_node::{Consistency, PinError, PinExtent, PinOptions, UnpinOptions};
 use futures::future::join_all;
 
@@ -43,7 +43,7 @@ async fn a_direct_pin_fetches_one_block() {
     let root = origin.list(core::slice::from_ref(&leaf)).await;
     member.swarm.connect(&origin.address()).await.unwrap();
     let (pins, options) = (member.node.pin_set(), PinOptions::new(PinExtent::Direct));
-    let pin = pins.order_fetch(&root, &options, FetchRequest::default()).await.unwrap();
+    let pin = pins.request_fetch(&root, &options, FetchRequest::default()).await.unwrap();
     in_time(pins.until_fetched(pin)).await.unwrap();
     assert_eq!((member.has(&root).await, member.has(&leaf).await), (true, false));
 }
@@ -89,7 +89,7 @@ async fn only_marked_blocks_are_shared_and_denied_ones_look_absent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_fetch_names_block_and_peer_and_begins_anew_with_the_next_order() {
+async fn a_failed_fetch_names_block_and_peer_and_begins_anew_with_the_next_pin_request() {
     let origin = Member::sharing().await;
     let member = Member::new(|config| config.fetch_timeout = Duration::from_secs(10)).await;
     let late = Block::hash(HashCode::Sha2_256, "late");
@@ -116,7 +116,7 @@ async fn the_denylist_and_a_quota_fail_a_fetch_by_name() {
     let paid = async |root| {
         let request = FetchRequest::default().with_origins(&member.node, &[origin.address()]).unwrap();
         let pins = member.node.pin_set();
-        let pin = pins.order_fetch(root, &PinOptions::default(), request.paid_by(&name, &token)).await.unwrap();
+        let pin = pins.request_fetch(root, &PinOptions::default(), request.paid_by(&name, &token)).await.unwrap();
         in_time(pins.until_fetched(pin)).await
     };
     paid(&small).await.unwrap();
@@ -146,7 +146,7 @@ async fn a_stuck_fetch_charges_its_token_only_for_the_blocks_that_it_has_stored(
     }
     let (name, token) = token_with_quota(&member, 10_000).await;
     let request = FetchRequest::default().with_origins(&member.node, &[origin.address()]).unwrap();
-    member.node.pin_set().order_fetch(&root, &PinOptions::default(), request.paid_by(&name, &token)).await.unwrap();
+    member.node.pin_set().request_fetch(&root, &PinOptions::default(), request.paid_by(&name, &token)).await.unwrap();
     until(async || {
         let usage = member.node.reference(name.usage_label(), Consistency::Linearizable).await.unwrap().value;
         token.used(usage.map(|usage| usage.target).as_ref()).unwrap() == stored
@@ -156,14 +156,14 @@ async fn a_stuck_fetch_charges_its_token_only_for_the_blocks_that_it_has_stored(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn denying_a_stored_root_ends_its_fetch_and_the_next_order_asks_nobody() {
+async fn denying_a_stored_root_ends_its_fetch_and_the_next_pin_request_asks_nobody() {
     let (origin, is_denied) = (Member::sharing().await, Arc::new(AtomicBool::new(false)));
     let (root, origins) = (origin.list(&[unknown(1)]).await, [origin.address()]);
     let (name, switch) = (*root.multihash().unwrap(), Arc::clone(&is_denied));
     let denies = Arc::new(move |other: &Multihash| *other == name && switch.load(Ordering::Relaxed));
     let member = Member::new(|config| config.is_denied = denies).await;
     member.list(&[unknown(1)]).await;
-    let pin = member.order(&root, &origins).await;
+    let pin = member.request_pin(&root, &origins).await;
     until(async || member.node.fetch_counts().stuck == 1).await;
     is_denied.store(true, Ordering::Relaxed);
     let reason = in_time(member.node.pin_set().until_fetched(pin)).await.unwrap_err().to_string();
@@ -177,7 +177,7 @@ async fn denying_a_stored_root_ends_its_fetch_and_the_next_order_asks_nobody() {
 async fn pins_that_nobody_supplies_hold_no_other_up_and_end_with_their_removal() {
     let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
     let (origins, roots) = ([origin.address()], (0..100).map(unknown).collect::<Vec<_>>());
-    let pins = join_all(roots.iter().map(|root| member.order(root, &origins))).await;
+    let pins = join_all(roots.iter().map(|root| member.request_pin(root, &origins))).await;
     until(async || member.node.fetch_counts().stuck == 100).await;
     member.fetch(&origin.leaf("good").await, &origins).await.unwrap();
     assert_eq!(member.node.fetch_counts().failed, 0);
@@ -192,10 +192,10 @@ async fn another_member_takes_over_only_the_fetch_of_a_dead_one() {
     let members = join_all(cluster(3).await.into_iter().map(|node| Member::of(node, |_| {}))).await;
     let (origin, late) = (Member::sharing().await, Block::hash(HashCode::Sha2_256, "late"));
     let origins = [origin.address()];
-    let of_living = members[1].order(&unknown(1), &origins).await;
+    let of_living = members[1].request_pin(&unknown(1), &origins).await;
     let root = origin.list(&[origin.leaf("early").await, late.cid(Codec::RAW)]).await;
     members[0].stuck(&root, &origins, ABSENT).await;
-    let of_dead = members[0].order(&root, &[]).await;
+    let of_dead = members[0].request_pin(&root, &[]).await;
     members[0].node.shutdown().await;
     origin.node.put(late).await.unwrap();
     let pins = members[2].node.pin_set();
@@ -205,7 +205,7 @@ async fn another_member_takes_over_only_the_fetch_of_a_dead_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_order_moves_the_fetch_to_the_member_that_the_origin_dials() {
+async fn a_repeated_pin_request_moves_the_fetch_to_the_member_that_the_origin_dials() {
     let join = |node| Member::of(node, |config| config.allow.clear());
     let (members, origin) = (join_all(cluster(3).await.into_iter().map(join)).await, Member::sharing().await);
     let (root, origins) = (origin.leaf("behind NAT").await, [origin.address()]);
@@ -217,7 +217,7 @@ async fn a_repeated_order_moves_the_fetch_to_the_member_that_the_origin_dials() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_that_no_member_runs_fails_and_its_notes_go_with_the_pin() {
     let (member, root) = (Member::new(|_| {}).await, unknown(1));
-    let (node, pin) = (member.node.clone(), member.order(&root, &[member.address()]).await);
+    let (node, pin) = (member.node.clone(), member.request_pin(&root, &[member.address()]).await);
     drop(member);
     let reason = in_time(node.pin_set().until_fetched(pin)).await.unwrap_err().to_string();
     assert!(reason.starts_with("no member fetches"), "{reason}");
@@ -240,7 +240,7 @@ async fn lost_blocks_keep_no_other_block_from_being_fetched() {
     let mut links: Vec<_> = (0..50).map(unknown).collect();
     let leaves = [one.leaf("one").await, other.leaf("other").await, other.leaf("below").await];
     links.extend([leaves[0].clone(), leaves[1].clone(), member.list(&leaves[2..]).await]);
-    member.order(&one.list(&links).await, &[one.address(), other.address()]).await;
+    member.request_pin(&one.list(&links).await, &[one.address(), other.address()]).await;
     for leaf in &leaves {
         until(async || member.has(leaf).await).await;
     }
@@ -250,7 +250,7 @@ async fn lost_blocks_keep_no_other_block_from_being_fetched() {
 async fn a_peer_that_has_dialled_in_is_asked_only_with_the_setting() {
     let (laptop, discreet) = (Member::sharing().await, Member::new(|_| {}).await);
     let (asking, root) = (Member::new(|config| config.ask_connected = true).await, laptop.leaf("no origin").await);
-    let pin = asking.order(&root, &[]).await;
+    let pin = asking.request_pin(&root, &[]).await;
     for member in [&discreet, &asking] {
         laptop.swarm.connect(&member.address()).await.unwrap();
     }
@@ -265,7 +265,7 @@ async fn a_fetch_tells_how_an_origin_that_has_left_comes_back_and_then_goes_on()
     let late = Block::hash(HashCode::Sha2_256, "late");
     let (root, origins) = (laptop.list(&[late.cid(Codec::RAW)]).await, [laptop.address()]);
     laptop.swarm.connect(&member.address()).await.unwrap();
-    let pin = member.order(&root, &origins).await;
+    let pin = member.request_pin(&root, &origins).await;
     until(async || member.has(&root).await).await;
     laptop.swarm.disconnect(&member.address()).await.unwrap();
     member.stuck(&root, &origins, "has left; run `ipfs swarm connect` there").await;

@@ -57,7 +57,7 @@ async fn a_listener_gets_a_connection_only_if_its_range_is_allowed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn names_lead_to_filtered_addresses_and_an_odd_answer_leads_nowhere() {
+async fn names_lead_to_filtered_addresses_and_an_odd_response_leads_nowhere() {
     let (origin, other) = (Member::new(|_| {}).await, PeerId::random());
     let id = origin.swarm.status().id;
     let texts = vec![format!("dnsaddr=/dnsaddr/peers.example/p2p/{other}"), format!("dnsaddr={}", origin.address())];

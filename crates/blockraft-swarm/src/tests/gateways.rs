@@ -75,17 +75,17 @@ async fn providers_of_both_kinds_deliver_beside_silent_and_lying_routers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_gateway_that_begins_many_long_answers_delays_no_other_fetch() {
+async fn a_gateway_that_begins_many_long_responses_delays_no_other_fetch() {
     let slow = WebServer::always(Reply::new("200 OK\r\ncontent-length: 2000000", "a").unfinished()).await;
     let (origin, member) = (Member::sharing().await, Member::new(|config| config.gateways = vec![slow.url()]).await);
-    join_all((0..70).map(async |number| member.order(&unknown(number), &[]).await)).await;
+    join_all((0..70).map(async |number| member.request_pin(&unknown(number), &[]).await)).await;
     until(async || 70 <= slow.count("")).await;
     let cid = origin.leaf(vec![1; 1 << 20]).await;
     timeout(BEFORE_TIMEOUTS, member.fetch(&cid, &[origin.address()])).await.unwrap().unwrap();
 }
 
 #[tokio::test]
-async fn silent_servers_that_many_fetches_name_leave_a_place_for_each_of_256_servers() {
+async fn silent_servers_that_many_fetches_name_leave_a_slot_for_each_of_256_servers() {
     let all = GatewayPool::new(&web(None).await, &[], 1, &BitswapInbox::new(Arc::default()), &SwarmTasks::new());
     let open = |server| all.open(&format!("http://s{server}.example/").parse().unwrap());
     let fetches: Vec<_> = (0..300).map(|server| [server; 40].map(open)).collect();

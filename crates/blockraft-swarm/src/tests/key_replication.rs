@@ -62,7 +62,8 @@ pub(super) async fn summary(member: &Member) -> String {
 }
 
 async fn publish(member: &Member, key: &str) -> String {
-    let change = ReferenceChange { name: Label::new("www").unwrap(), expected: None, target: Some(ReferenceTarget(unknown(1))) };
+    let change =
+        ReferenceChange { name: Label::new("www").unwrap(), expected: None, target: Some(ReferenceTarget(unknown(1))) };
     member.node.change_reference(change).await.unwrap();
     let mut options = Publishing::default();
     options.allows_offline = true;

@@ -40,7 +40,7 @@ async fn run(seed: u64) -> usize {
     let mut random = Random(seed);
     let mut losses = 0;
     for step in 0..STEPS {
-        let place = format!("seed {seed}, step {step}");
+        let context = format!("seed {seed}, step {step}");
         // The first member is the one that restarts.
         members.rotate_left(random.below(3));
         let [first, others @ ..] = &mut members;
@@ -54,8 +54,8 @@ async fn run(seed: u64) -> usize {
             first.reopen().await;
         }
         commands(&members, &mut random).await;
-        let seen = settled(&members, &place).await;
-        assert!(seen.lost().is_empty(), "{place}: a key was lost without a fault of all copies: {seen:?}");
+        let seen = settled(&members, &context).await;
+        assert!(seen.lost().is_empty(), "{context}: a key was lost without a fault of all copies: {seen:?}");
         if fault < 3 || seen.live.is_empty() {
             continue;
         }
@@ -67,15 +67,15 @@ async fn run(seed: u64) -> usize {
         paths.iter().for_each(|path| fs::write(path, "damaged").unwrap());
         until(async || Seen::of(&members).await.matches(&summary(&members[2]).await)).await;
         paths.iter().for_each(|path| fs::remove_file(path).unwrap());
-        if settled(&members, &place).await.lost().contains(id) {
+        if settled(&members, &context).await.lost().contains(id) {
             losses += 1;
-            assert!(members[1].swarm.add_key(name, None).await.is_err(), "{place}: a lost key keeps its name");
+            assert!(members[1].swarm.add_key(name, None).await.is_err(), "{context}: a lost key keeps its name");
             match random.below(3) {
                 0 => drop(members[1].swarm.add_key(name, Some(key)).await.unwrap()),
                 1 => write(&members[1], name, &key),
                 _ => drop(members[1].swarm.remove_key(&ipns_name(*id)).await.unwrap()),
             }
-            assert!(settled(&members, &place).await.lost().is_empty(), "{place}");
+            assert!(settled(&members, &context).await.lost().is_empty(), "{context}");
         }
     }
     losses
@@ -100,10 +100,10 @@ async fn commands(members: &[Member], random: &mut Random) {
 }
 
 /// Waits until each member has exactly the keys that aren't lost, under their names, and the verdict agrees.
-async fn settled(members: &[Member], place: &str) -> Seen {
+async fn settled(members: &[Member], context: &str) -> Seen {
     until(async || {
         let seen = Seen::of(members).await;
-        assert!(seen.has_unique_names(), "{place}: {seen:?}");
+        assert!(seen.has_unique_names(), "{context}: {seen:?}");
         let lost = seen.lost();
         let kept = seen.live.iter().filter(|(id, _)| !lost.contains(*id)).map(|(id, name)| (name.clone(), *id));
         let kept = BTreeMap::from_iter(kept);

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::address::PeerAddress;
 use crate::dht::keyspace_map::{KeyspaceMap, PeerStatus};
 use crate::dht::lookup::{ClosestPeers, DhtLookup, LookupAction};
-use crate::dht::message::{DhtResponse, GET_PROVIDERS, DhtMessage, PeerEntry};
+use crate::dht::message::{DhtMessage, DhtResponse, GET_PROVIDERS, PeerEntry};
 use crate::dht::space::{DhtContact, KeyspacePoint, by_distance, point_of};
 use crate::dht::table::RoutingTable;
 use crate::providers::Provider;
@@ -53,17 +53,17 @@ impl Dht {
             match lookup.next(&self.table) {
                 LookupAction::Ask(peer) => {
                     let number = self.servers[..self.live].iter().position(|server| server.point == peer.point);
-                    let (milliseconds, answer) = match number.filter(|_| peer.addresses.contains(&address(1))) {
+                    let (milliseconds, response) = match number.filter(|_| peer.addresses.contains(&address(1))) {
                         Some(1) if self.lie.is_some() => (1, self.lie.as_deref()),
                         Some(_) => (100, Some(truth.as_slice())),
                         None => (10_000, None),
                     };
-                    open.push(sleep(Duration::from_millis(milliseconds)).map(move |()| (peer.point, answer)));
+                    open.push(sleep(Duration::from_millis(milliseconds)).map(move |()| (peer.point, response)));
                 }
                 LookupAction::Wait(until) => {
                     if let Ok(result) = timeout_at(until, open.next()).await {
-                        let (from, answer) = result.expect("a look-up waits only for open requests");
-                        lookup.take(from, answer);
+                        let (from, response) = result.expect("a look-up waits only for open requests");
+                        lookup.take(from, response);
                     }
                 }
                 LookupAction::End => return lookup.finish(&mut self.table),
@@ -91,7 +91,7 @@ async fn silent_peers_cost_one_look_up_a_second_and_a_failed_link_leaves_no_trac
 #[tokio::test(start_paused = true)]
 async fn invented_peers_delay_one_look_up_and_false_addresses_hide_nobody() {
     let mut dht = Dht::new(8, 8);
-    dht.table.note_answer(contact(1));
+    dht.table.note_response(contact(1));
     dht.lie = Some((2..8).map(|number| DhtContact { addresses: vec![address(2)], ..contact(number) }).collect());
     assert_eq!(dht.timed().await, (8, 0));
     dht.lie = Some((100..112).map(contact).collect());
@@ -104,15 +104,15 @@ async fn invented_peers_delay_one_look_up_and_false_addresses_hide_nobody() {
 #[tokio::test(start_paused = true)]
 async fn a_few_look_ups_give_every_key_its_closest_live_peers() {
     for (size, live, lookups_max) in [(4, 3, 1), (20, 17, 4), (200, 160, 40)] {
-        let (mut dht, mut atlas, mut lookups) = (Dht::new(size, live), KeyspaceMap::default(), 0);
+        let (mut dht, mut keyspace, mut lookups) = (Dht::new(size, live), KeyspaceMap::default(), 0);
         let mut keys: Vec<KeyspacePoint> = (0..500_u32).map(|number| point_of(&number.to_be_bytes())).collect();
         keys.sort_unstable();
         for key in keys {
-            while let Some(gap) = atlas.holders(key).err() {
-                atlas.take(dht.look_up(point_of(&gap.key())).await.unwrap());
+            while let Some(gap) = keyspace.holders(key).err() {
+                keyspace.take(dht.look_up(point_of(&gap.key())).await.unwrap());
                 lookups += 1;
             }
-            let holders = atlas.holders(key).unwrap().into_iter().filter(|(_, standing)| *standing == PeerStatus::Live);
+            let holders = keyspace.holders(key).unwrap().into_iter().filter(|(_, status)| *status == PeerStatus::Live);
             let expected = closest(&dht.servers[..live], key);
             assert!(holders.map(|(holder, _)| holder.id).eq(expected.iter().map(|peer| peer.id)), "{key} of {size}");
         }
@@ -128,7 +128,7 @@ impl LargeDht {
         !point.is_multiple_of(3)
     }
 
-    fn answer(&self, server: KeyspacePoint, target: KeyspacePoint) -> Vec<DhtContact> {
+    fn respond(&self, server: KeyspacePoint, target: KeyspacePoint) -> Vec<DhtContact> {
         let mut known = Vec::new();
         for bit in 40..64 {
             let prefix = (server >> bit) ^ 1;
@@ -150,8 +150,8 @@ impl LargeDht {
                 }
                 LookupAction::Wait(until) => match timeout_at(until, open.next()).await {
                     Ok(Some(peer)) if Self::is_live(peer.point) => {
-                        lookup.take(peer.point, Some(&self.answer(peer.point, target)));
-                        table.note_answer(peer);
+                        lookup.take(peer.point, Some(&self.respond(peer.point, target)));
+                        table.note_response(peer);
                     }
                     Ok(peer) => lookup.take(peer.unwrap().point, None),
                     Err(_) => {}
@@ -167,14 +167,14 @@ async fn among_10_000_servers_keys_reach_their_closest_live_ones_and_hardly_an_h
     let (mut dht, mut table) = (LargeDht((1..=10_000).map(contact).collect()), RoutingTable::new(contact(0).id));
     dht.0.sort_unstable_by_key(|server| server.point);
     let live: Vec<_> = dht.0.iter().map(|server| server.point).filter(|point| LargeDht::is_live(*point)).collect();
-    table.note_answer(dht.0.iter().find(|server| server.point == live[0]).unwrap().clone());
-    let (mut atlas, mut found, mut lookups, begun) = (KeyspaceMap::default(), Vec::new(), 0, Instant::now());
+    table.note_response(dht.0.iter().find(|server| server.point == live[0]).unwrap().clone());
+    let (mut keyspace, mut found, mut lookups, begun) = (KeyspaceMap::default(), Vec::new(), 0, Instant::now());
     for key in (0..10_u32).map(|number| point_of(&number.to_be_bytes())) {
-        while let Some(gap) = atlas.holders(key).err() {
-            atlas.take(dht.look_up(point_of(&gap.key()), &mut table, atlas.hints(gap)).await);
+        while let Some(gap) = keyspace.holders(key).err() {
+            keyspace.take(dht.look_up(point_of(&gap.key()), &mut table, keyspace.hints(gap)).await);
             lookups += 1;
         }
-        let holders: Vec<_> = atlas.holders(key).unwrap().iter().map(|(holder, _)| holder.point).collect();
+        let holders: Vec<_> = keyspace.holders(key).unwrap().iter().map(|(holder, _)| holder.point).collect();
         found.push(by_distance(&live, key).take(20).filter(|point| holders.contains(point)).count());
     }
     let blamed = dht.0.iter().filter(|server| table.misleading.contains(server.id)).count();
@@ -183,14 +183,14 @@ async fn among_10_000_servers_keys_reach_their_closest_live_ones_and_hardly_an_h
 }
 
 #[tokio::test]
-async fn the_head_of_a_long_answer_is_used_and_a_broken_answer_is_not() {
+async fn the_head_of_a_long_response_is_used_and_a_broken_response_is_not() {
     let named = PeerEntry::new(contact(1).id, &[address(1)]);
     let (closer, providers) = (vec![named.clone(); 20], vec![named; 10_000]);
     let long = DhtMessage { closer, providers, ..DhtMessage::new(GET_PROVIDERS, b"key") }.framed();
     assert!(256 << 10 < long.len());
-    let answer = DhtResponse::read(&mut long.as_slice()).await.unwrap();
-    assert_eq!((answer.closer.len(), answer.providers.len()), (20, 21));
-    assert_eq!(answer.providers[0], Provider::Peer(contact(1).id, vec![address(1)]));
+    let response = DhtResponse::read(&mut long.as_slice()).await.unwrap();
+    assert_eq!((response.closer.len(), response.providers.len()), (20, 21));
+    assert_eq!(response.providers[0], Provider::Peer(contact(1).id, vec![address(1)]));
     for mut broken in [&long[..1_000], &[0xff; 16], &[2, 0xff, 0xff], &[]] {
         assert!(DhtResponse::read(&mut broken).await.is_none());
     }
@@ -204,8 +204,8 @@ async fn providers_with_public_addresses_come_first_in_a_response() {
     let providers = useless.into_iter().chain([tcp, https]).map(named).collect();
     let bytes = DhtMessage { providers, ..DhtMessage::new(GET_PROVIDERS, b"key") }.framed();
     let peer = Provider::Peer(contact(1).id, vec![tcp.parse().unwrap()]);
-    let answer = DhtResponse::read(&mut bytes.as_slice()).await.unwrap();
-    assert_eq!(answer.providers[..2], [peer, Provider::Http("https://a.example".parse().unwrap())]);
+    let response = DhtResponse::read(&mut bytes.as_slice()).await.unwrap();
+    assert_eq!(response.providers[..2], [peer, Provider::Http("https://a.example".parse().unwrap())]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -216,9 +216,9 @@ async fn a_lookup_is_doubtful_if_most_of_the_closest_peers_are_unheard() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_recent_atlas_of_a_large_dht_is_reused() {
-    let atlas = KeyspaceMap::default();
-    assert!(atlas.is_reusable(41) && !atlas.is_reusable(40));
+async fn only_a_recent_keyspace_of_a_large_dht_is_reused() {
+    let keyspace = KeyspaceMap::default();
+    assert!(keyspace.is_reusable(41) && !keyspace.is_reusable(40));
     tokio::time::advance(Duration::from_secs(600)).await;
-    assert!(!atlas.is_reusable(41));
+    assert!(!keyspace.is_reusable(41));
 }

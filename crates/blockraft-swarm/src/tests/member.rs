@@ -22,7 +22,7 @@ pub(super) struct Member {
     pub(super) node: Node,
     pub(super) swarm: Arc<dyn Swarm>,
     pub(super) config: SwarmConfig,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Member {
@@ -36,11 +36,11 @@ impl Member {
     }
 
     pub(super) async fn of(node: Node, change: impl FnOnce(&mut SwarmConfig)) -> Self {
-        let folder = TempDir::new().unwrap();
-        let mut config = SwarmConfig::new(folder.path().join("swarm"));
+        let dir = TempDir::new().unwrap();
+        let mut config = SwarmConfig::new(dir.path().join("swarm"));
         (config.fetch, config.listen, config.allow) = (true, vec!["127.0.0.1:0".into()], vec!["127.0.0.0/8".into()]);
         change(&mut config);
-        Self { swarm: Libp2p.open(node.clone(), config.clone()).await.unwrap(), node, config, _folder: folder }
+        Self { swarm: Libp2p.open(node.clone(), config.clone()).await.unwrap(), node, config, _directory: dir }
     }
 
     pub(super) async fn reopen(&mut self) {
@@ -75,18 +75,18 @@ impl Member {
         self.node.has(*cid.multihash().unwrap(), Consistency::Linearizable).await.unwrap().value
     }
 
-    pub(super) async fn order(&self, root: &Cid, origins: &[String]) -> PinId {
+    pub(super) async fn request_pin(&self, root: &Cid, origins: &[String]) -> PinId {
         let request = FetchRequest::default().with_origins(&self.node, origins).unwrap();
-        self.node.pin_set().order_fetch(root, &PinOptions::default(), request).await.unwrap()
+        self.node.pin_set().request_fetch(root, &PinOptions::default(), request).await.unwrap()
     }
 
     pub(super) async fn fetch(&self, root: &Cid, origins: &[String]) -> Result<(), FetchError> {
-        in_time(self.node.pin_set().until_fetched(self.order(root, origins).await)).await
+        in_time(self.node.pin_set().until_fetched(self.request_pin(root, origins).await)).await
     }
 
     /// Orders a fetch, and waits until its report has `words`.
     pub(super) async fn stuck(&self, root: &Cid, origins: &[String], words: &str) {
-        let pin = self.order(root, origins).await;
+        let pin = self.request_pin(root, origins).await;
         until(async || {
             let state = self
                 .node

@@ -14,11 +14,13 @@ use libp2p::{Multiaddr, PeerId};
 use prost::Message as _;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, BitswapInbox};
+use crate::bitswap::inbox::{BLOCKS_BUDGET_BYTES, BitswapInbox};
 use crate::bitswap::ledger::{Ledger, WANTS_MAX};
-use crate::bitswap::message::{BLOCK_BYTES_MAX, WantlistEntry, ITEMS_MAX, MESSAGE_BYTES_MAX, BitswapMessage, BlockPayload, Wantlist};
+use crate::bitswap::message::{
+    BLOCK_BYTES_MAX, BitswapMessage, BlockPayload, ITEMS_MAX, MESSAGE_BYTES_MAX, Wantlist, WantlistEntry,
+};
 use crate::bitswap::peer::BitswapPeer;
-use crate::bitswap::wants::{WantReply, WantType, OutgoingWants};
+use crate::bitswap::wants::{OutgoingWants, WantReply, WantType};
 use crate::counters::SwarmCounters;
 use crate::tests::member::unknown;
 
@@ -27,25 +29,28 @@ fn block_message(cid: &Cid, bytes: impl Into<Bytes>) -> BitswapMessage {
 }
 
 #[tokio::test]
-async fn only_wanted_bytes_are_taken_and_their_room_returns() {
-    let (counters, peer) = (Arc::<SwarmCounters>::default(), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
+async fn only_wanted_bytes_are_taken_and_their_budget_returns() {
+    let (counters, peer) =
+        (Arc::<SwarmCounters>::default(), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
     let (inbox, block) = (BitswapInbox::new(Arc::clone(&counters)), Block::hash(HashCode::Blake3, vec![1; 1 << 20]));
     let cid = block.cid(Codec::RAW);
     let (_ticket, mut reply) = peer.wants.add(&cid, WantType::Block);
     inbox.read(&peer, Cursor::new(block_message(&cid, vec![2; 1 << 20]).frame())).await;
     assert!(reply.try_recv().is_err());
-    assert_eq!((counters.status().dropped_blocks, inbox.blocks_room.available_permits()), (1, BLOCKS_ROOM_BYTES));
+    assert_eq!((counters.status().dropped_blocks, inbox.blocks_budget.available_permits()), (1, BLOCKS_BUDGET_BYTES));
     inbox.read(&peer, Cursor::new(block_message(&cid, block.bytes().clone()).frame())).await;
     let Ok(WantReply::Block(received)) = reply.try_recv() else { panic!("no block") };
-    assert!(received.block == block && inbox.blocks_room.available_permits() < BLOCKS_ROOM_BYTES - (1 << 20));
+    assert!(received.block == block && inbox.blocks_budget.available_permits() < BLOCKS_BUDGET_BYTES - (1 << 20));
     drop(received);
-    assert_eq!(inbox.blocks_room.available_permits(), BLOCKS_ROOM_BYTES);
+    assert_eq!(inbox.blocks_budget.available_permits(), BLOCKS_BUDGET_BYTES);
 }
 
 #[tokio::test]
 async fn a_long_or_malformed_message_ends_its_stream() {
-    let (counters, peer) = (Arc::<SwarmCounters>::default(), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
-    let (inbox, cid) = (BitswapInbox::new(Arc::clone(&counters)), Block::hash(HashCode::Sha2_512, "x").cid(Codec(u64::MAX)));
+    let (counters, peer) =
+        (Arc::<SwarmCounters>::default(), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
+    let (inbox, cid) =
+        (BitswapInbox::new(Arc::clone(&counters)), Block::hash(HashCode::Sha2_512, "x").cid(Codec(u64::MAX)));
     inbox.read(&peer, Cursor::new(block_message(&cid, vec![0; BLOCK_BYTES_MAX]).frame())).await;
     assert_eq!(counters.status().bad_messages, 0, "the longest block fits");
     let faults = [block_message(&cid, vec![0; MESSAGE_BYTES_MAX]).frame(), vec![0xff; 12], vec![2, 0x1a, 0x7f]];
@@ -71,7 +76,7 @@ fn slow(message: Vec<u8>) -> impl AsyncRead + Unpin {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stranger_has_few_short_messages_in_memory_and_takes_no_room_of_others() {
+async fn an_unknown_peer_has_few_short_messages_in_memory_and_takes_no_budget_of_others() {
     let inbox = BitswapInbox::new(Arc::default());
     let [one, other] = [(); 2].map(|()| BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
     let is_kept =
@@ -81,16 +86,17 @@ async fn a_stranger_has_few_short_messages_in_memory_and_takes_no_room_of_others
 }
 
 #[tokio::test(start_paused = true)]
-async fn few_short_blocks_of_a_peer_are_read_while_there_is_no_room_and_none_is_lost() {
-    let (inbox, peer) = (BitswapInbox::new(Arc::default()), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
+async fn few_short_blocks_of_a_peer_are_read_while_there_is_no_budget_and_none_is_lost() {
+    let (inbox, peer) =
+        (BitswapInbox::new(Arc::default()), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
     let blocks: Vec<_> = (0..8).map(|byte| Block::hash(HashCode::Blake3, vec![byte; 60 << 10])).collect();
     let _tickets: Vec<_> = blocks.iter().map(|block| peer.wants.add(&block.cid(Codec::RAW), WantType::Block)).collect();
     let stream = |block: &Block| Cursor::new(block_message(&block.cid(Codec::RAW), block.bytes().clone()).frame());
-    let all_room = inbox.blocks_room.acquire_many(BLOCKS_ROOM_BYTES as u32).await.unwrap();
+    let all_budget = inbox.blocks_budget.acquire_many(BLOCKS_BUDGET_BYTES as u32).await.unwrap();
     let freeing = async {
         sleep(Duration::from_secs(60)).await;
-        let read = peer.pulse.arriving.load(Ordering::Relaxed);
-        drop(all_room);
+        let read = peer.liveness.arriving.load(Ordering::Relaxed);
+        drop(all_budget);
         read
     };
     assert_eq!(join(join_all(blocks.iter().map(|block| inbox.read(&peer, stream(block)))), freeing).await.1, 4);
@@ -116,8 +122,11 @@ fn a_block_is_sent_under_the_prefix_that_was_asked_for() {
 
 #[test]
 fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
-    let entry =
-        |number: u32| WantlistEntry { cid: unknown(number).to_bytes().into(), priority: number as i32, ..WantlistEntry::default() };
+    let entry = |number: u32| WantlistEntry {
+        cid: unknown(number).to_bytes().into(),
+        priority: number as i32,
+        ..WantlistEntry::default()
+    };
     let (ledger, list) = (Ledger::default(), |entries, is_full| Wantlist { entries, is_full });
     ledger.update(list((0..3_000).map(entry).collect(), false));
     let first = ledger.take().unwrap();
@@ -130,19 +139,23 @@ fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_answer_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
+async fn the_last_response_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
     let (ledger, begun) = (Ledger::default(), Instant::now());
-    let answers = |numbers: core::ops::Range<u32>, cancels| {
-        let entry = |number| WantlistEntry { cid: unknown(number).to_bytes().into(), cancels, ..WantlistEntry::default() };
+    let make_responses = |numbers: core::ops::Range<u32>, cancels| {
+        let entry =
+            |number| WantlistEntry { cid: unknown(number).to_bytes().into(), cancels, ..WantlistEntry::default() };
         ledger.update(Wantlist { entries: numbers.map(entry).collect(), is_full: false });
         let finished = core::iter::from_fn(|| ledger.take()).filter(|cid| ledger.finish(cid).is_some());
         finished.inspect(|cid| ledger.note_sent(cid.clone())).count()
     };
-    assert_eq!([answers(0..32, false), answers(0..32, true)], [32, 0], "no block was confirmed before");
-    assert_eq!([answers(100..116, false), answers(100..116, true)], [16, 0], "too few for a burst");
-    assert_eq!([answers(200..232, false), answers(999..1_000, true), answers(200..231, true)], [31, 0, 1]);
+    assert_eq!([make_responses(0..32, false), make_responses(0..32, true)], [32, 0], "no block was confirmed before");
+    assert_eq!([make_responses(100..116, false), make_responses(100..116, true)], [16, 0], "too few for a burst");
+    assert_eq!(
+        [make_responses(200..232, false), make_responses(999..1_000, true), make_responses(200..231, true)],
+        [31, 0, 1]
+    );
 
-    assert_eq!(answers(300..332, false), 31);
+    assert_eq!(make_responses(300..332, false), 31);
     let last = loop {
         match ledger.take() {
             Some(cid) => break cid,
@@ -151,7 +164,7 @@ async fn the_last_answer_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
     };
     assert_eq!(begun.elapsed(), Duration::from_secs(1));
     ledger.note_sent(last);
-    assert_eq!(answers(400..432, false), 32, "a peer that has stopped confirming waits only once");
+    assert_eq!(make_responses(400..432, false), 32, "a peer that has stopped confirming waits only once");
 }
 
 #[test]
@@ -183,7 +196,11 @@ fn a_later_want_has_a_lower_priority_than_all_earlier_ones() {
 
 #[tokio::test(start_paused = true)]
 async fn the_want_of_an_absent_block_is_looked_at_again_for_a_while_and_gives_way_to_new_wants() {
-    let entry = |number| WantlistEntry { cid: unknown(number).to_bytes().into(), wants_absence: true, ..WantlistEntry::default() };
+    let entry = |number| WantlistEntry {
+        cid: unknown(number).to_bytes().into(),
+        wants_absence: true,
+        ..WantlistEntry::default()
+    };
     let (ledger, begun, mut looks) = (Ledger::default(), Instant::now(), Vec::new());
     let miss = |looks: &mut Vec<_>| {
         while let Some(cid) = ledger.take() {

@@ -13,9 +13,9 @@ use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use prost::Message as _;
 
-use crate::address::{PeerAddress, AddressParts, ipns_name, is_supported, parse_id};
+use crate::address::{AddressParts, PeerAddress, ipns_name, is_supported, parse_id};
 use crate::bitswap::ledger::Ledger;
-use crate::bitswap::message::{WantlistEntry, BitswapMessage, BlockPayload, BlockPresence, Wantlist};
+use crate::bitswap::message::{BitswapMessage, BlockPayload, BlockPresence, Wantlist, WantlistEntry};
 use crate::dht::message::{self as dht, DhtResponse, PeerEntry};
 use crate::dht::space::REPLICAS;
 use crate::names::key_format::decode;
@@ -40,12 +40,14 @@ fn peer() -> PeerId {
 fn mutated_bitswap_messages_are_read_as_prost_reads_them() {
     let block = Block::hash(HashCode::Sha2_256, "hello");
     let (cid, name) = (block.cid(Codec::RAW), Bytes::from(block.cid(Codec::RAW).to_bytes()));
-    let want = WantlistEntry { cid: name.clone(), priority: -1, cancels: false, wants_presence: true, wants_absence: true };
+    let want =
+        WantlistEntry { cid: name.clone(), priority: -1, cancels: false, wants_presence: true, wants_absence: true };
     let wantlist = Wantlist { entries: vec![want.clone(), WantlistEntry { cancels: true, ..want }], is_full: true };
     let blocks = Vec::from_iter(BlockPayload::of(&cid, block.bytes().clone()));
     let samples = [
         BitswapMessage { wantlist: Some(wantlist), ..BitswapMessage::default() }.encode_to_vec(),
-        BitswapMessage { wantlist: None, blocks, presences: vec![BlockPresence { cid: name, is_absent: true }] }.encode_to_vec(),
+        BitswapMessage { wantlist: None, blocks, presences: vec![BlockPresence { cid: name, is_absent: true }] }
+            .encode_to_vec(),
         // Unknown fields of every wire type.
         b"\x28\x05\x12\x01a\x31\0\0\0\0\0\0\0\0\x3d\0\0\0\0\x43\x08\x01\x44".to_vec(),
     ];
@@ -65,7 +67,8 @@ fn mutated_bitswap_messages_are_read_as_prost_reads_them() {
 
 #[test]
 fn mutated_dht_responses_name_few_peers_and_only_supported_addresses() {
-    let named = |texts: &[&str]| PeerEntry::new(peer(), &Vec::from_iter(texts.iter().map(|text| text.parse().unwrap())));
+    let named =
+        |texts: &[&str]| PeerEntry::new(peer(), &Vec::from_iter(texts.iter().map(|text| text.parse().unwrap())));
     let mut closer = dht::DhtMessage::new(dht::GET_VALUE, b"key");
     closer.record = Some(dht::DhtRecord { key: b"key".to_vec(), value: b"value".to_vec() });
     closer.closer = vec![named(&["/ip4/192.0.2.1/tcp/4001", "/ip6/2001:db8::1/udp/1/quic-v1", "/dnsaddr/a.test"])];
@@ -197,7 +200,8 @@ fn mutated_swarm_settings_give_usable_addresses_or_name_the_setting() {
             list.extend(lines.next());
         }
         *dht = lines.next().unwrap_or_default();
-        let Ok(plan) = SwarmPlan::of(&config).inspect_err(|error| assert!(error.starts_with("swarm_"), "{error}")) else {
+        let Ok(plan) = SwarmPlan::of(&config).inspect_err(|error| assert!(error.starts_with("swarm_"), "{error}"))
+        else {
             return false;
         };
         assert!(plan.listen.iter().chain(&plan.addresses).all(is_supported));
@@ -210,7 +214,8 @@ fn mutated_swarm_settings_give_usable_addresses_or_name_the_setting() {
 fn mutated_announcement_positions_only_grow_older() {
     let (file, now) = (tempfile::NamedTempFile::new().unwrap(), Duration::from_secs(100));
     let stage = RoundStage::Root(*Block::hash(HashCode::Sha2_256, "a").multihash());
-    let sample = RoundPosition { terms: "t".to_owned(), clock: Duration::from_secs(7), stage, ..RoundPosition::default() };
+    let sample =
+        RoundPosition { terms: "t".to_owned(), clock: Duration::from_secs(7), stage, ..RoundPosition::default() };
     check_parser(&[serde_json::to_vec(&sample).unwrap()], |bytes| {
         file.as_file().write_all_at(bytes, 0).and_then(|()| file.as_file().set_len(bytes.len() as u64)).unwrap();
         let Some(mut position) = RoundPosition::read(file.path(), "t", now) else { return false };

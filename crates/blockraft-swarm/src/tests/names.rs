@@ -20,7 +20,7 @@ use tokio::sync::Barrier;
 use tokio::time::sleep;
 
 use crate::address::{ipns_name, parse_id};
-use crate::names::binding::{NameBinding, IndexedBinding};
+use crate::names::binding::{IndexedBinding, NameBinding};
 use crate::names::record::{IpnsRecord, SignedRecord, dht_key};
 use crate::names::resolver::chosen_link;
 use crate::names::routing::best_of;
@@ -38,7 +38,7 @@ async fn set(node: &Node, cid: Cid) -> String {
 }
 
 /// Stores a record under the name of `key`, signed by `signer`.
-async fn plant(dht: &DhtServer, key: &Keypair, signer: &Keypair, sequence: u64, value: &str) {
+async fn store_record(dht: &DhtServer, key: &Keypair, signer: &Keypair, sequence: u64, value: &str) {
     let (end, ttl) = (SystemTime::now() + Duration::from_secs(3_600), Duration::from_secs(3_600));
     let signed = IpnsRecord { sequence, end, value: value.to_owned(), ttl }.sign(signer).unwrap();
     let record = kad::Record::new(dht_key(key.public().to_peer_id()), signed);
@@ -71,7 +71,7 @@ async fn a_name_follows_its_reference_after_the_death_of_the_member_that_publish
 #[tokio::test(flavor = "multi_thread")]
 async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
     let (dht, key) = (DhtServer::start().await, Keypair::generate_ed25519());
-    plant(&dht, &key, &key, ABOVE_CLOCK, "/ipfs/bafkqaaa").await;
+    store_record(&dht, &key, &key, ABOVE_CLOCK, "/ipfs/bafkqaaa").await;
     let member = Member::new(|config| dht.join(config)).await;
     member.swarm.add_key("site", Some(key.to_protobuf_encoding().unwrap())).await.unwrap();
     let path = set(&member.node, unknown(1)).await;
@@ -84,7 +84,7 @@ async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
 async fn publishing_waits_for_the_better_record_also_if_another_member_raises_the_sequence() {
     let (barrier, key) = (Arc::new(Barrier::new(2)), Keypair::generate_ed25519());
     let (dht, id) = (DhtServer::pausing(Some(Arc::clone(&barrier))).await, key.public().to_peer_id());
-    plant(&dht, &key, &key, ABOVE_CLOCK, "/ipfs/bafkqaaa").await;
+    store_record(&dht, &key, &key, ABOVE_CLOCK, "/ipfs/bafkqaaa").await;
     let (member, reader) = join(Member::new(|config| dht.join(config)), Member::new(|config| dht.join(config))).await;
     member.swarm.add_key("site", Some(key.to_protobuf_encoding().unwrap())).await.unwrap();
     let path = set(&member.node, unknown(1)).await;
@@ -108,44 +108,44 @@ async fn publishing(dht: &DhtServer) -> (Member, String) {
     (member, name)
 }
 
-fn troubles_with(member: &Member, words: &str) -> Vec<String> {
-    member.swarm.status().troubles.into_iter().filter(|trouble| trouble.contains(words)).collect()
+fn problems_with(member: &Member, words: &str) -> Vec<String> {
+    member.swarm.status().problems.into_iter().filter(|problem| problem.contains(words)).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_published_name_without_its_key_is_a_trouble_until_unpublished_but_another_members_own_name_is_none() {
+async fn a_published_name_without_its_key_is_a_problem_until_unpublished_but_another_members_own_name_is_none() {
     let dht = DhtServer::start().await;
     let (first, name) = publishing(&dht).await;
     let own = first.swarm.publish("self", "www", Publishing::default()).await.unwrap().id;
     let restored = Member::of(first.node.clone(), |config| dht.join(config)).await;
-    until(async || troubles_with(&restored, &name).concat().contains("`blockraft key import`")).await;
+    until(async || problems_with(&restored, &name).concat().contains("`blockraft key import`")).await;
     restored.swarm.unpublish(&name).await.unwrap();
-    until(async || troubles_with(&restored, &name).is_empty()).await;
-    assert_eq!(troubles_with(&restored, &own), [""; 0]);
+    until(async || problems_with(&restored, &name).is_empty()).await;
+    assert_eq!(problems_with(&restored, &own), [""; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_that_others_may_read_is_named_with_its_cure_by_a_copy_and_by_a_trouble() {
+async fn a_key_that_others_may_read_is_named_with_its_advice_by_a_copy_and_by_a_problem() {
     let dht = DhtServer::start().await;
     let (mut member, _) = publishing(&dht).await;
     let (key, file) = (member.swarm.export_key("site").await.unwrap(), member.config.folder.join("keys/site"));
     fs::set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
-    let cure = format!("`chmod 600 {}`", file.display());
+    let advice = format!("`chmod 600 {}`", file.display());
     let refusal = member.swarm.add_key("site", Some(key)).await.unwrap_err().to_string();
-    assert!(refusal.contains(&cure), "{refusal}");
+    assert!(refusal.contains(&advice), "{refusal}");
     member.reopen().await;
-    until(async || !troubles_with(&member, &cure).is_empty()).await;
+    until(async || !problems_with(&member, &advice).is_empty()).await;
     fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
-    until(async || troubles_with(&member, "lacks the key").is_empty()).await;
+    until(async || problems_with(&member, "lacks the key").is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn domains_and_names_chain_and_forged_or_circular_records_resolve_to_nothing() {
     let (dht, [key, forged, circle]) = (DhtServer::start().await, [(); 3].map(|()| Keypair::generate_ed25519()));
     let name = |key: &Keypair| ipns_name(key.public().to_peer_id());
-    plant(&dht, &key, &key, 1, "/ipfs/bafkqaaa/a/").await;
-    plant(&dht, &forged, &key, 1, "/ipfs/bafkqaaa").await;
-    plant(&dht, &circle, &circle, 1, &format!("/ipns/{}", name(&circle))).await;
+    store_record(&dht, &key, &key, 1, "/ipfs/bafkqaaa/a/").await;
+    store_record(&dht, &forged, &key, 1, "/ipfs/bafkqaaa").await;
+    store_record(&dht, &circle, &circle, 1, &format!("/ipns/{}", name(&circle))).await;
     let server =
         dns_server("_dnslink.site.example.", vec!["v=spf1".to_owned(), format!("dnslink=/ipns/{}/b", name(&key))])
             .await;
@@ -223,7 +223,8 @@ async fn a_name_travels_through_a_router_beside_a_silent_and_a_lying_one() {
     let kept = Mutex::new(SignedRecord::validate(id, &old(ABOVE_CLOCK).sign(&key).unwrap()).unwrap());
     let honest = WebServer::start(move |request| {
         let mut kept = kept.lock();
-        *kept = SignedRecord::best(SignedRecord::validate(id, &request.body).into_iter().chain([kept.clone()])).unwrap();
+        *kept =
+            SignedRecord::best(SignedRecord::validate(id, &request.body).into_iter().chain([kept.clone()])).unwrap();
         Reply::ok(media, &kept.bytes)
     });
     let lying = WebServer::always(Reply::ok(media, old(u64::MAX).sign(&Keypair::generate_ed25519()).unwrap()));

@@ -72,7 +72,7 @@ impl Fixture {
         };
         let alone = async {
             self.singles.fetch_add(1, Ordering::Relaxed);
-            Ok::<_, ()>(ReceivedBlock { block: block.clone(), room: None })
+            Ok::<_, ()>(ReceivedBlock { block: block.clone(), permit: None })
         };
         assert_eq!(self.ahead.get(cid, begin, alone).await.unwrap().block, *block);
     }
@@ -89,9 +89,9 @@ impl Fixture {
 #[tokio::test(start_paused = true)]
 async fn one_file_brings_all_below_the_root_but_begins_only_for_a_child() {
     let blocks = tree([flat(100, 1), tree([flat(40, 64 << 10)])]);
-    let scene = Fixture::new(car(&blocks));
-    assert_eq!(scene.requests(&blocks[..1]).await, (0, 1));
-    assert_eq!(scene.requests(&blocks[1..]).await, (1, 1));
+    let fixture = Fixture::new(car(&blocks));
+    assert_eq!(fixture.requests(&blocks[..1]).await, (0, 1));
+    assert_eq!(fixture.requests(&blocks[1..]).await, (1, 1));
 }
 
 #[tokio::test(start_paused = true)]
@@ -100,10 +100,10 @@ async fn blocks_behind_silence_or_wrong_bytes_come_alone() {
     let mut wrong = blocks.clone();
     wrong[5].1 = leaf("wrong").1;
     for file in [&blocks[..5], &wrong] {
-        let (scene, begun) = (Fixture::new(car(file)), Instant::now());
-        scene.get(&blocks[0]).await;
-        join_all(blocks[1..].iter().map(|block| scene.get(block))).await;
-        assert_eq!(scene.requests(&[]).await, (1, 7));
+        let (fixture, begun) = (Fixture::new(car(file)), Instant::now());
+        fixture.get(&blocks[0]).await;
+        join_all(blocks[1..].iter().map(|block| fixture.get(block))).await;
+        assert_eq!(fixture.requests(&[]).await, (1, 7));
         assert!(begun.elapsed() < Duration::from_secs(3));
     }
 }
@@ -112,9 +112,9 @@ async fn blocks_behind_silence_or_wrong_bytes_come_alone() {
 async fn a_file_of_unwanted_foreign_or_repeated_blocks_is_not_read_to_its_end() {
     let blocks = flat(60, 64 << 10);
     for file in [blocks.clone(), vec![leaf(vec![99; 64 << 10]); 60], vec![blocks[1].clone(); 60]] {
-        let (scene, begun) = (Fixture::new(car(&file)), Instant::now());
-        assert_eq!(scene.requests(&[blocks[0].clone(), blocks[60].clone()]).await, (1, 2));
-        assert!(scene.bytes.load(Ordering::Relaxed) < 40 << 16);
+        let (fixture, begun) = (Fixture::new(car(&file)), Instant::now());
+        assert_eq!(fixture.requests(&[blocks[0].clone(), blocks[60].clone()]).await, (1, 2));
+        assert!(fixture.bytes.load(Ordering::Relaxed) < 40 << 16);
         assert!(begun.elapsed() < Duration::from_secs(1));
     }
 }

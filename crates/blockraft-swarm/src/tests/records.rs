@@ -39,14 +39,14 @@ fn keys_and_records_of_kubo_are_read_and_signed_alike() {
 
 #[test]
 fn a_key_has_the_same_name_in_every_format() {
-    for (place, pem) in [
+    for (index, pem) in [
         (0, include_str!("kubo/ed25519.pem")),
         (1, include_str!("kubo/rsa.pem")),
         (1, include_str!("kubo/rsa-pkcs1.pem")),
         (2, include_str!("kubo/secp256k1.pem")),
         (3, include_str!("kubo/ecdsa.pem")),
     ] {
-        let ((key, name, _), of_windows) = (OF_KUBO[place], format!("\u{feff}{}", pem.replace('\n', "\r\n")));
+        let ((key, name, _), of_windows) = (OF_KUBO[index], format!("\u{feff}{}", pem.replace('\n', "\r\n")));
         assert_eq!(decode(key).unwrap().1, key);
         for bytes in [key, pem.as_bytes(), of_windows.as_bytes()] {
             assert_eq!(ipns_name_of(bytes).unwrap(), name.trim());
@@ -61,18 +61,18 @@ fn a_key_has_the_same_name_in_every_format() {
 
 #[test]
 fn no_ended_foreign_or_changed_record_is_taken() {
-    for (place, (_, name, bytes)) in OF_KUBO.into_iter().enumerate() {
+    for (index, (_, name, bytes)) in OF_KUBO.into_iter().enumerate() {
         let id = parse_id(name.trim()).unwrap();
         let record = IpnsRecord::validate(id, bytes, NOW).unwrap();
         assert_eq!(IpnsRecord::validate(id, bytes, record.end), None);
-        assert_eq!(IpnsRecord::validate(id, OF_KUBO[place ^ 1].2, NOW), None);
+        assert_eq!(IpnsRecord::validate(id, OF_KUBO[index ^ 1].2, NOW), None);
         assert_eq!(IpnsRecord::validate(id, &[bytes, &[0x78, 0].repeat(6_000)].concat(), NOW), None, "too long");
         // The value stands in a field of version 1, and in the signed data.
         let values = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(b"bafkqaaa")).collect::<Vec<_>>();
         assert_eq!(values.len(), 2);
-        for places in [&values[..1], &values[1..], &values[..]] {
+        for sources in [&values[..1], &values[1..], &values[..]] {
             let mut changed = bytes.to_vec();
-            places.iter().for_each(|at| changed[*at] ^= 1);
+            sources.iter().for_each(|at| changed[*at] ^= 1);
             assert_eq!(IpnsRecord::validate(id, &changed, NOW), None);
         }
     }

@@ -21,7 +21,8 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
     let dht = DhtServer::start().await;
     let mut origin = Member::new(|config| {
         dht.join(config);
-        (config.share, config.announce, config.addresses) = (SharingPolicy::Marked, true, vec!["127.0.0.1:1".to_owned()]);
+        (config.share, config.announce, config.addresses) =
+            (SharingPolicy::Marked, true, vec!["127.0.0.1:1".to_owned()]);
     })
     .await;
     let file = origin.config.folder.join(FILE);
@@ -90,9 +91,9 @@ async fn a_restart_amid_a_batch_sends_only_the_keys_without_a_receipt() {
 
 #[test]
 fn receipts_are_bounded_outlast_a_torn_entry_and_hold_in_no_other_round() {
-    let folder = TempDir::new().unwrap();
-    let [own, other] = [1 << 40, 1 << 50].map(|salt| AnnounceReceipts::new(folder.path(), salt, 2));
-    fs::write(folder.path().join("receipts"), "torn").unwrap();
+    let dir = TempDir::new().unwrap();
+    let [own, other] = [1 << 40, 1 << 50].map(|salt| AnnounceReceipts::new(dir.path(), salt, 2));
+    fs::write(dir.path().join("receipts"), "torn").unwrap();
     own.append(&[1, 2, 3, 4]).unwrap();
     assert_eq!(own.read(), HashSet::from([1, 2, 3, 4]));
     own.append(&[5]).unwrap();
@@ -118,15 +119,15 @@ async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_ano
     let (late, pins) = (Block::hash(HashCode::Sha2_256, "late"), member.node.pin_set());
     let root = member.list(&[late.cid(Codec::RAW)]).await;
     let name = "late".to_owned().try_into().unwrap();
-    pins.order(pins.prepare_root(&root).await.unwrap(), name, Default::default()).await.unwrap();
+    pins.pin_request(pins.prepare_root(&root).await.unwrap(), name, Default::default()).await.unwrap();
     let due = |round: AnnounceRound| -> Vec<_> {
-        round.backlog.keys().filter(|key| !key.is_announced).map(|key| key.vertex.multihash).collect()
+        round.backlog.keys().filter(|key| !key.is_announced).map(|key| key.dag_node.multihash).collect()
     };
     let mut round = listed(&member, None).await;
     let [_, _, under_way] = [(); 3].map(|()| round.backlog.pop(|_| true).unwrap());
     round.advance([&under_way].into_iter());
     let halfway = round.position.clone();
-    assert_eq!(due(listed(&member, Some(halfway.clone())).await), [under_way.vertex.multihash, due(round)[0]]);
+    assert_eq!(due(listed(&member, Some(halfway.clone())).await), [under_way.dag_node.multihash, due(round)[0]]);
 
     let done = RoundPosition { stage: RoundStage::Done, ..halfway };
     assert_eq!(due(listed(&member, Some(done.clone())).await), []);
@@ -137,9 +138,10 @@ async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_ano
 
 #[test]
 fn no_wrong_clock_prolongs_a_round() {
-    let (folder, hours) = (TempDir::new().unwrap(), |hours: u64| Duration::from_secs(hours * 3_600));
-    let path = folder.path().join(FILE);
-    let saved = RoundPosition { clock: hours(100), age: hours(10), stage: RoundStage::Done, ..RoundPosition::default() };
+    let (dir, hours) = (TempDir::new().unwrap(), |hours: u64| Duration::from_secs(hours * 3_600));
+    let path = dir.path().join(FILE);
+    let saved =
+        RoundPosition { clock: hours(100), age: hours(10), stage: RoundStage::Done, ..RoundPosition::default() };
     saved.write(&path).unwrap();
     let age_at = |clock| RoundPosition::read(&path, "", hours(clock)).map(|position| position.age);
     assert_eq!([99, 111, 112].map(age_at), [None, Some(hours(21)), None]);

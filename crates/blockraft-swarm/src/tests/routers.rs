@@ -58,7 +58,7 @@ async fn providers_come_from_lists_and_lines_past_unusable_records() {
 }
 
 #[tokio::test]
-async fn empty_answers_differ_from_failures() {
+async fn empty_responses_differ_from_failures() {
     for reply in [Reply::new("404 No", "none"), Reply::ok(NDJSON, ""), Reply::ok(JSON, r#"{"Providers":null}"#)] {
         assert_eq!(providers(reply).await, Ok(Vec::new()));
     }

@@ -101,7 +101,7 @@ async fn a_named_peer_is_connected_again_and_supplies_pins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_key_is_overwritten_and_no_name_leaves_the_folder() {
+async fn no_key_is_overwritten_and_no_name_leaves_the_directory() {
     let member = Member::new(|_| {}).await;
     let swarm = &member.swarm;
     let made = swarm.add_key("site", None).await.unwrap();

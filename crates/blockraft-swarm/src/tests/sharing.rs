@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::FOLDERS_PIN;
+use blockraft_catalog::MFS_PIN;
 use blockraft_node::internal::MemoryBudget;
 use blockraft_node::swarm::SharingPolicy;
 use blockraft_node::{Owner, OwnerUpdate, PinExtent, PinOptions};
@@ -15,21 +15,21 @@ use libp2p::{Multiaddr, PeerId};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, advance, sleep};
 
+use crate::bitswap::connection_slots::surplus;
 use crate::bitswap::lanes::SendLanes;
 use crate::bitswap::ledger::Ledger;
-use crate::bitswap::message::{WantlistEntry, Wantlist};
+use crate::bitswap::message::{Wantlist, WantlistEntry};
 use crate::bitswap::peer::BitswapPeer;
-use crate::bitswap::connection_slots::surplus;
 use crate::tests::member::{Member, unknown};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pinned_blocks_are_shared_but_not_the_folders_or_the_pins_of_an_owner_without_the_right() {
+async fn pinned_blocks_are_shared_but_not_mfs_or_the_pins_of_an_owner_without_the_right() {
     let member = Member::new(|config| config.share = SharingPolicy::Pinned).await;
     let shares = async |cid: &Cid| member.swarm.shares(*cid.multihash().unwrap()).await;
     let [pinned, loose, filed, owned] =
         join_all(["pinned", "loose", "filed", "owned"].map(|text| member.leaf(text))).await.try_into().unwrap();
     member.pin(&member.list(core::slice::from_ref(&pinned)).await, "photos").await;
-    member.pin(&filed, FOLDERS_PIN).await;
+    member.pin(&filed, MFS_PIN).await;
     let direct = member.list(core::slice::from_ref(&loose)).await;
     member.node.pin_set().add(&direct, &PinOptions::new(PinExtent::Direct)).await.unwrap();
     for (cid, is_shared) in [(&pinned, true), (&direct, true), (&loose, false), (&filed, false)] {
@@ -65,7 +65,7 @@ fn incoming() -> Arc<BitswapPeer> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_peers_stay_until_places_run_short_and_then_the_longest_idle_goes() {
+async fn idle_peers_stay_until_slots_run_short_and_then_the_longest_idle_goes() {
     let mut peers = Vec::new();
     for _ in 0..5 {
         peers.push(incoming());
@@ -74,7 +74,7 @@ async fn idle_peers_stay_until_places_run_short_and_then_the_longest_idle_goes()
     assert!(peers.iter().all(|peer| peer.is_kept()));
     peers[0].is_chosen.store(true, Ordering::Relaxed);
     peers[1].note_served();
-    let _reading = SendLanes::new(MemoryBudget::default()).room(&peers[2], 1).await;
+    let _reading = SendLanes::new(MemoryBudget::default()).acquire(&peers[2], 1).await;
     for (count, dropped) in [(224, vec![]), (225, vec![peers[3].id]), (256, vec![peers[3].id, peers[4].id])] {
         peers.resize_with(count, incoming);
         assert_eq!(surplus(&peers), dropped);
@@ -82,7 +82,7 @@ async fn idle_peers_stay_until_places_run_short_and_then_the_longest_idle_goes()
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_readers_delay_no_quick_one_and_are_dropped_only_when_their_own_room_is_full() {
+async fn slow_readers_delay_no_quick_one_and_are_dropped_only_when_their_own_budget_is_full() {
     for (readers, are_all_served) in [(64, true), (100, false)] {
         let lanes = SendLanes::new(MemoryBudget::default());
         let read = async |seconds| {
@@ -92,7 +92,7 @@ async fn slow_readers_delay_no_quick_one_and_are_dropped_only_when_their_own_roo
                     sleep(Duration::from_secs(seconds)).await;
                     Ok(())
                 };
-                lanes.carry(&peer, lanes.room(&peer, 1 << 20).await, send).await.ok()?;
+                lanes.carry(&peer, lanes.acquire(&peer, 1 << 20).await, send).await.ok()?;
             }
             Some(())
         };

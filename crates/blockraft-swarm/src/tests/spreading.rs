@@ -60,9 +60,9 @@ impl BlockSupplier for Model {
                 return Err(FetchFailure::Failed("is silent".to_owned()));
             }
             Conduct::Chokes => {
-                let (turn, asked) = (self.link.try_lock(), self.asked.load(Ordering::Relaxed));
+                let (link_guard, asked) = (self.link.try_lock(), self.asked.load(Ordering::Relaxed));
                 sleep(self.per_block).await;
-                if turn.is_err() || asked < self.asked.load(Ordering::Relaxed) {
+                if link_guard.is_err() || asked < self.asked.load(Ordering::Relaxed) {
                     return Err(FetchFailure::Failed("gave up".to_owned()));
                 }
             }
@@ -74,7 +74,7 @@ impl BlockSupplier for Model {
             }
         }
         sleep(self.one_way).await;
-        Ok(ReceivedBlock { block: Block::hash(HashCode::Sha2_256, ""), room: None })
+        Ok(ReceivedBlock { block: Block::hash(HashCode::Sha2_256, ""), permit: None })
     }
 }
 
@@ -101,23 +101,23 @@ async fn timed(suppliers: &[Arc<Model>], work: impl AsyncFnOnce(&FetchDispatcher
     begun.elapsed().as_secs_f64()
 }
 
-async fn graph(dispatch: &FetchDispatcher, blocks: u32, at_once: usize) {
+async fn dag(dispatch: &FetchDispatcher, blocks: u32, at_once: usize) {
     dispatch.get(&unknown(0)).await;
     let get = |number| async move { drop(dispatch.get(&unknown(number)).await) };
     stream::iter(1..=blocks).for_each_concurrent(at_once, get).await;
 }
 
 async fn fetch(suppliers: &[Arc<Model>], blocks: u32, at_once: usize) -> f64 {
-    timed(suppliers, async |dispatch| graph(dispatch, blocks, at_once).await).await
+    timed(suppliers, async |dispatch| dag(dispatch, blocks, at_once).await).await
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lone_supplier_is_never_idle_and_is_asked_once_for_each_block() {
+async fn a_single_supplier_is_never_idle_and_is_asked_once_for_each_block() {
     for (blocks, per_block_ms) in [(400, 2), (80, 4_000)] {
-        let lone = [model(50, per_block_ms, |_| Conduct::Sends)];
-        let (took, least) = (fetch(&lone, blocks, 128).await, 0.3 + f64::from(blocks) * per_block_ms as f64 / 1e3);
+        let single = [model(50, per_block_ms, |_| Conduct::Sends)];
+        let (took, least) = (fetch(&single, blocks, 128).await, 0.3 + f64::from(blocks) * per_block_ms as f64 / 1e3);
         assert!(took <= 1.02 * least, "{took} s against {least} s");
-        assert_eq!(lone[0].asked.load(Ordering::Relaxed), blocks + 1);
+        assert_eq!(single[0].asked.load(Ordering::Relaxed), blocks + 1);
     }
 }
 
@@ -168,7 +168,7 @@ async fn lost_blocks_delay_no_others_and_are_asked_for_at_a_bounded_rate() {
         let lost: Vec<_> = (101..=300).map(unknown).collect();
         let rest = async {
             let begun = Instant::now();
-            graph(dispatch, 100, 32).await;
+            dag(dispatch, 100, 32).await;
             assert!(begun.elapsed().as_secs() < 8, "{:?}", begun.elapsed());
             sleep(Duration::from_secs(30)).await;
             let before = asked();
@@ -186,11 +186,11 @@ async fn lost_blocks_delay_no_others_and_are_asked_for_at_a_bounded_rate() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn strangers_are_needed_only_beside_a_slow_supplier() {
+async fn unknown_peers_are_needed_only_beside_a_slow_supplier() {
     for (supplier, are_needed) in [(fast(), false), (model(50, 2_000, |_| Conduct::Sends), true)] {
         timed(&[supplier], async |dispatch| {
             let unsupplied = dispatch.unsupplied.subscribe();
-            graph(dispatch, 64, 36).await;
+            dag(dispatch, 64, 36).await;
             assert_eq!(unsupplied.has_changed().unwrap(), are_needed);
         })
         .await;
@@ -198,7 +198,7 @@ async fn strangers_are_needed_only_beside_a_slow_supplier() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_supplier_that_fails_with_many_orders_gets_one_at_a_time() {
+async fn a_supplier_that_fails_with_many_requests_gets_one_at_a_time() {
     let thin = [model(50, 10_000, |number| if number == 0 { Conduct::Sends } else { Conduct::Chokes })];
     fetch(&thin, 16, 16).await;
     let asked = thin[0].asked.load(Ordering::Relaxed);

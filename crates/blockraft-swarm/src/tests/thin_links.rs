@@ -15,11 +15,11 @@ use libp2p::{Multiaddr, PeerId, ping};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-use crate::bitswap::requester::ask;
-use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, BitswapInbox};
+use crate::bitswap::inbox::{BLOCKS_BUDGET_BYTES, BitswapInbox};
 use crate::bitswap::message::{BitswapMessage, BlockPayload};
 use crate::bitswap::peer::BitswapPeer;
-use crate::bitswap::wants::{WantType, OutgoingWants};
+use crate::bitswap::requester::ask;
+use crate::bitswap::wants::{OutgoingWants, WantType};
 use crate::tests::member::unknown;
 
 fn peer() -> BitswapPeer {
@@ -71,19 +71,19 @@ async fn crowd(head: usize) -> (u64, usize) {
     };
     let sending = slow.iter().map(|peer| inbox.read(peer, paced(frame.clone(), head, 2)));
     let waited = join(join_all(sending), waiting).await.1;
-    assert_eq!(inbox.blocks_room.available_permits(), BLOCKS_ROOM_BYTES);
+    assert_eq!(inbox.blocks_budget.available_permits(), BLOCKS_BUDGET_BYTES);
     let is_dropped = |peer: &BitswapPeer| peer.is_stalled.load(Ordering::Relaxed);
     assert!(slow.iter().all(|peer| is_dropped(peer) != peer.wants.is_empty()) && !is_dropped(&quick));
     (waited, slow.iter().filter(|peer| is_dropped(peer)).count())
 }
 
 #[tokio::test(start_paused = true)]
-async fn on_a_slow_link_nobody_is_dropped_and_announced_lengths_take_no_room() {
+async fn on_a_slow_link_nobody_is_dropped_and_announced_lengths_take_no_budget() {
     assert_eq!(crowd(4).await, (0, 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn senders_that_fill_the_room_and_then_trickle_are_dropped() {
+async fn senders_that_fill_the_budget_and_then_trickle_are_dropped() {
     let (waited, dropped) = crowd(2 << 20).await;
     assert!(waited == 19 && 0 < dropped, "{waited} s, and {dropped} dropped");
 }
@@ -120,7 +120,7 @@ async fn a_want_is_sent_again_once_the_peer_has_passed_it_over() {
     };
     tokio::select! {
         biased;
-        answer = ask(&peer, &forgotten, WantType::Block) => panic!("{answer:?}"),
+        response = ask(&peer, &forgotten, WantType::Block) => panic!("{response:?}"),
         () = serving => {}
     }
 }

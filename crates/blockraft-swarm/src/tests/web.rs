@@ -9,7 +9,7 @@ use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
 use crate::tests::dns_server::dns_server;
 use crate::tests::web_server::{Reply, WebServer};
-use crate::web::NamedBy::{self, Operator, Stranger};
+use crate::web::NamedBy::{self, Operator, Untrusted};
 use crate::web::WebClient;
 use crate::web_address::http_url;
 
@@ -20,7 +20,7 @@ pub(super) async fn web(ranges: Option<&[String]>) -> Arc<WebClient> {
 }
 
 async fn get(web: &WebClient, url: &str, named_by: NamedBy) -> Result<u16, String> {
-    web.request(url, named_by, "*/*", None).await.map(|answer| answer.status().as_u16())
+    web.request(url, named_by, "*/*", None).await.map(|response| response.status().as_u16())
 }
 
 #[test]
@@ -49,7 +49,7 @@ async fn the_filter_holds_for_names_literal_addresses_and_redirects() {
         let target = WebServer::always(Reply::new("200 OK", "")).await;
         let url = format!("http://{host}:{}/", target.port);
         let detour = WebServer::always(Reply::redirect(&url)).await;
-        let ways = [(url, Stranger), (detour.url().replace("//", "//user:word@"), Operator)];
+        let ways = [(url, Untrusted), (detour.url().replace("//", "//user:word@"), Operator)];
         for (url, named_by) in &ways {
             assert!(get(&strict, url, *named_by).await.unwrap_err().contains("swarm_allow"), "{url}");
             assert!(get(&closed, url, *named_by).await.unwrap_err().contains("closed network"), "{url}");

@@ -24,16 +24,16 @@ pub(super) struct Reply {
 }
 
 impl WebServer {
-    pub(super) async fn start(answer: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Self {
+    pub(super) async fn start(response: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = Self { port: listener.local_addr().unwrap().port(), requests: Arc::default() };
-        let shared = (Arc::new(answer), Arc::clone(&server.requests));
+        let shared = (Arc::new(response), Arc::clone(&server.requests));
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let ((answer, requests), mut stream) = (shared.clone(), BufReader::new(stream));
+                let ((response, requests), mut stream) = (shared.clone(), BufReader::new(stream));
                 tokio::spawn(async move {
                     let request = Request::read(&mut stream).await?;
-                    let reply = answer(&request);
+                    let reply = response(&request);
                     requests.lock().push(request);
                     stream.write_all(&reply.bytes).await.ok().filter(|()| reply.stays_open)?;
                     stream.read_u8().await.ok()

@@ -12,15 +12,15 @@ pub(crate) struct PendingHandshakes(Vec<(Option<IpAddr>, oneshot::Sender<()>)>);
 impl PendingHandshakes {
     /// A place, which is ready when it is lost. The source with the most places loses its oldest.
     pub(crate) fn admit(&mut self, ip: Option<IpAddr>) -> oneshot::Receiver<()> {
-        self.0.retain(|(_, place)| !place.is_closed());
+        self.0.retain(|(_, index)| !index.is_closed());
         if ARRIVALS_MAX <= self.0.len() {
             let mut counts = HashMap::<_, usize>::new();
             self.0.iter().for_each(|(source, _)| *counts.entry(*source).or_default() += 1);
             let most = counts.values().max();
             self.0.remove(self.0.iter().position(|(source, _)| counts.get(source) == most).unwrap_or_default());
         }
-        let (place, lost) = oneshot::channel();
-        self.0.push((ip.map(source), place));
+        let (index, lost) = oneshot::channel();
+        self.0.push((ip.map(source), index));
         lost
     }
 }

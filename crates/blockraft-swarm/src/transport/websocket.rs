@@ -42,7 +42,7 @@ pub(super) async fn open(
         let mut length = 0;
         let bounded = checked(&mut socket, move |bytes| {
             length += bytes.len();
-            length <= ANSWER_BYTES_MAX
+            length <= RESPONSE_BYTES_MAX
         });
         let mut client = Client::new(bounded, &server.authority, "/");
         let Ok(ServerResponse::Accepted { .. }) = client.handshake().await else { return Err(DialFailure::WebSocket) };
@@ -107,7 +107,7 @@ impl AsyncWrite for WebSocketStream {
     }
 }
 
-const ANSWER_BYTES_MAX: usize = 32 << 10;
+const RESPONSE_BYTES_MAX: usize = 32 << 10;
 
 /// A frame of Noise has 64 KiB, and a peer may join several.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;

@@ -1,16 +1,14 @@
 //! Applying entries: the state under construction.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Position, SessionId, RequestId};
+use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Position, RequestId, SessionId};
 
+use crate::apply_request::RequestRun;
 use crate::audit::names::{AUDIT_ALARM, AUDIT_ROUND};
 use crate::audit::underflows::UnderflowCount;
 use crate::callers::imports::{ChangedImports, ImportsRun};
 use crate::callers::session::SessionLookup;
 use crate::callers::sessions::{ChangedSessions, SessionsRun};
-use crate::tiering::run::ColdRun;
-use crate::tiering::command_position::CommandPosition;
-use crate::tiering::tier::BucketTier;
 use crate::commands::batch;
 use crate::commands::command::Command;
 use crate::commands::dag_command::{AnyCommand, DagCommand, Request};
@@ -25,11 +23,13 @@ use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
-use crate::apply_request::RequestRun;
-use crate::storage::keys::KeySpace;
 use crate::storage::consistent_view::RowError;
-use crate::storage::row::{CatalogState, BlockRecord, StorageSlot};
+use crate::storage::keys::KeySpace;
+use crate::storage::row::{BlockRecord, CatalogState, StorageSlot};
 use crate::storage::state_record::StateRecord;
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::run::ColdRun;
+use crate::tiering::tier::BucketTier;
 use blockraft_table::table::{Change, WriteBatch};
 
 /// The state of a catalog while entries are applied.
@@ -98,25 +98,27 @@ impl<'a> ApplyContext<'a> {
         }
         names.extend(&parents);
         self.dag.look_ahead(names);
-        self.dag.look_ahead_bonds(parents);
+        self.dag.look_ahead_block_refs(parents);
         let mut outcomes = Vec::with_capacity(requests.len());
         let mut effects = Vec::with_capacity(requests.len());
-        for (number, Request { turn, command }) in (0..).zip(requests) {
+        for (number, Request { request_id, command }) in (0..).zip(requests) {
             self.dag.begin(self.collects_since.map(|_| position));
             self.cold.begin(CommandPosition::of(position.index, number));
-            if !matches!(command, AnyCommand::Graph(DagCommand::Cold(_))) {
+            if !matches!(command, AnyCommand::Dag(DagCommand::Cold(_))) {
                 self.cold.outdate_checkpoints();
             }
             let outcome = match command {
-                AnyCommand::Basic(command) => self.settle(position, number, turn, command).map(|(settled, effect)| {
-                    effects.extend(effect);
-                    AnyOutcome::Basic(settled)
-                }),
-                AnyCommand::Graph(DagCommand::Request(command)) => {
-                    self.settle_request(position, number, turn, command).map(AnyOutcome::Graph)
+                AnyCommand::Basic(command) => {
+                    self.settle(position, number, request_id, command).map(|(settled, effect)| {
+                        effects.extend(effect);
+                        AnyOutcome::Basic(settled)
+                    })
                 }
-                AnyCommand::Graph(command) => {
-                    self.settle_graph(position, number, (turn, command), &mut effects).map(AnyOutcome::Graph)
+                AnyCommand::Dag(DagCommand::Request(command)) => {
+                    self.settle_request(position, number, request_id, command).map(AnyOutcome::Dag)
+                }
+                AnyCommand::Dag(command) => {
+                    self.settle_dag(position, number, (request_id, command), &mut effects).map(AnyOutcome::Dag)
                 }
             };
             let new_id = PinId { opened: position.index, number };
@@ -138,38 +140,38 @@ impl<'a> ApplyContext<'a> {
         &mut self,
         position: Position,
         number: u32,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         command: Command,
     ) -> Result<(RecordedOutcome, Option<PayloadChange>), RowError> {
-        if let Some(turn) = &turn {
-            match self.sessions.meet(turn, position.index) {
+        if let Some(request_id) = &request_id {
+            match self.sessions.meet(request_id, position.index) {
                 SessionLookup::Nothing => {}
                 SessionLookup::Settled(settled) => return Ok((settled, None)),
                 SessionLookup::Refused(outcome) => return Ok((RecordedOutcome { outcome, position }, None)),
             }
         }
         if let Command::Put { multihash, .. } = &command {
-            self.gradual.note_put(&self.dag, multihash, turn.map(|turn| turn.session))?;
+            self.gradual.note_put(&self.dag, multihash, request_id.map(|request_id| request_id.session))?;
         }
         let (outcome, effect) = self.obey(position, number, command)?;
         let settled = RecordedOutcome { outcome, position };
-        if let Some(turn) = &turn {
-            self.sessions.settle(turn, settled);
+        if let Some(request_id) = &request_id {
+            self.sessions.settle(request_id, settled);
         }
         Ok((settled, effect))
     }
 
     /// Like [`settle`](Self::settle). A session stores [`Outcome::Nothing`] for the command, whatever its outcome.
-    fn settle_graph(
+    fn settle_dag(
         &mut self,
         position: Position,
         number: u32,
-        (turn, command): (Option<RequestId>, DagCommand),
+        (request_id, command): (Option<RequestId>, DagCommand),
         effects: &mut Vec<PayloadChange>,
     ) -> Result<DagOutcome, RowError> {
         self.gradual.begin(&self.dag)?;
-        if let Some(turn) = &turn {
-            match self.sessions.meet(turn, position.index) {
+        if let Some(request_id) = &request_id {
+            match self.sessions.meet(request_id, position.index) {
                 SessionLookup::Nothing => {}
                 SessionLookup::Settled(RecordedOutcome { outcome: Outcome::Nothing, position }) => {
                     return Ok(DagOutcome::Repeated { position });
@@ -185,13 +187,13 @@ impl<'a> ApplyContext<'a> {
         };
         let outcome = match import {
             Some(import) if !self.imports.is_open(&import) => DagOutcome::ImportExpired,
-            _ => self.obey_graph(position, number, command, effects)?,
+            _ => self.obey_dag(position, number, command, effects)?,
         };
         if let (DagOutcome::Published, Some(import)) = (outcome, import) {
             self.imports.end(import);
         }
-        if let Some(turn) = &turn {
-            self.sessions.settle(turn, RecordedOutcome { outcome: Outcome::Nothing, position });
+        if let Some(request_id) = &request_id {
+            self.sessions.settle(request_id, RecordedOutcome { outcome: Outcome::Nothing, position });
         }
         Ok(outcome)
     }
@@ -200,14 +202,14 @@ impl<'a> ApplyContext<'a> {
         &mut self,
         position: Position,
         number: u32,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         command: RequestCommand,
     ) -> Result<DagOutcome, RowError> {
         let Self { dag, gradual, imports, sessions, .. } = self;
-        RequestRun { pins: PinRules { dag, gradual }, imports, position, number, turn }.settle(sessions, command)
+        RequestRun { pins: PinRules { dag, gradual }, imports, position, number, request_id }.settle(sessions, command)
     }
 
-    fn obey_graph(
+    fn obey_dag(
         &mut self,
         position: Position,
         number: u32,

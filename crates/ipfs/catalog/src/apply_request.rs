@@ -15,7 +15,7 @@ use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::gradual_pin::HoldMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
-use crate::pins::pin_rules::{PinRules, OwnerFilter};
+use crate::pins::pin_rules::{OwnerFilter, PinRules};
 use crate::storage::consistent_view::RowError;
 
 /// One request command at its place in the log.
@@ -25,7 +25,7 @@ pub(crate) struct RequestRun<'run, 'view> {
     pub(crate) position: Position,
     /// The place of the command in its entry.
     pub(crate) number: u32,
-    pub(crate) turn: Option<RequestId>,
+    pub(crate) request_id: Option<RequestId>,
 }
 
 impl RequestRun<'_, '_> {
@@ -39,17 +39,24 @@ impl RequestRun<'_, '_> {
         self.pins.gradual.raise_version(ClusterVersion::Requests);
         let (author, command) = command.split_author();
         self.pins.gradual.author = author;
-        let outcome = self.take_turn(sessions, command);
+        let outcome = self.run_in_session(sessions, command);
         self.pins.gradual.author = None;
         outcome
     }
 
-    fn take_turn(&mut self, sessions: &mut SessionsRun<'_>, command: RequestCommand) -> Result<DagOutcome, RowError> {
-        let Some(turn) = self.turn else { return self.obey(command) };
-        match sessions.meet(&turn, self.position.index) {
+    fn run_in_session(
+        &mut self,
+        sessions: &mut SessionsRun<'_>,
+        command: RequestCommand,
+    ) -> Result<DagOutcome, RowError> {
+        let Some(request_id) = self.request_id else { return self.obey(command) };
+        match sessions.meet(&request_id, self.position.index) {
             SessionLookup::Nothing => {
                 let outcome = self.obey(command)?;
-                sessions.settle(&turn, RecordedOutcome { outcome: SessionCode::of(outcome).stored(), position: self.position });
+                sessions.settle(
+                    &request_id,
+                    RecordedOutcome { outcome: SessionCode::of(outcome).stored(), position: self.position },
+                );
                 Ok(outcome)
             }
             SessionLookup::Settled(first) => self.recall(&command, first),
@@ -83,13 +90,13 @@ impl RequestRun<'_, '_> {
                 Ok(DagOutcome::Enabled)
             }
             RequestCommand::OpenImport(holder) => {
-                let import = holder.import(position.index, self.number, self.turn.as_ref());
+                let import = holder.import(position.index, self.number, self.request_id.as_ref());
                 let is_opened = !self.imports.is_open(&import) && self.imports.open(import) == Outcome::ImportOpened;
                 Ok(if is_opened { DagOutcome::ImportOpened { import } } else { DagOutcome::ImportsFull })
             }
             RequestCommand::AddPin(request) => pins.add(position, new_id, &request, HoldMode::Shared),
             RequestCommand::AddPrivatePin(request) => pins.add(position, new_id, &request, HoldMode::Private),
-            RequestCommand::CommitFolders(commit) => pins.commit_folders(position, new_id, *commit),
+            RequestCommand::CommitFolders(commit) => pins.commit_mfs(position, new_id, *commit),
             RequestCommand::PinLeaf(request) => pins.add_leaf(position, new_id, &request),
             RequestCommand::ConvertPin(pin) => pins.gradual.convert(pins.dag, &pin),
             RequestCommand::SetPinSize { pin, size } => pins.gradual.set_size(pins.dag, &pin, size),
@@ -140,7 +147,7 @@ impl RequestRun<'_, '_> {
         let Some(code) = SessionCode::from_stored(first.outcome) else { return Ok(refused) };
         Ok(match (command, code) {
             (RequestCommand::OpenImport(holder), SessionCode::ImportOpenedOrPinKept) => {
-                DagOutcome::ImportOpened { import: holder.import(first.position.index, 0, self.turn.as_ref()) }
+                DagOutcome::ImportOpened { import: holder.import(first.position.index, 0, self.request_id.as_ref()) }
             }
             (
                 RequestCommand::AddPin(request) | RequestCommand::AddPrivatePin(request),

@@ -3,8 +3,8 @@
 //! Members compare their catalogs through references. The entry that sets [`AUDIT_ROUND`] is the position at which each
 //! member [takes a view](crate::CatalogReader::on_audit). While [`AUDIT_ALARM`] exists, no block is collected.
 
-mod digest;
 mod dag_check;
+mod digest;
 mod index_check;
 mod lifetime_check;
 mod marks;

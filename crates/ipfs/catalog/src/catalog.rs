@@ -6,13 +6,10 @@ use blockraft_types::{ChainDigest, Entry, EntryKind, GroupId, LogIndex, Membersh
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::callers::imports::{ImportLimits, OpenImports, ImportsRun};
+use crate::apply::{ApplyContext, ApplyResult};
+use crate::callers::imports::{ImportLimits, ImportsRun, OpenImports};
 use crate::callers::sessions::{SessionLimits, Sessions, SessionsRun};
-use crate::tiering::run::ColdRun;
-use crate::tiering::tier::BucketTier;
 use crate::commands::dag_command::Request;
-use crate::transfer::journal;
-use crate::transfer::snapshot::{InstallError, SnapshotManifest, SnapshotImportError, SnapshotImporter};
 use crate::dag::dag_run::DagRun;
 use crate::lists::update::update_index;
 use crate::outcomes::applied::{AppliedEntry, ApplyError};
@@ -20,13 +17,16 @@ use crate::pins::gradual::GradualRun;
 use crate::pins::pin::{PinLimits, StepLimits};
 use crate::pins::totals::TotalsRecord;
 use crate::reader::CatalogReader;
-use crate::apply::{ApplyResult, ApplyContext};
 use crate::storage::flusher::CatalogFlusher;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use crate::storage::row::{CatalogState, StorageSlot};
 use crate::storage::shared::SharedCatalog;
 use crate::storage::state_record::StateRecord;
+use crate::tiering::run::ColdRun;
+use crate::tiering::tier::BucketTier;
+use crate::transfer::journal;
+use crate::transfer::snapshot::{InstallError, SnapshotImportError, SnapshotImporter, SnapshotManifest};
 use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
 /// The replicated state machine of one group: the set of visible blocks.
@@ -94,7 +94,7 @@ pub enum OpenError {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WriteHealth {
-    Sound,
+    Healthy,
     Failed,
 }
 
@@ -133,7 +133,7 @@ impl<T: Table> Catalog<T> {
             step_limits: StepLimits::FORMAT,
             tier,
             installed,
-            writes: WriteHealth::Sound,
+            writes: WriteHealth::Healthy,
         };
         catalog.shared.set_import(catalog.newest_import());
         catalog.shared.set_collects_since(collects_since);
@@ -197,7 +197,8 @@ impl<T: Table> Catalog<T> {
         let record =
             self.shared.table().view().get(&self.keys.next()).map_err(|source| InstallError::Read { source })?;
         let manifest: Option<SnapshotManifest> = record.and_then(|record| decode(&record).ok());
-        let of_then = |manifest: &SnapshotManifest| (manifest.state.position, manifest.state.chain) == (position, chain);
+        let of_then =
+            |manifest: &SnapshotManifest| (manifest.state.position, manifest.state.chain) == (position, chain);
         let SnapshotManifest { state, membership } = manifest.filter(of_then).ok_or(absent)?;
         let slot = self.shared.slot().other();
         let view = self.shared.table().view();
@@ -255,18 +256,18 @@ impl<T: Table> Catalog<T> {
     }
 
     /// Lowers the limits for recursive pins from now on, as [`limit_sessions`](Self::limit_sessions) does for sessions.
-    pub fn limit_pins(&mut self, PinLimits { vertices_max, links_max }: PinLimits) {
+    pub fn limit_pins(&mut self, PinLimits { dag_nodes_max, links_max }: PinLimits) {
         self.shared.limit_pins(PinLimits {
-            vertices_max: vertices_max.min(PinLimits::FORMAT.vertices_max),
+            dag_nodes_max: dag_nodes_max.min(PinLimits::FORMAT.dag_nodes_max),
             links_max: links_max.min(PinLimits::FORMAT.links_max),
         });
     }
 
     /// Lowers the limits for steps of gradual pins from now on, as [`limit_sessions`](Self::limit_sessions) does for
     /// sessions. A step examines at least one vertex.
-    pub fn limit_steps(&mut self, StepLimits { vertices_max, links_max }: StepLimits) {
+    pub fn limit_steps(&mut self, StepLimits { dag_nodes_max, links_max }: StepLimits) {
         self.step_limits = StepLimits {
-            vertices_max: vertices_max.clamp(1, StepLimits::FORMAT.vertices_max),
+            dag_nodes_max: dag_nodes_max.clamp(1, StepLimits::FORMAT.dag_nodes_max),
             links_max: links_max.clamp(1, StepLimits::FORMAT.links_max),
         };
     }
@@ -277,10 +278,10 @@ impl<T: Table> Catalog<T> {
         self.state
     }
 
-    /// Whether the table [takes a small batch at once](Table::has_room_in_memory).
+    /// Whether the table [takes a small batch at once](Table::has_memory_capacity).
     #[must_use]
-    pub fn has_room_in_memory(&self) -> bool {
-        self.shared.table().has_room_in_memory()
+    pub fn has_memory_capacity(&self) -> bool {
+        self.shared.table().has_memory_capacity()
     }
 
     /// A reader, for any thread.
@@ -343,10 +344,10 @@ impl<T: Table> Catalog<T> {
             imports: ImportsRun::on(&self.imports, self.import_limits),
             collects_since: self.collects_since,
         };
-        for (place, entry) in entries.iter().enumerate() {
+        for (entry_number, entry) in entries.iter().enumerate() {
             applied.push(run.apply(entry, decoded(entry))?);
             if run.begins_audit() || CACHED_MAX < run.dag.cached_records() + run.gradual.shares.len() {
-                entries = &entries[..=place];
+                entries = &entries[..=entry_number];
                 break;
             }
         }

@@ -3,7 +3,7 @@
 pub mod block_refs;
 pub mod covering_pins;
 pub mod links;
-pub mod walk;
 pub mod node_id;
+pub mod walk;
 
 pub(crate) mod dag_run;

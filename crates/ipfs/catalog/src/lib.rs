@@ -85,12 +85,13 @@
 
 pub mod audit;
 pub mod catalog;
-pub mod tiering;
 pub mod reader;
+pub mod tiering;
 
+mod apply;
+mod apply_request;
 mod callers;
 mod commands;
-mod transfer;
 mod dag;
 mod lifetimes;
 mod lists;
@@ -98,20 +99,19 @@ mod outcomes;
 mod owners;
 mod pins;
 mod references;
-mod apply_request;
-mod apply;
 mod sharing;
 mod storage;
+mod transfer;
 
 pub use callers::{clients, imports, session, sessions};
 pub use commands::{batch, command, dag_command, names};
-pub use transfer::{dump, pin_records, snapshot};
-pub use dag::{block_refs, covering_pins, links, walk, node_id};
-pub use outcomes::{per_command, applied, dag_outcome, outcome};
+pub use dag::{block_refs, covering_pins, links, node_id, walk};
+pub use outcomes::{applied, dag_outcome, outcome, per_command};
 pub use pins::{gradual, gradual_pin, label, notes, pin, pin_changes, pin_id, pin_reader, root_reader};
 pub use references::settings_records;
 pub use references::{inline_record, reference, reference_reader};
-pub use storage::{flusher, consistent_view, record, row, row_names};
+pub use storage::{consistent_view, flusher, record, row, row_names};
+pub use transfer::{dump, pin_records, snapshot};
 
 pub use blockraft_table::{MemoryTable, Table};
 
@@ -129,50 +129,51 @@ pub use commands::dag_command::{AnyCommand, DagCommand, Request};
 pub use commands::names::Names;
 pub use commands::pin_update::PinUpdate;
 pub use commands::request_command::{AuthoredCommand, NewPin, PinModes, PinNames, PinSelection, RequestCommand};
-pub use transfer::pin_records::{PinRecord, PinRecordPage};
-pub use transfer::snapshot::{
-    CatalogExport, ExportPage, ExportRow, InstallError, SnapshotManifest, SnapshotImportError, SnapshotImporter,
-};
 pub use dag::block_refs::{BlockRefs, SnapshotBlockRefs};
 pub use dag::covering_pins::CoveringPinPage;
 pub use dag::links::{DagLinks, LinksError};
-pub use dag::walk::{MissingPart, MissingDagNode};
 pub use dag::node_id::DagNodeId;
+pub use dag::walk::{MissingDagNode, MissingPart};
 pub use lifetimes::clocks::ClockReports;
 pub use lifetimes::command::LifetimeCommand;
 pub use lifetimes::retention::{ReferenceRetention, VERSION_PINS, VERSIONS_MAX};
 pub use lists::query::{PinListPosition, PinQuery};
-pub use outcomes::per_command::{
-    CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, ForeignOutcome, KeepImportOutcome,
-    LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, SessionRejection, UnpinOutcome,
-};
 pub use outcomes::applied::{AppliedEntry, ApplyError, PayloadChange};
 pub use outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 pub use outcomes::outcome::{Outcome, RecordedOutcome};
+pub use outcomes::per_command::{
+    CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, ForeignOutcome, KeepImportOutcome,
+    LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, SessionRejection,
+    UnpinOutcome,
+};
 pub use owners::change::{OwnerChange, OwnerUpdate, Uploads};
 pub use owners::owner::{InvalidOwner, Owner};
 pub use owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage};
 pub use owners::uncharged_bytes::UnchargedBytes;
 pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use pins::label::Label;
-pub use pins::notes::{Notes, ORDER_NOTE};
+pub use pins::notes::{Notes, PIN_REQUEST_NOTE};
 pub use pins::pin::{PinLimits, PinMode, StepLimits};
 pub use pins::pin_changes::ChangedPins;
 pub use pins::pin_id::{PinCursor, PinId};
-pub use pins::pin_reader::{PinHold, ListedPin, PinPage};
+pub use pins::pin_reader::{ListedPin, PinHold, PinPage};
 pub use pins::pin_root::PinRoot;
 pub use pins::root_reader::RootPage;
 pub use reader::{AsOf, CatalogReader, DagCompleteness, RowPage};
-pub use references::mfs::{FOLDERS_PIN, FOLDERS_REFERENCE, MfsCommit};
 pub use references::inline_record::{ForeignRecord, RecordTooLong};
+pub use references::mfs::{MFS_PIN, MFS_REFERENCE, MfsCommit};
 pub use references::reference::{Reference, ReferenceChange, ReferenceTarget};
 pub use references::reference_reader::ReferencePage;
 pub use references::reserved::{OnRestore, Reserved};
 pub use sharing::public::PublicBlocks;
-pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
 pub use storage::consistent_view::RowError;
-pub use storage::row::{CatalogState, BlockRecord};
+pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
+pub use storage::row::{BlockRecord, CatalogState};
 pub use storage::row_names::RowNames;
+pub use transfer::pin_records::{PinRecord, PinRecordPage};
+pub use transfer::snapshot::{
+    CatalogExport, ExportPage, ExportRow, InstallError, SnapshotImportError, SnapshotImporter, SnapshotManifest,
+};
 
 #[cfg(test)]
 mod tests;

@@ -23,5 +23,5 @@ pub(crate) mod pin_usage;
 mod reader;
 pub(crate) mod record;
 mod rules;
-mod usage;
 pub(crate) mod uncharged_bytes;
+mod usage;

@@ -9,20 +9,21 @@ use blockraft_types::{LogIndex, Position};
 
 use crate::audit::underflows::UnderflowCount;
 use crate::callers::imports::OpenImports;
-use crate::transfer::snapshot::CatalogExport;
 use crate::dag::block_refs::BlockRefs;
 use crate::dag::links::DagLinks;
-use crate::dag::walk::{WalkExtent, MissingDagNode, DagWalk};
 use crate::dag::node_id::DagNodeId;
+use crate::dag::walk::{DagWalk, MissingDagNode, WalkExtent};
 use crate::pins::pin_changes::ChangedPins;
-use crate::storage::keys::KeySpace;
 use crate::storage::consistent_view::{
-    RowError, bond_in, bonds_in, bonds_of, links_in, moment_of, row_in, rows_in, rows_of, sight_in,
+    RowError, block_refs_in, block_refs_of, link_lookup_in, links_in, moment_of, row_in, rows_in, rows_of,
+    scan_block_refs,
 };
+use crate::storage::keys::KeySpace;
 use crate::storage::record::LoadError;
-use crate::storage::row::{CatalogState, BlockRecord};
+use crate::storage::row::{BlockRecord, CatalogState};
 use crate::storage::row_names::RowNames;
 use crate::storage::shared::SharedCatalog;
+use crate::transfer::snapshot::CatalogExport;
 use blockraft_table::table::{Table, View};
 
 /// Reads a catalog, from any thread.
@@ -167,37 +168,39 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn bond(&self, multihash: &Multihash) -> Result<AsOf<Option<BlockRefs>>, RowError> {
+    pub fn block_refs(&self, multihash: &Multihash) -> Result<AsOf<Option<BlockRefs>>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: bond_in(view.as_ref(), keys, multihash)? })
+        Ok(AsOf { position, value: block_refs_in(view.as_ref(), keys, multihash)? })
     }
 
     /// Those of the vertices whose links aren't recorded, in key order.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn unlinked(&self, mut vertices: Vec<DagNodeId>) -> Result<Vec<DagNodeId>, RowError> {
-        if vertices.is_empty() {
-            return Ok(vertices);
+    pub fn unlinked(&self, mut dag_nodes: Vec<DagNodeId>) -> Result<Vec<DagNodeId>, RowError> {
+        if dag_nodes.is_empty() {
+            return Ok(dag_nodes);
         }
-        vertices.sort_unstable();
-        let names: Vec<_> = vertices.iter().map(|vertex| vertex.multihash).collect();
+        dag_nodes.sort_unstable();
+        let names: Vec<_> = dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
         let view = self.shared.table().view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let mut bonds = bonds_of(view.as_ref(), keys, &names)?.into_iter();
-        vertices.retain(|vertex| bonds.next().flatten().is_none_or(|bond| !bond.linked.contains(&vertex.codec)));
-        Ok(vertices)
+        let mut refs_records = block_refs_of(view.as_ref(), keys, &names)?.into_iter();
+        dag_nodes.retain(|dag_node| {
+            refs_records.next().flatten().is_none_or(|block_refs| !block_refs.linked.contains(&dag_node.codec))
+        });
+        Ok(dag_nodes)
     }
 
     /// The recorded links of a vertex; `None` if no links are recorded.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn links(&self, vertex: &DagNodeId) -> Result<AsOf<Option<DagLinks>>, RowError> {
+    pub fn links(&self, dag_node: &DagNodeId) -> Result<AsOf<Option<DagLinks>>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: links_in(view.as_ref(), keys, vertex)? })
+        Ok(AsOf { position, value: links_in(view.as_ref(), keys, dag_node)? })
     }
 
     /// Whether a recursive pin of `root` would succeed, and the missing parts otherwise: the details of an
@@ -218,10 +221,14 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn reach_blocks(&self, root: DagNodeId, limit: usize) -> Result<AsOf<(DagCompleteness, Vec<Multihash>)>, RowError> {
+    pub fn reach_blocks(
+        &self,
+        root: DagNodeId,
+        limit: usize,
+    ) -> Result<AsOf<(DagCompleteness, Vec<Multihash>)>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let look = |vertex: &DagNodeId| sight_in(view.as_ref(), keys, vertex);
+        let look = |dag_node: &DagNodeId| link_lookup_in(view.as_ref(), keys, dag_node);
         let DagWalk { found, mut missing, extent } = DagWalk::from(root, self.shared.pin_limits(), look)?;
         let value = match extent {
             WalkExtent::TooLarge => DagCompleteness::TooLarge,
@@ -263,9 +270,12 @@ impl<T: Table> CatalogReader<T> {
         let (position, keys) = self.moment(view.as_ref())?;
         let RowPage { mut rows, next } = page_in(view.as_ref(), keys, after, limit)?;
         if let Some((last, _)) = rows.last() {
-            let bonds = bonds_in(view.as_ref(), keys, after, last, limit)?;
-            let held: BTreeSet<Multihash> =
-                bonds.into_iter().filter(|(_, bond)| bond.is_held()).map(|(multihash, _)| multihash).collect();
+            let refs_records = scan_block_refs(view.as_ref(), keys, after, last, limit)?;
+            let held: BTreeSet<Multihash> = refs_records
+                .into_iter()
+                .filter(|(_, block_refs)| block_refs.is_held())
+                .map(|(multihash, _)| multihash)
+                .collect();
             rows.retain(|(multihash, _)| !held.contains(multihash));
         }
         Ok(AsOf { position, value: RowPage { rows, next } })
@@ -291,7 +301,10 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn unprotected(&self, found: impl IntoIterator<Item = (Multihash, BlockRecord)>) -> Result<Vec<Multihash>, RowError> {
+    pub fn unprotected(
+        &self,
+        found: impl IntoIterator<Item = (Multihash, BlockRecord)>,
+    ) -> Result<Vec<Multihash>, RowError> {
         let old = found.into_iter().filter(|(_, row)| self.predates_import(row));
         self.unpinned(old.map(|(multihash, _)| multihash).collect())
     }
@@ -309,7 +322,7 @@ impl<T: Table> CatalogReader<T> {
         let (_, keys) = self.moment(view.as_ref())?;
         let mut unpinned = Vec::new();
         for multihash in multihashes {
-            if !bond_in(view.as_ref(), keys, &multihash)?.is_some_and(|bond| bond.is_held()) {
+            if !block_refs_in(view.as_ref(), keys, &multihash)?.is_some_and(|block_refs| block_refs.is_held()) {
                 unpinned.push(multihash);
             }
         }

@@ -1,7 +1,7 @@
 //! The keys and records of the table, and views of it.
 
-pub mod flusher;
 pub mod consistent_view;
+pub mod flusher;
 pub mod record;
 pub mod row;
 pub mod row_names;

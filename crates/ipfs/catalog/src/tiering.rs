@@ -2,25 +2,25 @@
 //!
 //! A catalog without a bucket has none of these records. `docs/design/bucket.md` has the rules and their reasons.
 
-pub(crate) mod snapshot_location;
 pub(crate) mod command;
+pub(crate) mod command_position;
 pub(crate) mod history;
-pub(crate) mod pack;
 pub(crate) mod location;
+pub(crate) mod pack;
+pub(crate) mod prefix_claim;
 pub(crate) mod reader;
 pub(crate) mod rules;
 pub(crate) mod run;
-pub(crate) mod command_position;
-pub(crate) mod prefix_claim;
+pub(crate) mod snapshot_location;
 pub(crate) mod tier;
 
 pub use crate::transfer::increment::{DumpMerger, MergeStep};
-pub use snapshot_location::{is_left_in_bucket, is_safe_in_bucket, without_place};
-pub use command::{ColdChange, ColdCommand, BlockOffsets};
-pub use history::{RestorePointHistory, HistoryChange, RestorePoint};
-pub use pack::{BlockTotals, Epoch, PackRecord, PackState};
-pub use location::{TierLocation, TieredBlock};
-pub use reader::PackedBlock;
+pub use command::{BlockOffsets, ColdChange, ColdCommand};
 pub use command_position::CommandPosition;
+pub use history::{HistoryChange, RestorePoint, RestorePointHistory};
+pub use location::{TierLocation, TieredBlock};
+pub use pack::{BlockTotals, Epoch, PackRecord, PackState};
 pub use prefix_claim::PrefixClaim;
-pub use tier::{BackfillProgress, Checkpoint, CheckpointState, TierPhase, Report, BucketTier};
+pub use reader::PackedBlock;
+pub use snapshot_location::{is_left_in_bucket, is_safe_in_bucket, without_location};
+pub use tier::{BackfillProgress, BucketTier, Checkpoint, CheckpointState, Report, TierPhase};

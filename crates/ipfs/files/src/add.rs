@@ -15,7 +15,7 @@ use crate::dag::file::{ChunkBatch, FileBuilder, LeafBatch};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{NamedBlock, Profile};
 use crate::dag::unixfs_options::UnixFsOptions;
-use crate::hashing::{UploadEvent, HashQueue, READ_AHEAD, PieceRead, HashJobSize};
+use crate::hashing::{HashJobSize, HashQueue, PieceRead, READ_AHEAD, UploadEvent};
 use crate::memory_budget::MemoryReservation;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::upload_reader::UploadReader;
@@ -81,22 +81,22 @@ pub async fn add_file(
 pub async fn add_file_with(
     sink: &BlockSink,
     file: impl AsyncRead + Unpin,
-    recipe: UnixFsOptions,
+    unixfs_options: UnixFsOptions,
     metadata: Metadata,
 ) -> Result<AddedFile, io::Error> {
-    add_file_naming(sink, file, recipe, metadata, |_| {}).await
+    add_file_naming(sink, file, unixfs_options, metadata, |_| {}).await
 }
 
 /// As [`add_file_with`]. `note` hears the name of each block.
 pub(crate) async fn add_file_naming(
     sink: &BlockSink,
     file: impl AsyncRead + Unpin,
-    recipe: UnixFsOptions,
+    unixfs_options: UnixFsOptions,
     metadata: Metadata,
     mut note: impl FnMut(Multihash),
 ) -> Result<AddedFile, io::Error> {
-    let mut builder = FileBuilder::with_recipe(recipe).with_metadata(metadata);
-    let chunk_bytes = recipe.chunk_bytes_min();
+    let mut builder = FileBuilder::with_unixfs_options(unixfs_options).with_metadata(metadata);
+    let chunk_bytes = unixfs_options.chunk_bytes_min();
     let mut file = UploadReader::new(file, sink, chunk_bytes);
     let mut hashing = HashQueue::within(&READ_AHEAD);
     let (mut rest, mut is_long) = (Bytes::new(), false);
@@ -107,7 +107,9 @@ pub(crate) async fn add_file_naming(
             let mut reading = PieceRead::new(reading);
             loop {
                 match hashing.next_or(&mut reading).await {
-                    UploadEvent::Hashed(leaves) => reading.during(put(sink, append(&mut builder, leaves), &mut note)).await,
+                    UploadEvent::Hashed(leaves) => {
+                        reading.during(put(sink, append(&mut builder, leaves), &mut note)).await
+                    }
                     UploadEvent::Read(piece) => break piece,
                 }
             }
@@ -119,13 +121,14 @@ pub(crate) async fn add_file_naming(
         is_long |= SHORT_BYTES_MAX < file.pending_bytes() || SHORT_BLOCKS_MAX < rest.len() / chunk_bytes;
         let step = rest.split_to(rest.len().min(chunk_bytes.saturating_mul(STEP_CHUNKS_MAX)));
         // Content-defined chunkers look at every byte.
-        let is_slow = is_long && recipe.chunker != Chunker::Fixed;
+        let is_slow = is_long && unixfs_options.chunker != Chunker::Fixed;
         let chunks = if file.is_throttled() { 1 } else { HASHED_AT_ONCE };
         builder = builder.with_batches_of(chunks);
         let batches;
         (batches, builder) = offload_if(is_slow, move || (builder.cut(step), builder)).await;
         if !batches.is_empty() {
-            let size = HashJobSize { bytes: batches.iter().map(ChunkBatch::bytes).sum(), blocks: batches.len() * chunks };
+            let size =
+                HashJobSize { bytes: batches.iter().map(ChunkBatch::bytes).sum(), blocks: batches.len() * chunks };
             let reservation = file.take(size.bytes);
             hashing.push(size, move || (batches.into_iter().map(ChunkBatch::hash).collect(), reservation));
         }

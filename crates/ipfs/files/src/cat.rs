@@ -49,7 +49,7 @@ pub(crate) enum ReadRate {
 }
 
 pub(crate) fn cat_at<'a, A: BlockAccess + Clone + 'a>(
-    pace: ReadRate,
+    read_rate: ReadRate,
     access: A,
     root: Cid,
     range: Range<u64>,
@@ -58,13 +58,14 @@ pub(crate) fn cat_at<'a, A: BlockAccess + Clone + 'a>(
     let (ready, announced) = (VecDeque::new(), Vec::new());
     let budget = access.memory_budget();
     let held = budget.charge(0);
-    let reading = CatState { access, pace, budget, held, reader, ready, fetching: None, announced, is_over: false };
+    let reading =
+        CatState { access, read_rate, budget, held, reader, ready, fetching: None, announced, is_over: false };
     Box::pin(stream::unfold(reading, |mut reading| async move { Some((reading.next().await?, reading)) }).fuse())
 }
 
 struct CatState<'a, A> {
     access: A,
-    pace: ReadRate,
+    read_rate: ReadRate,
     budget: MemoryBudget,
     /// The charge for the memory of `reader`. Each piece in `ready` carries its own.
     held: MemoryReservation,
@@ -129,7 +130,7 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         match next {
             Ok(Some(cids)) => {
                 // Nothing competes with the first bytes.
-                if !self.ready.is_empty() && self.pace == ReadRate::Fast {
+                if !self.ready.is_empty() && self.read_rate == ReadRate::Fast {
                     self.announce(&cids);
                 }
                 self.begin_fetching(cids);
@@ -153,7 +154,9 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
             }
             (count, bytes) = (count + 1, sum);
         }
-        if let Some(mut reservation) = self.budget.try_reserve(bytes).filter(|_| 0 < count && self.pace == ReadRate::Fast) {
+        if let Some(mut reservation) =
+            self.budget.try_reserve(bytes).filter(|_| 0 < count && self.read_rate == ReadRate::Fast)
+        {
             cids.truncate(count);
             let fetching = async move {
                 let (blocks, bytes) = fetch_sized(&access, &cids).await?;

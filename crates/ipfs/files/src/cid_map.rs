@@ -29,7 +29,7 @@ struct SpilledHashTable {
     buckets: u64,
     keys: u64,
     /// Random, so that the author of a DAG can't choose the buckets.
-    places: RandomState,
+    hasher: RandomState,
 }
 
 impl CidMap {
@@ -114,7 +114,7 @@ fn key_of(cid: &Cid) -> CidKey {
 
 impl SpilledHashTable {
     fn new(buckets: u64) -> io::Result<Self> {
-        Ok(Self { file: SpillFile::new(buckets * BUCKET_BYTES as u64)?, buckets, keys: 0, places: RandomState::new() })
+        Ok(Self { file: SpillFile::new(buckets * BUCKET_BYTES as u64)?, buckets, keys: 0, hasher: RandomState::new() })
     }
 
     const fn is_full(&self) -> bool {
@@ -123,7 +123,7 @@ impl SpilledHashTable {
 
     /// The offset of the slot for `key`, and the number in it.
     fn find(&mut self, key: &CidKey) -> io::Result<(u64, Option<u64>)> {
-        let (mut bucket, mut slots) = (self.places.hash_one(key) % self.buckets, [0; BUCKET_BYTES]);
+        let (mut bucket, mut slots) = (self.hasher.hash_one(key) % self.buckets, [0; BUCKET_BYTES]);
         loop {
             let start = bucket * BUCKET_BYTES as u64;
             self.file.read_at(start, &mut slots)?;

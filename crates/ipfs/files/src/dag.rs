@@ -22,10 +22,10 @@ pub mod metadata;
 pub mod node;
 pub mod path;
 pub mod profile;
-pub mod unixfs_options;
 pub mod step;
 mod text;
 pub mod unixfs;
+pub mod unixfs_options;
 pub mod value;
 pub mod walk;
 

@@ -53,16 +53,27 @@ struct FileDownload<A> {
     read_at: Instant,
     /// The bytes behind `piece`; `None` at first, and after a release.
     later: Option<PieceStream>,
-    pace: ReadRate,
+    read_rate: ReadRate,
     /// The bytes of the blocks in a row that a slow client has taken quickly.
     quick_bytes: usize,
-    turn: Option<OwnedSemaphorePermit>,
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
     fn new(access: A, root: Cid, range: Range<u64>) -> Self {
         let (budget, piece, read_at) = (access.memory_budget(), Bytes::new(), Instant::now());
-        Self { access, budget, root, range, piece, read_at, later: None, pace: ReadRate::Fast, quick_bytes: 0, turn: None }
+        Self {
+            access,
+            budget,
+            root,
+            range,
+            piece,
+            read_at,
+            later: None,
+            read_rate: ReadRate::Fast,
+            quick_bytes: 0,
+            permit: None,
+        }
     }
 
     fn into_stream(self) -> PieceStream {
@@ -80,8 +91,8 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
     }
 
     fn release(&mut self) {
-        (self.piece, self.later, self.turn) = (Bytes::new(), None, None);
-        (self.pace, self.quick_bytes) = (ReadRate::Slow, 0);
+        (self.piece, self.later, self.permit) = (Bytes::new(), None, None);
+        (self.read_rate, self.quick_bytes) = (ReadRate::Slow, 0);
     }
 
     async fn next(&mut self) -> Option<Result<Bytes, CatError>> {
@@ -93,7 +104,8 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
         }
         // A slice would keep the whole block in memory until the client has taken it.
         let length = self.piece.len();
-        let lent = if self.pace == ReadRate::Fast && COPY_BYTES < length { self.budget.lend(length) } else { None };
+        let lent =
+            if self.read_rate == ReadRate::Fast && COPY_BYTES < length { self.budget.lend(length) } else { None };
         let piece = if let Some(lent) = lent {
             lent.attach(std::mem::take(&mut self.piece))
         } else {
@@ -110,19 +122,19 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
     }
 
     async fn read(&mut self) -> Option<Result<Bytes, CatError>> {
-        if self.pace == ReadRate::Slow {
+        if self.read_rate == ReadRate::Slow {
             if self.range.is_empty() {
                 return None;
             } else if self.later.is_none() {
-                self.turn = self.budget.reread_turn().await;
+                self.permit = self.budget.reread_permit().await;
             } else if SLOW_AFTER <= self.read_at.elapsed() {
                 self.quick_bytes = 0;
             } else if RECOVERY_BYTES <= self.quick_bytes {
-                (self.pace, self.later, self.turn) = (ReadRate::Fast, None, None);
+                (self.read_rate, self.later, self.permit) = (ReadRate::Fast, None, None);
             }
         }
         let later = self.later.get_or_insert_with(|| {
-            cat_at(self.pace, self.access.clone(), self.root.clone(), self.range.clone()).boxed()
+            cat_at(self.read_rate, self.access.clone(), self.root.clone(), self.range.clone()).boxed()
         });
         later.next().await
     }

@@ -14,7 +14,7 @@ use crate::access::{AccessError, BlockAccess};
 use crate::cat::CatError;
 use crate::dag::car::CarEncoder;
 use crate::dag::links::LinksLimits;
-use crate::dag::walk::{DuplicatePolicy, UnknownCodecs, WalkVisit, DagWalk, WalkOptions};
+use crate::dag::walk::{DagWalk, DuplicatePolicy, UnknownCodecs, WalkOptions, WalkVisit};
 use crate::download::download_block;
 use crate::fetch::{AbsentBlock, FetchError};
 pub use crate::walk::BlockRecord;
@@ -62,7 +62,7 @@ pub async fn export<A: BlockAccess + Clone>(
     file: impl AsyncWrite + Unpin,
     watch: &(dyn Fn(WriteProgress) + Send + Sync),
 ) -> Result<ExportSummary, ExportError> {
-    write_graph(access, roots, file, LinksLimits::WIDE, None, watch).await
+    write_dag(access, roots, file, LinksLimits::WIDE, None, watch).await
 }
 
 /// Writes the same file as [`export()`], for any number of blocks: the empty `record` takes the place of memory.
@@ -79,7 +79,7 @@ pub async fn export_large<A: BlockAccess + Clone>(
     record: &mut dyn BlockRecord,
     watch: &(dyn Fn(WriteProgress) + Send + Sync),
 ) -> Result<ExportSummary, ExportError> {
-    write_graph(access, roots, file, LinksLimits::NONE, Some(record), watch).await
+    write_dag(access, roots, file, LinksLimits::NONE, Some(record), watch).await
 }
 
 /// The file of [`export_large`] for a client that may be slow, as in [`download`](crate::download::download()).
@@ -121,7 +121,7 @@ fn block_of(visit: Result<WalkVisit, VisitError>) -> Result<(Cid, Block), Export
     }
 }
 
-async fn write_graph<A: BlockAccess + Clone>(
+async fn write_dag<A: BlockAccess + Clone>(
     access: A,
     roots: Vec<Cid>,
     mut file: impl AsyncWrite + Unpin,

@@ -44,7 +44,11 @@ impl<T: Send + 'static> HashQueue<T> {
     }
 
     /// Adds a job. Call it at most once per [`UploadEvent::Read`].
-    pub(crate) fn push(&mut self, HashJobSize { bytes, blocks }: HashJobSize, job: impl FnOnce() -> T + Send + 'static) {
+    pub(crate) fn push(
+        &mut self,
+        HashJobSize { bytes, blocks }: HashJobSize,
+        job: impl FnOnce() -> T + Send + 'static,
+    ) {
         self.last_bytes = u32::try_from(bytes.max(blocks.saturating_mul(BLOCK_BYTES_MIN))).unwrap_or(u32::MAX);
         self.jobs.push_back(offload_if(SHORT_BYTES_MAX < bytes || SHORT_BLOCKS_MAX < blocks, job).boxed());
     }

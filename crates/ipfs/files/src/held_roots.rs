@@ -77,7 +77,7 @@ impl HeldRoots {
         let is_ready = |held: &HeldRoot| held.lacks.as_ref().is_some_and(|lacks| !lacks.iter().any(is_held));
         let ready = self.held.iter().rposition(is_ready);
         match ready.or_else(|| self.held.iter().rposition(|held| held.lacks.is_none())) {
-            Some(place) => Some(self.held.remove(place)),
+            Some(index) => Some(self.held.remove(index)),
             None => self.held.pop(),
         }
     }

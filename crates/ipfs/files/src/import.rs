@@ -9,7 +9,7 @@ use tokio::io::AsyncRead;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::dag::car::{CarDecoder, CarError, CarItem, CarOptions, CarSection, VerifySectionError, verify_sections};
-use crate::hashing::{UploadEvent, HashQueue, READ_AHEAD, PieceRead, HashJobSize};
+use crate::hashing::{HashJobSize, HashQueue, PieceRead, READ_AHEAD, UploadEvent};
 use crate::held_roots::HeldRoots;
 use crate::upload_reader::{PIECE_BYTES, UploadReader};
 use crate::writing::{BlockSink, WriteProgress, Written, write};
@@ -82,7 +82,9 @@ async fn read(
             let mut reading = PieceRead::new(reading);
             loop {
                 match hashing.next_or(&mut reading).await {
-                    UploadEvent::Hashed((verified, _reservation)) => reading.during(put(sink, verified, &mut held)).await?,
+                    UploadEvent::Hashed((verified, _reservation)) => {
+                        reading.during(put(sink, verified, &mut held)).await?
+                    }
                     UploadEvent::Read(piece) => break piece,
                 }
             }
@@ -108,7 +110,8 @@ async fn read(
                 Err(error) => break Err(error),
             }
         };
-        let size = HashJobSize { bytes: sections.iter().map(|section| section.bytes.len()).sum(), blocks: sections.len() };
+        let size =
+            HashJobSize { bytes: sections.iter().map(|section| section.bytes.len()).sum(), blocks: sections.len() };
         if let Some(last) = sections.last() {
             decoded_bytes = last.offset.saturating_add(last.bytes.len() as u64);
         }
@@ -143,7 +146,11 @@ fn verify(mut sections: Vec<CarSection>) -> VerifiedBlocks {
     }
 }
 
-async fn put(sink: &BlockSink, (blocks, ended): VerifiedBlocks, held: &mut HeldRoots) -> Result<(), VerifySectionError> {
+async fn put(
+    sink: &BlockSink,
+    (blocks, ended): VerifiedBlocks,
+    held: &mut HeldRoots,
+) -> Result<(), VerifySectionError> {
     for (_, block) in blocks {
         if let Some(block) = held.hold(block) {
             sink.put(block).await;

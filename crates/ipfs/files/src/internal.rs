@@ -7,6 +7,6 @@ pub use crate::download::{download, download_block, download_opened};
 pub use crate::export::export_pieces;
 pub use crate::kinds::known_kind;
 pub use crate::link_stack::LinkStack;
-pub use crate::memory_budget::{MemoryBudget, ReclaimableValue, MemoryReservation};
+pub use crate::memory_budget::{MemoryBudget, MemoryReservation, ReclaimableValue};
 pub use crate::offload::set_works_in_place;
 pub use crate::walk::visits_large;

@@ -16,9 +16,9 @@ use crate::export::ExportError;
 use crate::fetch::{AbsentBlock, FetchError};
 use crate::import::ImportError;
 use crate::list::ListError;
-use crate::missing::MissingError;
 use crate::mfs::error::MfsError;
 use crate::mfs::path::ParseMfsPathError;
+use crate::missing::MissingError;
 use crate::resolve::{OpenError, ResolvePathError};
 use crate::tree::outline::TreeError;
 use crate::walk::VisitError;
@@ -70,7 +70,7 @@ error_kinds! {
     MfsError {
         Self::Absent => NotFound,
         Self::Taken | Self::Exists | Self::Overtaken => Conflict,
-        Self::NoFolder(_) | Self::NoFile(_) | Self::IsFolder | Self::IntoItself(_) | Self::Hole { .. } => Invalid,
+        Self::NoDirectory(_) | Self::NoFile(_) | Self::IsDirectory | Self::IntoItself(_) | Self::Hole { .. } => Invalid,
         Self::Root | Self::UnfitRoot | Self::RootRemoval => Invalid,
         Self::Node(_) | Self::File(_) | Self::Directory(_) | Self::Edit(_) => Invalid,
         Self::Protected(_) => Forbidden,
@@ -104,7 +104,7 @@ error_kinds! {
         Self::Path(_) => Invalid,
     }
     TreeError {
-        Self::Name(_) | Self::FileAndFolder { .. } | Self::Duplicate { .. } | Self::Folder(_) => Invalid,
+        Self::Name(_) | Self::FileAndDirectory { .. } | Self::Duplicate { .. } | Self::Directory(_) => Invalid,
     }
     VisitError {
         Self::Access(error) => error.kind(),
@@ -135,7 +135,7 @@ mod disk {
             Self::Access(error) => error.kind(),
         }
         RestoreError {
-            Self::FileExists | Self::FolderExists | Self::OtherContent { .. } | Self::OtherKind { .. } => Conflict,
+            Self::FileExists | Self::DirectoryExists | Self::OtherContent { .. } | Self::OtherKind { .. } => Conflict,
             Self::TooManyEntries => Invalid,
             Self::Read { source, .. } => kind_of_cause(&**source),
             Self::Write { .. } => Failed,

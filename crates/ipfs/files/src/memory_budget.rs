@@ -193,21 +193,21 @@ impl MemoryBudget {
 
     /// While memory is short, slow transfers take turns at reading their blocks again. That limits their memory and
     /// their CPU time.
-    pub(crate) async fn reread_turn(&self) -> Option<OwnedSemaphorePermit> {
+    pub(crate) async fn reread_permit(&self) -> Option<OwnedSemaphorePermit> {
         let state = self.0.as_ref()?;
         let rereads = {
             let mut state = state.lock();
-            let turns = (state.total / (8 << 20)).clamp(2, 4096);
-            Arc::clone(state.rereads.get_or_insert_with(|| Arc::new(Semaphore::new(turns))))
+            let permits = (state.total / (8 << 20)).clamp(2, 4096);
+            Arc::clone(state.rereads.get_or_insert_with(|| Arc::new(Semaphore::new(permits))))
         };
-        let mut turn = std::pin::pin!(rereads.acquire_owned());
+        let mut permit = std::pin::pin!(rereads.acquire_owned());
         loop {
             self.reclaim();
             if !state.lock().is_short() {
                 return None;
             }
-            if let Ok(turn) = timeout(RECLAIM_INTERVAL, &mut turn).await {
-                return turn.ok();
+            if let Ok(permit) = timeout(RECLAIM_INTERVAL, &mut permit).await {
+                return permit.ok();
             }
         }
     }
@@ -269,7 +269,8 @@ impl MemoryBudget {
             std::iter::from_fn(|| state.grant()).collect()
         };
         for (bytes, waiter) in granted {
-            let _cancelled = waiter.send(MemoryReservation { budget: self.clone(), bytes, account: MemoryCategory::Blocks });
+            let _cancelled =
+                waiter.send(MemoryReservation { budget: self.clone(), bytes, account: MemoryCategory::Blocks });
         }
     }
 }

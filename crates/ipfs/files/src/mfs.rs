@@ -26,18 +26,18 @@
 //! ```
 
 mod change;
+mod cid_format;
 mod draft;
 pub(crate) mod error;
 mod file_writer;
-mod cid_format;
 mod overlay;
 pub(crate) mod path;
 mod stat;
 mod tree;
 
 pub use change::{Change, CopySource, WriteOptions, WrittenFile};
+pub use cid_format::CidFormat;
 pub use draft::{MfsDraft, StoredDraft, checked_root};
 pub use error::MfsError;
-pub use cid_format::CidFormat;
 pub use path::{MfsPath, ParseMfsPathError};
 pub use stat::MfsStat;

@@ -64,8 +64,13 @@ pub async fn missing<A: BlockAccess + ?Sized>(
     roots: &[Cid],
     limits: MissingLimits,
 ) -> Result<BlockAvailability, MissingError> {
-    let mut search =
-        MissingBlockSearch { limits, seen: BTreeSet::new(), recent_leaves: BTreeSet::new(), nodes: Vec::new(), leaves: Vec::new() };
+    let mut search = MissingBlockSearch {
+        limits,
+        seen: BTreeSet::new(),
+        recent_leaves: BTreeSet::new(),
+        nodes: Vec::new(),
+        leaves: Vec::new(),
+    };
     for root in roots {
         search.add(root.clone())?;
     }

@@ -40,7 +40,7 @@ pub trait PinTarget: Send + Sync {
 ///
 /// The error of `write`, or the first error of the keeper. Pins that were set until then stay.
 pub async fn keep<K, T, E>(
-    keeper: K,
+    pin_target: K,
     options: &K::Options,
     write: impl Future<Output = Result<(T, Vec<Cid>), E>>,
 ) -> Result<T, E>
@@ -48,21 +48,21 @@ where
     K: PinTarget,
     E: From<K::Error>,
 {
-    let keeping = PinningImport::begin(keeper).await?;
+    let pinning = PinningImport::begin(pin_target).await?;
     let kept = async {
         let (written, roots) = write.await?;
-        keeping.pin(roots, options).try_collect::<()>().await?;
+        pinning.pin(roots, options).try_collect::<()>().await?;
         Ok(written)
     };
     let kept = kept.await;
-    keeping.end().await;
+    pinning.end().await;
     kept
 }
 
 /// The steps of [`keep()`], for callers that report each pin. Dropping the value ends the import in the background.
 #[derive(Debug)]
 pub struct PinningImport<K: PinTarget> {
-    keeper: K,
+    pin_target: K,
     import: K::Import,
 }
 
@@ -72,8 +72,8 @@ impl<K: PinTarget> PinningImport<K> {
     /// # Errors
     ///
     /// As [`PinTarget::open_import`].
-    pub async fn begin(keeper: K) -> Result<Self, K::Error> {
-        Ok(Self { import: keeper.open_import().await?, keeper })
+    pub async fn begin(pin_target: K) -> Result<Self, K::Error> {
+        Ok(Self { import: pin_target.open_import().await?, pin_target })
     }
 
     /// The open import.
@@ -87,13 +87,13 @@ impl<K: PinTarget> PinningImport<K> {
         roots: Vec<Cid>,
         options: &'a K::Options,
     ) -> impl Stream<Item = Result<(), K::Error>> + Send + Unpin + 'a {
-        let pin = move |root: Cid| async move { self.keeper.pin_root(&root, options).await };
+        let pin = move |root: Cid| async move { self.pin_target.pin_root(&root, options).await };
         stream::iter(roots).map(pin).buffered(PINS_AT_ONCE)
     }
 
     /// Ends the import. From here on, only pins protect the blocks.
     pub async fn end(self) {
-        self.keeper.end_import(self.import).await;
+        self.pin_target.end_import(self.import).await;
     }
 }
 

@@ -7,7 +7,7 @@ use thiserror::Error;
 use crate::access::BlockAccess;
 use crate::dag::metadata::Metadata;
 use crate::dag::node::{ReadNodeError, UnixFsNode};
-use crate::dag::path::{ContentPath, ResolveError, PathResolver};
+use crate::dag::path::{ContentPath, PathResolver, ResolveError};
 use crate::dag::unixfs::UnixFsKind;
 use crate::decoding::{decode_aside, decoding_cost};
 use crate::fetch::{FetchError, drive, fetch};

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::cid_map::CidMap;
-use crate::dag::walk::{DuplicatePolicy, WalkVisit, DagWalk, WalkError, WalkOptions};
+use crate::dag::walk::{DagWalk, DuplicatePolicy, WalkError, WalkOptions, WalkVisit};
 use crate::decoding::{decode_aside, decoding_cost};
 use crate::link_stack::LinkStack;
 use crate::memory_budget::MemoryReservation;

@@ -127,10 +127,10 @@ impl BlockSink {
 
     async fn send_batch(&self) {
         // The place comes first: a cancelled wait must not lose blocks.
-        let Ok(place) = self.batches.reserve().await else { return };
+        let Ok(permit) = self.batches.reserve().await else { return };
         let blocks = take(&self.batch);
         if !blocks.is_empty() {
-            place.send(blocks);
+            permit.send(blocks);
         }
     }
 }

@@ -13,7 +13,8 @@ static MEMORY: PeakAlloc = PeakAlloc;
 #[tokio::test]
 async fn a_flat_directory_takes_the_same_memory_per_file_at_any_size() {
     let cid = &Block::hash(HashCode::Sha2_256, "file").cid(Codec::RAW);
-    let options = TreeOptions::new(Profile { directory_bytes_max: 0, ..Profile::default() }).list_folders_last(true);
+    let options =
+        TreeOptions::new(Profile { directory_bytes_max: 0, ..Profile::default() }).list_directories_last(true);
     for files in [2_500, 20_000] {
         let before = MEMORY.current_usage();
         MEMORY.reset_peak_usage();

@@ -20,16 +20,16 @@ use crate::access::first_token::ReplicaFreshness;
 use crate::access::host_check::AllowedHosts;
 use crate::api_origin::ListedOrigin;
 use crate::audit;
-use crate::caller::{Caller, AddressScope, is_browser, is_forwarded};
+use crate::caller::{AddressScope, Caller, is_browser, is_forwarded};
 use crate::connections::fair_slots::{ClientKey, FairSlots};
 use crate::connections::source::RequestSource;
+use crate::handler_state::HandlerState;
 use crate::no_quorum::explain;
 use crate::owner_access::allows_route;
 use crate::pinning::error::PinningError;
 use crate::position::may_write;
 use crate::rpc::error::RpcError;
 use crate::rpc::upload::drain_refused;
-use crate::handler_state::HandlerState;
 use crate::token::Token;
 
 mod authorization;
@@ -56,7 +56,12 @@ enum AccessDenial {
 }
 
 /// Refuses requests from outside the audience, and adds the [`Caller`] to the others.
-pub(crate) fn guarded(router: Router, served: &Arc<HandlerState>, reach: AddressScope, audience: RouteAudience) -> Router {
+pub(crate) fn guarded(
+    router: Router,
+    served: &Arc<HandlerState>,
+    address_scope: AddressScope,
+    audience: RouteAudience,
+) -> Router {
     let (served, drains) = (Arc::clone(served), FairSlots::default());
     router.layer(from_fn(move |request: Request, next: Next| {
         let (served, drains) = (Arc::clone(&served), drains.clone());
@@ -64,13 +69,14 @@ pub(crate) fn guarded(router: Router, served: &Arc<HandlerState>, reach: Address
             let freshness = freshness_for(&request);
             let (mut parts, body) = request.into_parts();
             let has_credentials = parts.headers.contains_key(header::AUTHORIZATION);
-            let mut response = match caller(&served, reach, audience, &parts, freshness).await {
+            let mut response = match caller(&served, address_scope, audience, &parts, freshness).await {
                 Ok(caller) => {
                     // The handlers behind can trace no secret.
                     parts.headers.remove(header::AUTHORIZATION);
                     let record = audit::admit(&mut parts, &caller);
-                    let is_barred =
-                        audience == RouteAudience::Holders && caller.owner().is_some() && !allows_route(parts.uri.path());
+                    let is_barred = audience == RouteAudience::Holders
+                        && caller.owner().is_some()
+                        && !allows_route(parts.uri.path());
                     let is_provisional = matches!(caller, Caller::Local)
                         && freshness != ReplicaFreshness::Current
                         && !is_always_open(&served, audience);
@@ -132,7 +138,7 @@ fn keep_private(headers: &mut HeaderMap) {
 
 async fn caller(
     served: &HandlerState,
-    reach: AddressScope,
+    address_scope: AddressScope,
     audience: RouteAudience,
     request: &Parts,
     freshness: ReplicaFreshness,
@@ -149,13 +155,16 @@ async fn caller(
     if has_token {
         return holder(served, audience, request).await;
     }
-    let check_host =
-        |hosts: AllowedHosts| hosts.check(served, request).map_err(|text| AccessDenial::Refused(StatusCode::FORBIDDEN, text));
+    let check_host = |hosts: AllowedHosts| {
+        hosts.check(served, request).map_err(|text| AccessDenial::Refused(StatusCode::FORBIDDEN, text))
+    };
     // A public site often stands behind a proxy, whose requests can look like those of this machine.
     let is_partly_open = audience == RouteAudience::Readers && config.public_shared;
     let is_public = audience == RouteAudience::Readers && (config.public_reads || is_partly_open);
-    let is_direct =
-        reach == AddressScope::Loopback && !is_partly_open && !config.tokens_on_loopback && !is_forwarded(&request.headers);
+    let is_direct = address_scope == AddressScope::Loopback
+        && !is_partly_open
+        && !config.tokens_on_loopback
+        && !is_forwarded(&request.headers);
 
     if audience == RouteAudience::Everybody {
         // Probes and the console's files hold no data. Where tokens protect the rest, they are served under any name.
@@ -184,7 +193,7 @@ async fn caller(
     }
     if config.insecure {
         // A certificate doesn't match a stranger's name. Browsers mark every request that isn't a plain read.
-        let has_tls = reach == AddressScope::Elsewhere && config.tls.is_some();
+        let has_tls = address_scope == AddressScope::Elsewhere && config.tls.is_some();
         let is_of_program = !request.method.is_safe() && !is_browser(&request.headers);
         if !(is_public || has_tls || is_of_program || request.extensions.get::<ListedOrigin>().is_some()) {
             check_host(AllowedHosts::Network)?;

@@ -7,7 +7,7 @@ use blockraft_blocks::{Cid, Multihash};
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use crate::denylist::{Denylist, DenialReason};
+use crate::denylist::{DenialReason, Denylist};
 
 /// Holds the denylist of a server, and those of its cluster. All clones stand for the same lists.
 #[derive(Clone, Debug, Default)]

@@ -3,8 +3,8 @@
 //! Entries keep their stored modes and times. The gateway names the top entry after the CID, rounds times to seconds,
 //! and defaults to the modes 0644 and 0755 and the current time. `get` names it after the last path segment.
 
-pub(crate) mod tar_header;
 mod open_directories;
+pub(crate) mod tar_header;
 
 use blockraft_blocks::Cid;
 use blockraft_files::dag::entry::{Entry, UnsafeName, is_safe_name};
@@ -14,8 +14,8 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
-use crate::archive::tar_header::{TarHeaderBuilder, RECORD_BYTES, padding};
 use crate::archive::open_directories::OpenDirectories;
+use crate::archive::tar_header::{RECORD_BYTES, TarHeaderBuilder, padding};
 use crate::opened_root::OpenedRoot;
 
 /// An archive that can't be written to the end.

@@ -24,9 +24,9 @@ pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
         name(record, caller);
     }
     let (method, path) = (&request.method, request.uri.path());
-    let is_stranger = !matches!(caller, Caller::Holder(..)) && !caller.may(TokenScope::Write);
+    let is_anonymous = !matches!(caller, Caller::Holder(..)) && !caller.may(TokenScope::Write);
     // The RPC decides for each command, and a new pin removes nothing.
-    if method.is_safe() || is_stranger || path.starts_with("/api/v0/") || (method == Method::POST && path == "/pins") {
+    if method.is_safe() || is_anonymous || path.starts_with("/api/v0/") || (method == Method::POST && path == "/pins") {
         return RequestRecord::default();
     }
     let record = begin(RequestLog::Audit, &request.extensions, || format!("{method} {path}"));

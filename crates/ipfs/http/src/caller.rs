@@ -6,9 +6,9 @@ use std::sync::Arc;
 use axum::http::HeaderMap;
 use axum::http::header::{ORIGIN, REFERER, USER_AGENT};
 use axum::http::uri::Authority;
-use blockraft_node::{QuotaAccount, Node, Owner, PinSet};
+use blockraft_node::{Node, Owner, PinSet, QuotaAccount};
 
-use crate::token::{TokenScope, Token, TokenName};
+use crate::token::{Token, TokenName, TokenScope};
 
 /// The sender of a request.
 #[derive(Clone, Debug)]

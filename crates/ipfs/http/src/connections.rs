@@ -2,17 +2,17 @@
 
 pub(crate) mod admission;
 pub(crate) mod buffering;
-pub(crate) mod fair_slots;
-pub(crate) mod drain;
-mod header_timer;
-pub(crate) mod guarded_body;
-mod http2;
-pub(crate) mod timeouts;
-mod read_buffer;
 pub(crate) mod connection_table;
+pub(crate) mod drain;
+pub(crate) mod fair_slots;
+pub(crate) mod guarded_body;
+mod header_timer;
+mod http2;
+mod read_buffer;
 mod socket;
 pub(crate) mod source;
 pub(crate) mod stall;
+pub(crate) mod timeouts;
 pub(crate) mod trusted_proxy;
 
 use std::future::{pending, poll_fn};
@@ -41,16 +41,16 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use crate::caller::AddressScope;
-use crate::connections::drain::{ConnectionDrain, DrainedListener};
-use crate::connections::header_timer::HeaderTimer;
-use crate::connections::guarded_body::hold;
-use crate::connections::timeouts::{
-    HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES,
-};
-use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
 use crate::connections::connection_table::{ConnectionAllowance, ConnectionHandle, ConnectionKind, ConnectionTable};
+use crate::connections::drain::{ConnectionDrain, DrainedListener};
+use crate::connections::guarded_body::hold;
+use crate::connections::header_timer::HeaderTimer;
+use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
 use crate::connections::socket::{ClientSocket, SocketWriteState};
 use crate::connections::source::RemoteEndpoint;
+use crate::connections::timeouts::{
+    HEADER_BYTES_MAX, HEADER_TIMEOUT, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES,
+};
 use crate::connections::trusted_proxy::{TrustedProxy, is_trusted};
 use crate::handler_state::HttpConfig;
 use crate::tls::{HTTP_2, TlsCertificate};
@@ -58,7 +58,7 @@ use crate::tls::{HTTP_2, TlsCertificate};
 /// The kind of connections to an address.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerKind {
-    pub(crate) reach: AddressScope,
+    pub(crate) scope: AddressScope,
     /// `None` for plain HTTP.
     pub(crate) tls: Option<TlsCertificate>,
     pub(crate) proxies: Arc<[TrustedProxy]>,
@@ -69,10 +69,10 @@ pub(crate) struct ListenerKind {
 }
 
 impl ListenerKind {
-    pub(crate) fn new(reach: AddressScope, config: &HttpConfig, budget: MemoryBudget) -> Self {
+    pub(crate) fn new(scope: AddressScope, config: &HttpConfig, budget: MemoryBudget) -> Self {
         Self {
-            reach,
-            tls: config.tls.clone().filter(|_| reach == AddressScope::Elsewhere),
+            scope,
+            tls: config.tls.clone().filter(|_| scope == AddressScope::Elsewhere),
             proxies: config.trusted_proxies.as_slice().into(),
             // hyper adds it to the current time, which must not overflow.
             idle_timeout: config.idle_timeout.min(Duration::from_secs(u32::MAX.into())),
@@ -86,7 +86,7 @@ impl ListenerKind {
 ///
 /// A connection gets a task only with its first request that isn't a health check. Until then this future serves it. If it
 /// runs on its own thread, health checks and their handshakes never queue behind the tasks of transfers.
-pub(crate) async fn serve(listener: TcpListener, door: ListenerKind, router: Router, drain: ConnectionDrain) {
+pub(crate) async fn serve(listener: TcpListener, listener_kind: ListenerKind, router: Router, drain: ConnectionDrain) {
     let (mut listener, mut connections) = (drain.listener(listener), JoinSet::new());
     let (accepted, new_connections) = mpsc::unbounded();
     let mut in_use = new_connections.map(AcceptedConnection::until_user_request).buffer_unordered(usize::MAX);
@@ -101,7 +101,7 @@ pub(crate) async fn serve(listener: TcpListener, door: ListenerKind, router: Rou
     };
     tokio::select! {
         biased;
-        _ = join(accept_all(&mut listener, door, router, &drain, accepted), running) => return,
+        _ = join(accept_all(&mut listener, listener_kind, router, &drain, accepted), running) => return,
         () = drain.timed_out() => {}
     }
     let advice = "if requests need more time, raise drain_timeout_seconds and your supervisor's stop timeout";
@@ -131,12 +131,12 @@ impl AcceptedConnection {
 /// Admits connections until the listener closes. The connection limits also limit the length of `connections`.
 async fn accept_all(
     listener: &mut DrainedListener,
-    door: ListenerKind,
+    listener_kind: ListenerKind,
     router: Router,
     drain: &ConnectionDrain,
     connections: mpsc::UnboundedSender<AcceptedConnection>,
 ) {
-    let mut room = ConnectionTable::new(door.connections_max, ConnectionKind::Regular);
+    let mut table = ConnectionTable::new(listener_kind.connections_max, ConnectionKind::Regular);
     let mut overflow = ConnectionTable::new(OVERFLOW_CONNECTIONS_MAX, ConnectionKind::Overflow);
     while let Some(accepted) = listener.accept().await {
         let (stream, from) = match accepted {
@@ -147,26 +147,35 @@ async fn accept_all(
                 continue;
             }
         };
-        let allowance = if is_trusted(&door.proxies, from.ip()) { ConnectionAllowance::All } else { ConnectionAllowance::Share };
-        let mut seat = room.admit(from.ip(), allowance).await;
-        if seat.is_none() {
+        let allowance = if is_trusted(&listener_kind.proxies, from.ip()) {
+            ConnectionAllowance::All
+        } else {
+            ConnectionAllowance::Share
+        };
+        let mut permit = table.admit(from.ip(), allowance).await;
+        if permit.is_none() {
             // Lets earlier overflow connections respond before they are replaced.
             yield_now().await;
-            seat = overflow.admit(from.ip(), ConnectionAllowance::All).await;
+            permit = overflow.admit(from.ip(), ConnectionAllowance::All).await;
         }
-        let Some(seat) = seat else { continue };
-        let (proxies, is_overflow) = (Arc::clone(&door.proxies), seat.guest().is_overflow());
-        let peer =
-            RemoteEndpoint { address: from.ip(), reach: door.reach, proxies, is_overflow, has_user_request: Arc::default() };
+        let Some(permit) = permit else { continue };
+        let (proxies, is_overflow) = (Arc::clone(&listener_kind.proxies), permit.handle().is_overflow());
+        let peer = RemoteEndpoint {
+            address: from.ip(),
+            scope: listener_kind.scope,
+            proxies,
+            is_overflow,
+            has_user_request: Arc::default(),
+        };
         let has_user_request = Arc::clone(&peer.has_user_request);
-        let (router, door, drain) = (router.clone(), door.clone(), drain.clone());
+        let (router, listener_kind, drain) = (router.clone(), listener_kind.clone(), drain.clone());
         let serving = Box::pin(async move {
-            let guest = seat.guest();
+            let handle = permit.handle();
             let ended = tokio::select! {
                 biased;
-                ended = converse(stream, door, router, seat.guest(), peer, &drain) => ended,
-                () = seat.is_needed() => Ok(()),
-                () = drain.unused(&guest) => Ok(()),
+                ended = converse(stream, listener_kind, router, permit.handle(), peer, &drain) => ended,
+                () = permit.is_needed() => Ok(()),
+                () = drain.unused(&handle) => Ok(()),
             };
             if let Err(error) = ended {
                 tracing::debug!(error = &*error, "http_connection_failed");
@@ -178,35 +187,35 @@ async fn accept_all(
 
 async fn converse(
     stream: TcpStream,
-    door: ListenerKind,
+    listener_kind: ListenerKind,
     router: Router,
-    guest: Arc<ConnectionHandle>,
+    handle: Arc<ConnectionHandle>,
     peer: RemoteEndpoint,
     drain: &ConnectionDrain,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     // Small answers would wait for the client's acknowledgement otherwise.
     let _unchanged = stream.set_nodelay(true);
     let writes = SocketWriteState::default();
-    let mut stream = ClientSocket::new(stream, Arc::clone(&guest), writes.clone());
-    let Some(tls) = &door.tls else {
-        return Ok(one_by_one(stream, router, guest, peer, writes, &door, drain).await?);
+    let mut stream = ClientSocket::new(stream, Arc::clone(&handle), writes.clone());
+    let Some(tls) = &listener_kind.tls else {
+        return Ok(one_by_one(stream, router, handle, peer, writes, &listener_kind, drain).await?);
     };
     let mut first = [0];
-    timeout(HEADER_PATIENCE, stream.stream.peek(&mut first)).await??;
+    timeout(HEADER_TIMEOUT, stream.stream.peek(&mut first)).await??;
     // A request begins with its method, and a TLS handshake with the byte 22.
     if first.iter().all(u8::is_ascii_uppercase) {
         let head = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\ncontent-length";
         stream.write_all(format!("{head}: {}\r\n\r\n{NEEDS_TLS}", NEEDS_TLS.len()).as_bytes()).await?;
         return Ok(stream.shutdown().await?);
     }
-    let mut stream = timeout(HEADER_PATIENCE, TlsAcceptor::from(tls.config()).accept(stream)).await??;
+    let mut stream = timeout(HEADER_TIMEOUT, TlsAcceptor::from(tls.config()).accept(stream)).await??;
     let is_http_2 = stream.get_ref().1.alpn_protocol() == Some(HTTP_2);
     // HTTP/2 exchanges frames while idle. There, the idle timeout ends unfinished headers.
-    stream.get_mut().0.header_timer = (!is_http_2).then(|| HeaderTimer::new(guest.idle_period()));
+    stream.get_mut().0.header_timer = (!is_http_2).then(|| HeaderTimer::new(handle.idle_period()));
     if is_http_2 {
-        Ok(http2::converse(stream, router, guest, peer, door.idle_timeout, drain).await?)
+        Ok(http2::converse(stream, router, handle, peer, listener_kind.idle_timeout, drain).await?)
     } else {
-        Ok(one_by_one(stream, router, guest, peer, writes, &door, drain).await?)
+        Ok(one_by_one(stream, router, handle, peer, writes, &listener_kind, drain).await?)
     }
 }
 
@@ -214,32 +223,32 @@ async fn converse(
 async fn one_by_one<S>(
     stream: S,
     router: Router,
-    guest: Arc<ConnectionHandle>,
+    handle: Arc<ConnectionHandle>,
     peer: RemoteEndpoint,
     writes: SocketWriteState,
-    door: &ListenerKind,
+    listener_kind: &ListenerKind,
     drain: &ConnectionDrain,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let (header_bytes_max, read_bytes) = match peer.reach {
+    let (header_bytes_max, read_bytes) = match peer.scope {
         AddressScope::Loopback => (LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES),
         AddressScope::Elsewhere => (HEADER_BYTES_MAX, HEADER_BYTES_MAX),
     };
     let is_overflow = peer.is_overflow;
     let service = TowerToHyperService::new(router);
-    let (watched, draining) = (Arc::clone(&guest), drain.clone());
-    let answer = service_fn(move |mut request: Request<Incoming>| {
+    let (watched, draining) = (Arc::clone(&handle), drain.clone());
+    let handler = service_fn(move |mut request: Request<Incoming>| {
         peer.mark(&mut request);
         request.extensions_mut().insert(writes.stall.clone());
         writes.is_upload.store(!request.body().is_end_stream(), Ordering::Relaxed);
-        let answered = guest.begin().map(|running| (service.call(request), running));
+        let started = handle.begin().map(|running| (service.call(request), running));
         let drain = draining.clone();
         async move {
             // The connection is about to be closed.
-            let Some((answered, running)) = answered else { return pending().await };
-            answered.await.map(|mut response| {
+            let Some((started, running)) = started else { return pending().await };
+            started.await.map(|mut response| {
                 if drain.has_begun() {
                     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                 }
@@ -249,12 +258,12 @@ where
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(door.idle_timeout)
+        .header_read_timeout(listener_kind.idle_timeout)
         .keep_alive(!is_overflow)
         .max_header_size(header_bytes_max)
         .max_headers(HEADERS_MAX)
         .max_buf_size(READ_BUFFER_BYTES_MAX)
-        .serve_connection(TokioIo::new(BudgetedReads::new(stream, read_bytes, door.budget.clone())), answer);
+        .serve_connection(TokioIo::new(BudgetedReads::new(stream, read_bytes, listener_kind.budget.clone())), handler);
     let mut connection = pin!(connection);
     // hyper's graceful shutdown closes an idle connection immediately, even if a request is about to arrive.
     tokio::select! {

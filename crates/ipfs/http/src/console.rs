@@ -16,11 +16,11 @@ use serde_json::{Value, json};
 
 use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
-use crate::rpc::error::RpcError;
-use crate::rpc::guard::{BY_ADDRESS, CrossOriginReason, distrust};
-use crate::rpc::json::json as answer;
 use crate::handler_state::HandlerState;
-use crate::token::{TokenScope, TOKENS, Token, TokenName};
+use crate::rpc::error::RpcError;
+use crate::rpc::guard::{BY_ADDRESS, CrossOriginReason, cross_origin_reason};
+use crate::rpc::json::json as answer;
+use crate::token::{TOKENS, Token, TokenName, TokenScope};
 use crate::traffic::RouteGroup;
 
 /// Names go into the query, because browsers remove the valid names `.` and `..` from a path.
@@ -35,7 +35,8 @@ pub(crate) fn routes() -> Router<Arc<HandlerState>> {
 async fn activity(State(served): State<Arc<HandlerState>>) -> Response {
     let node = &served.node;
     // Without the other routes, or the console would count its own polling.
-    let statuses = [RouteGroup::Gateway, RouteGroup::Rpc, RouteGroup::Pins].map(|route| &served.traffic.of(route).statuses);
+    let statuses =
+        [RouteGroup::Gateway, RouteGroup::Rpc, RouteGroup::Pins].map(|route| &served.traffic.of(route).statuses);
     let requests: u64 = statuses.into_iter().flatten().map(|count| count.load(Ordering::Relaxed)).sum();
     let stages = node.put_times().stages;
     let puts: u64 = stages.iter().filter(|times| times.stage == "put").flat_map(|times| &times.times.counts).sum();
@@ -138,8 +139,10 @@ async fn delete_reference(node: &Node, name: Label) -> Result<bool, RpcError> {
 }
 
 fn require_admin(request: &Parts, caller: &Caller) -> Result<(), RpcError> {
-    match distrust(request, caller) {
-        Some(CrossOriginReason::Page) => Err(RpcError::forbidden("cross-origin browser requests are not allowed on this route")),
+    match cross_origin_reason(request, caller) {
+        Some(CrossOriginReason::Page) => {
+            Err(RpcError::forbidden("cross-origin browser requests are not allowed on this route"))
+        }
         Some(CrossOriginReason::Name) => Err(RpcError::forbidden(BY_ADDRESS)),
         None if caller.may(TokenScope::Admin) => Ok(()),
         None => Err(RpcError::forbidden("this requires a token with the scope admin")),

@@ -23,7 +23,7 @@ use bytes::Bytes;
 use multibase::Base;
 use thiserror::Error;
 
-use self::line::{RuleLine, PathScope, begins_like_rule, status_hint};
+use self::line::{PathScope, RuleLine, begins_like_rule, status_hint};
 use self::rules::{RuleNumber, RuleTable};
 use self::subject::{RuleSubject, is_empty_content};
 
@@ -145,7 +145,9 @@ impl Denylist {
         let is_below_denial = |subject: &RuleSubject, names: &[Bytes]| self.denial_above(subject, names).is_some();
         let mut found = BTreeMap::<&str, (usize, usize)>::new();
         for (number, line) in (1..).zip(lines(text)) {
-            if let Some(advice) = RuleLine::parse(line.trim()).and_then(|line| ineffective::advice(line, is_below_denial)) {
+            if let Some(advice) =
+                RuleLine::parse(line.trim()).and_then(|line| ineffective::advice(line, is_below_denial))
+            {
                 found.entry(advice).or_insert((number, 0)).1 += 1;
             }
         }
@@ -192,10 +194,10 @@ impl Denylist {
     }
 
     fn read_lines(&mut self, text: &str, skipped: usize, usual: DenialReason) -> Result<(), ParseDenylistError> {
-        for (place, line) in lines(text).enumerate().skip(skipped) {
+        for (index, line) in lines(text).enumerate().skip(skipped) {
             let line = line.trim();
             if !line.is_empty() && !line.starts_with('#') {
-                let wrong = || ParseDenylistError { line: place + 1, text: shortened(line) };
+                let wrong = || ParseDenylistError { line: index + 1, text: shortened(line) };
                 self.read(line, usual).ok_or_else(wrong)?;
             }
         }
@@ -259,7 +261,8 @@ impl Denylist {
             let below = item.strip_prefix("/ipns/")?;
             let (name, path) = below.split_once('/').unwrap_or((below, ""));
             // Release 0.3.0 accepted any path here, and its lists must still load. An unclear denial covers the whole name.
-            let readings = line.readings(path).or_else(|| (!is_exception).then(|| vec![(Vec::new(), PathScope::Exact)]));
+            let readings =
+                line.readings(path).or_else(|| (!is_exception).then(|| vec![(Vec::new(), PathScope::Exact)]));
             self.add(&RuleSubject::of_name(name), readings.unwrap_or_default(), number);
         }
         self.reasons.push((!is_exception).then(|| status.map_or(usual, reason_of)));
@@ -267,8 +270,8 @@ impl Denylist {
     }
 
     fn add(&mut self, subject: &RuleSubject, readings: Vec<(Vec<u8>, PathScope)>, number: RuleNumber) {
-        for (path, reach) in readings {
-            match reach {
+        for (path, scope) in readings {
+            match scope {
                 PathScope::Exact => self.exact.push(&subject.hash(&path), number, ()),
                 PathScope::Beginning => self.beginnings.push(&subject.hash(&[]), number, path.into()),
             }

@@ -16,13 +16,13 @@ use serde_json::json;
 
 use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
+use crate::handler_state::HandlerState;
 use crate::node_access::NodeAccess;
 use crate::references::history;
 use crate::rpc::error::RpcError;
-use crate::rpc::guard::distrust;
+use crate::rpc::guard::cross_origin_reason;
 use crate::rpc::json::json as answer;
 use crate::rpc::pins::explained;
-use crate::handler_state::HandlerState;
 use crate::site_check::{is_symbolic_link, redirects_warnings};
 use crate::token::TokenScope;
 
@@ -36,7 +36,7 @@ async fn deploy(
     Extension(caller): Extension<Caller>,
     request: Parts,
 ) -> Result<Response, RpcError> {
-    if distrust(&request, &caller).is_some() {
+    if cross_origin_reason(&request, &caller).is_some() {
         return Err(RpcError::forbidden("cross-origin browser requests are not allowed on this route"));
     }
     let (node, name) = (&served.node, Label::new(name).map_err(|error| RpcError::bad_request(error.to_string()))?);

@@ -16,7 +16,7 @@ pub(crate) fn request_of(caller: &Caller) -> FetchRequest {
 
 /// A block that a running fetch waits for, and who was asked; `None` if neither is known.
 pub(crate) fn awaited(fetch: &FetchState, missing: &[DagNodeId]) -> Option<String> {
-    let block = missing.first().map(|vertex| format!("waiting for block {}", cid_of(vertex)));
+    let block = missing.first().map(|dag_node| format!("waiting for block {}", cid_of(dag_node)));
     let parts: Vec<String> = block.into_iter().chain(fetch.details()).collect();
     (!parts.is_empty()).then(|| parts.join("; "))
 }

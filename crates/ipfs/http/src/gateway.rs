@@ -1,11 +1,11 @@
 //! The IPFS gateways: blocks, CAR files, files and directories.
 
-mod request;
 mod block;
 mod car;
 pub(crate) mod conditions;
 mod content;
 mod entity;
+pub(crate) mod error;
 pub(crate) mod fallback;
 mod format;
 pub(crate) mod headers;
@@ -13,18 +13,18 @@ pub(crate) mod health;
 mod html;
 mod listing;
 mod media_type;
-mod resolved_name;
 pub(crate) mod origin;
+pub(crate) mod path_traversal;
 mod public_blocks;
 mod query;
 mod range;
 pub(crate) mod record;
 pub(crate) mod redirects;
-pub(crate) mod error;
+mod request;
+mod resolved_name;
 mod site;
 pub(crate) mod streamed;
 mod tar;
-pub(crate) mod path_traversal;
 mod value_page;
 
 use std::sync::Arc;
@@ -40,19 +40,19 @@ use axum::routing::get;
 use blockraft_blocks::Cid;
 use blockraft_files::BlockAccess;
 
-use crate::gateway::request::GatewayRequest;
 use crate::gateway::content::{content, is_unixfs};
+use crate::gateway::error::GatewayError;
 use crate::gateway::fallback::{RedirectAction, fallback};
 use crate::gateway::format::{ResponseFormat, is_record};
 use crate::gateway::health::NoSite;
-use crate::gateway::resolved_name::{ResolvedName, check_denylist, is_routed, linked_domain};
 use crate::gateway::origin::{FORWARDED_HOST, RequestOrigin, redirect_from_uri, root_of};
+use crate::gateway::path_traversal::ProofMode;
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::GatewayQuery;
-use crate::gateway::error::GatewayError;
-use crate::gateway::path_traversal::ProofMode;
-use crate::hosts::{HostTarget, LABEL_BYTES_MAX};
+use crate::gateway::request::GatewayRequest;
+use crate::gateway::resolved_name::{ResolvedName, check_denylist, is_routed, linked_domain};
 use crate::handler_state::HandlerState;
+use crate::hosts::{HostTarget, LABEL_BYTES_MAX};
 use crate::visibility::BlockVisibility;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
@@ -134,21 +134,21 @@ async fn serve_root(
     host: RootHost<'_>,
     request: Parts,
 ) -> Result<Response, GatewayError> {
-    let mut asked = GatewayRequest::below(root, request)?;
+    let mut gateway_request = GatewayRequest::below(root, request)?;
     let access = PublicBlocks::below(root, served, visibility).await?;
     let (access, root) = match host {
         RootHost::Subdomain(label) => (access, label.to_owned()),
         RootHost::Domain(domain) => (access.named(domain, 0), root.to_string()),
     };
-    let wants_page = match asked.chosen.form {
-        ResponseFormat::Value(form) => form.is_common() && asked.query.get("format").is_none(),
+    let wants_page = match gateway_request.chosen.form {
+        ResponseFormat::Value(form) => form.is_common() && gateway_request.query.get("format").is_none(),
         ref form => matches!(form, ResponseFormat::Content),
     };
-    let mut response = match answer(&access, &asked).await {
-        Err(absent) if wants_page && absent.is_about_a_name() => match fallback(&access, &mut asked).await? {
+    let mut response = match respond(&access, &gateway_request).await {
+        Err(absent) if wants_page && absent.is_about_a_name() => match fallback(&access, &mut gateway_request).await? {
             Some(RedirectAction::Redirect(response)) => response,
             Some(RedirectAction::Page(status)) => {
-                let mut response = answer(&access, &asked).await?;
+                let mut response = respond(&access, &gateway_request).await?;
                 if response.status() == StatusCode::OK && status != StatusCode::OK {
                     *response.status_mut() = status;
                     response.headers_mut().remove(header::ACCEPT_RANGES);
@@ -158,9 +158,9 @@ async fn serve_root(
             }
             None => return Err(absent),
         },
-        answered => answered?,
+        result => result?,
     };
-    if let Ok(path) = HeaderValue::try_from(format!("/ipfs/{root}{}", asked.spelled)) {
+    if let Ok(path) = HeaderValue::try_from(format!("/ipfs/{root}{}", gateway_request.spelled)) {
         response.headers_mut().insert("x-ipfs-path", path);
     }
     Ok(response)
@@ -176,8 +176,8 @@ enum RootHost<'a> {
 
 async fn serve(State(served): State<Arc<HandlerState>>, request: Request) -> Result<Response, GatewayError> {
     let request = request.into_parts().0;
-    let (visibility, asked) = (BlockVisibility::of(&served, &request), GatewayRequest::read(request)?);
-    answer(&PublicBlocks::below(&asked.path.root, &served, visibility).await?, &asked).await
+    let (visibility, gateway_request) = (BlockVisibility::of(&served, &request), GatewayRequest::read(request)?);
+    respond(&PublicBlocks::below(&gateway_request.path.root, &served, visibility).await?, &gateway_request).await
 }
 
 /// Answers `/ipns/NAME/…`. Caches may keep content and redirects for the name's TTL.
@@ -204,18 +204,22 @@ async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) 
         PublicBlocks::below(&named.value.root, &served, visibility).await?.named(name, named.value.names.len());
     let is_domain = RequestOrigin::of(&request, &served)
         .is_some_and(|origin| origin.meaning(&served.hosts(), &request.headers) == Some(HostTarget::Domain));
-    let answered = if is_domain {
+    let result = if is_domain {
         // No content runs under the origin of such a domain.
         Ok(named.redirect(&request.uri))
     } else {
         site::ignore_dates(&mut request.headers);
-        answer(&access, &GatewayRequest::named(&named.start, &named.value, request)?).await
+        respond(&access, &GatewayRequest::named(&named.start, &named.value, request)?).await
     };
-    Ok(for_ttl(answered.map(|response| (response, named.ttl))))
+    Ok(for_ttl(result.map(|response| (response, named.ttl))))
 }
 
 /// Answers under a domain by its DNSLink record, and tells the TTL.
-async fn serve_domain(served: &Arc<HandlerState>, domain: &str, mut request: Parts) -> Result<(Response, Duration), GatewayError> {
+async fn serve_domain(
+    served: &Arc<HandlerState>,
+    domain: &str,
+    mut request: Parts,
+) -> Result<(Response, Duration), GatewayError> {
     check_denylist(served, domain, request.uri.path())?;
     // Anybody can write such a record, so the root is the client's choice.
     let visibility = BlockVisibility::of(served, &request);
@@ -235,47 +239,56 @@ async fn serve_domain(served: &Arc<HandlerState>, domain: &str, mut request: Par
         serve_root(served, visibility, &value.root, RootHost::Domain(domain), request).await?
     } else {
         let access = PublicBlocks::below(&value.root, served, visibility).await?.named(domain, value.names.len());
-        answer(&access, &GatewayRequest::below_path(&value, request)?).await?
+        respond(&access, &GatewayRequest::below_path(&value, request)?).await?
     };
     Ok((response, ttl))
 }
 
 /// Lets caches keep an answer for a name's TTL, and no refusal.
-fn for_ttl(answered: Result<(Response, Duration), GatewayError>) -> Response {
-    let (mut response, ttl) = answered.unwrap_or_else(|refusal| (refusal.into_response(), Duration::ZERO));
+fn for_ttl(result: Result<(Response, Duration), GatewayError>) -> Response {
+    let (mut response, ttl) = result.unwrap_or_else(|refusal| (refusal.into_response(), Duration::ZERO));
     let is_refused = response.status().is_client_error() || response.status().is_server_error();
     site::limit_age(response.headers_mut(), if is_refused { Duration::ZERO } else { ttl });
     response
 }
 
-async fn answer(access: &PublicBlocks, asked: &GatewayRequest) -> Result<Response, GatewayError> {
-    if let Some(denial) = access.denial_of(&asked.path.root, &asked.path.names) {
+async fn respond(access: &PublicBlocks, gateway_request: &GatewayRequest) -> Result<Response, GatewayError> {
+    if let Some(denial) = access.denial_of(&gateway_request.path.root, &gateway_request.path.names) {
         return Err(GatewayError::denied(&denial));
     }
-    if asked.only_if_cached()
-        && let Some(root) = asked.path.root.multihash()
+    if gateway_request.only_if_cached()
+        && let Some(root) = gateway_request.path.root.multihash()
         && access.has_blocks(std::slice::from_ref(root)).await? != [true]
     {
-        return Err(GatewayError::new(StatusCode::PRECONDITION_FAILED, format!("no block {}", asked.path.root)));
+        return Err(GatewayError::new(
+            StatusCode::PRECONDITION_FAILED,
+            format!("no block {}", gateway_request.path.root),
+        ));
     }
-    let proof = if matches!(asked.chosen.form, ResponseFormat::Car(_)) { ProofMode::Kept } else { ProofMode::Dropped };
-    let trail = match path_traversal::follow(access, &asked.path, proof).await {
-        Err(absent) if asked.only_if_cached() && absent.status == StatusCode::NOT_FOUND => {
+    let proof = if matches!(gateway_request.chosen.form, ResponseFormat::Car(_)) {
+        ProofMode::Kept
+    } else {
+        ProofMode::Dropped
+    };
+    let traversal = match path_traversal::follow(access, &gateway_request.path, proof).await {
+        Err(absent) if gateway_request.only_if_cached() && absent.status == StatusCode::NOT_FOUND => {
             return Err(GatewayError::new(StatusCode::PRECONDITION_FAILED, absent.text));
         }
-        trail => trail?,
+        traversal => traversal?,
     };
-    if let Some(denial) = trail.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
+    if let Some(denial) = traversal.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
         return Err(GatewayError::denied(&denial));
     }
-    match asked.chosen.form {
-        ResponseFormat::Raw => block::raw(access, asked, &trail).await,
-        ResponseFormat::Car(form) => car::car(access, asked, trail, form).await,
-        ResponseFormat::Tar => tar::tar(access, asked, &trail).await,
+    match gateway_request.chosen.form {
+        ResponseFormat::Raw => block::raw(access, gateway_request, &traversal).await,
+        ResponseFormat::Car(form) => car::car(access, gateway_request, traversal, form).await,
+        ResponseFormat::Tar => tar::tar(access, gateway_request, &traversal).await,
         // Scripts in web pages accept JSON, and get files named .json all the same.
-        ResponseFormat::Value(form) if form.is_common() && is_unixfs(trail.end.codec()) => content(access, asked, &trail).await,
-        ResponseFormat::Value(form) => block::value(access, asked, &trail, form).await,
-        ResponseFormat::Content => content(access, asked, &trail).await,
+        ResponseFormat::Value(form) if form.is_common() && is_unixfs(traversal.end.codec()) => {
+            content(access, gateway_request, &traversal).await
+        }
+        ResponseFormat::Value(form) => block::value(access, gateway_request, &traversal, form).await,
+        ResponseFormat::Content => content(access, gateway_request, &traversal).await,
     }
 }
 

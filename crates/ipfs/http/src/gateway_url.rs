@@ -62,12 +62,12 @@ impl FromStr for GatewayUrl {
         let read = || {
             let uri: Uri = text.parse().ok()?;
             let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
-            let has_sound_port = is_host_and_port(authority) && authority.port_u16() != Some(0);
+            let has_valid_port = is_host_and_port(authority) && authority.port_u16() != Some(0);
             let is_bare = uri.path() == "/" && !text.contains(['?', '#', '@', '*']);
             let url = Self::of(authority, scheme == "https");
-            let has_sound_host = (1..=HOST_BYTES_MAX).contains(&url.host.len())
+            let has_valid_host = (1..=HOST_BYTES_MAX).contains(&url.host.len())
                 && !url.address().is_some_and(|address| address.is_unspecified());
-            (matches!(scheme, "http" | "https") && has_sound_host && has_sound_port && is_bare).then_some(url)
+            (matches!(scheme, "http" | "https") && has_valid_host && has_valid_port && is_bare).then_some(url)
         };
         read().ok_or_else(|| ParseGatewayUrlError { text: text.to_owned() })
     }

@@ -94,7 +94,7 @@ pub(crate) struct HandlerState {
     pub(crate) has_tls_at_gateway: bool,
     pub(crate) directories: DirectoryCache,
     /// The pins of the Pinning Service API that this node works on.
-    pub(crate) filling: ActivePins,
+    pub(crate) active_pins: ActivePins,
     /// The turn to walk from a block up to its pins, for a client without a token.
     pub(crate) walk: tokio::sync::Mutex<()>,
     /// When the last successful linearizable token check began. The replica has all revocations from before then.

@@ -10,9 +10,9 @@
 
 pub mod denylist;
 pub mod gateway_url;
+pub mod handler_state;
 pub mod hosts;
 pub mod node_access;
-pub mod handler_state;
 pub mod server;
 pub mod tls;
 pub mod token;
@@ -65,14 +65,14 @@ pub use connections::trusted_proxy::{ParseTrustedProxyError, TrustedProxy};
 pub use denylist::Denylist;
 pub use dropped_log_lines::count_dropped_log_line;
 pub use gateway_url::GatewayUrl;
+pub use handler_state::HttpConfig;
 pub use hosts::VirtualHosts;
 pub use node_access::NodeAccess;
-pub use handler_state::HttpConfig;
 pub use server::Server;
 pub use site_check::is_symbolic_link;
 pub use site_check::redirects_warnings;
 pub use tls::TlsCertificate;
-pub use token::{TokenScope, Token, TokenName};
+pub use token::{Token, TokenName, TokenScope};
 
 #[cfg(test)]
 mod tests;

@@ -16,10 +16,10 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use tokio::time::timeout;
 
+use crate::handler_state::HandlerState;
 use crate::metrics::page::{NodeMeasurements, page};
 use crate::metrics::usage::PinCount;
 use crate::overview::{has_spare_voter, last_backup};
-use crate::handler_state::HandlerState;
 use crate::tls::TlsCertificate;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {

@@ -11,8 +11,8 @@ use blockraft_node::Node;
 use blockraft_protocol::health::HealthVerdict;
 
 use crate::caller::Caller;
-use crate::quorum_failure::QuorumFailure;
 use crate::handler_state::HandlerState;
+use crate::quorum_failure::QuorumFailure;
 
 /// For routes behind the token check: the verdict names members, which is not for the public or for owners.
 pub(crate) fn with_verdict(router: Router<Arc<HandlerState>>, node: &Node) -> Router<Arc<HandlerState>> {
@@ -50,7 +50,7 @@ mod tests {
     use crate::pinning::error::PinningError;
     use crate::rpc::error::RpcError;
     use crate::tests::site::Site;
-    use crate::{HttpConfig, TokenScope, Token, TokenName};
+    use crate::{HttpConfig, Token, TokenName, TokenScope};
 
     const UNKNOWN: WriteError = WriteError::Unknown { reason: "why" };
 

@@ -41,7 +41,7 @@ impl BlockAccess for NodeAccess {
 
     async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
         let found = self.node.has_many(names, self.consistency).await;
-        found.map(|answer| answer.value).map_err(|source| AccessError::new("looking for blocks", source))
+        found.map(|response| response.value).map_err(|source| AccessError::new("looking for blocks", source))
     }
 }
 

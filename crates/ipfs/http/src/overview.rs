@@ -24,7 +24,7 @@ use tokio::time::timeout;
 
 use crate::caller::Caller;
 use crate::gateway_url::GatewayUrl;
-use crate::handler_state::{HttpConfig, HandlerState};
+use crate::handler_state::{HandlerState, HttpConfig};
 use crate::token::TokenScope;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
@@ -40,8 +40,11 @@ async fn overview(State(served): State<Arc<HandlerState>>, Extension(caller): Ex
         node.cluster_health(),
         timeout(time_max, node.is_pin_expiry_paused())
     );
-    let seen =
-        if caller.may(TokenScope::Admin) { cluster.observations.clone() } else { cluster.observations.without_causes() };
+    let seen = if caller.may(TokenScope::Admin) {
+        cluster.observations.clone()
+    } else {
+        cluster.observations.without_causes()
+    };
     let status = node.status();
     let applied = status.last_applied().index;
     let ends = node.certificate_ends();
@@ -136,7 +139,7 @@ fn members(served: &HandlerState, status: &Status, seen: &ClusterObservations) -
     ids.dedup();
     let member = |id: NodeId| {
         let peer = status.peers.iter().find(|peer| peer.node == id);
-        let debt = status.debts().iter().find(|debt| debt.node == id);
+        let lag = status.lags().iter().find(|lag| lag.node == id);
         let address = membership.addresses.get(&id).cloned();
         let kind = match (membership.voters.contains_key(&id), membership.outgoing.contains_key(&id)) {
             (true, _) => "voter",
@@ -154,8 +157,8 @@ fn members(served: &HandlerState, status: &Status, seen: &ClusterObservations) -
             "address": address.or_else(|| Some(peer?.address.as_ref()?.to_string())),
             "connected": id == status.node() || is_connected,
             "round_trip_ms": peer.and_then(|peer| peer.path).map(|path| path.round_trip.as_secs_f64() * 1e3),
-            "lag_entries": debt.map(|debt| debt.entries),
-            "lag_bytes": debt.map(|debt| debt.bytes),
+            "lag_entries": lag.map(|lag| lag.entries),
+            "lag_bytes": lag.map(|lag| lag.bytes),
         });
         health::add_report(seen, id, &mut member);
         member

@@ -13,7 +13,7 @@ use crate::handler_state::HandlerState;
 
 /// Routes without secrets: browsers show the page before the user gives a token.
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
-    FILES.iter().fold(Router::new(), |routes, file| routes.route(file.path, get(async |asked| file.answer(&asked))))
+    FILES.iter().fold(Router::new(), |routes, file| routes.route(file.path, get(async |asked| file.respond(&asked))))
 }
 
 /// A part of the page.
@@ -24,7 +24,7 @@ struct PageAsset {
 }
 
 impl PageAsset {
-    fn answer(&self, asked: &HeaderMap) -> Response {
+    fn respond(&self, asked: &HeaderMap) -> Response {
         let etag = format!("\"{}\"", Multihash::of(HashCode::Sha2_256, self.text.as_bytes()));
         let status = if is_known(asked, &etag) { StatusCode::NOT_MODIFIED } else { StatusCode::OK };
         let text = if status == StatusCode::OK { self.text } else { "" };

@@ -43,31 +43,31 @@ use tokio::time::timeout;
 
 use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
-use crate::rpc::guard::{BY_ADDRESS, CrossOriginReason, distrust};
+use crate::handler_state::HandlerState;
+use crate::rpc::guard::{BY_ADDRESS, CrossOriginReason, cross_origin_reason};
 use crate::rpc::json::json;
 use crate::rpc::options::{IGNORED, ignored_header};
 use crate::rpc::query::RpcQuery;
-use crate::handler_state::HandlerState;
 use crate::token::TokenScope;
 
-mod entry;
 pub(crate) mod active_pins;
+mod created_at;
+mod entry;
+pub(crate) mod error;
 mod filter;
 mod listing;
 mod offer;
 mod pin_request;
-pub(crate) mod error;
 mod rows;
 mod status;
-mod created_at;
 
 pub(crate) use error::explained;
 
 use entry::{PinEntry, parse_id};
+use error::PinningError;
 use filter::PinListFilter;
 use offer::FetchOffer;
 use pin_request::{ParsedPinRequest, placed};
-use error::PinningError;
 use status::PinningStatus;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
@@ -82,8 +82,8 @@ pub(crate) fn routes() -> Router<Arc<HandlerState>> {
 /// Refuses requests of web pages from elsewhere, and changes without the scope `pin`.
 async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Next) -> Result<Response, PinningError> {
     let (parts, body) = request.into_parts();
-    if let Some(distrust) = distrust(&parts, &caller) {
-        let refusal = match distrust {
+    if let Some(cross_origin_reason) = cross_origin_reason(&parts, &caller) {
+        let refusal = match cross_origin_reason {
             CrossOriginReason::Name => BY_ADDRESS,
             CrossOriginReason::Page => "cross-origin browser requests are not allowed on this route",
         };
@@ -112,7 +112,7 @@ async fn list(
     let listing = listing::list(&served.node, &caller.pins(&served.node), &filter).await?;
     for entry in listing.entries.iter().filter(|entry| entry.status.goes_on()) {
         // The node that began the work may be gone.
-        let _goes_on = served.filling.begin(&served.node, entry.id, entry.pin.owner.as_ref());
+        let _goes_on = served.active_pins.begin(&served.node, entry.id, entry.pin.owner.as_ref());
     }
     Ok(json(StatusCode::OK, &listing.to_json(&FetchOffer::of(&served.node))))
 }
@@ -122,10 +122,11 @@ async fn add(
     Extension(caller): Extension<Caller>,
     request: Request,
 ) -> Result<Response, PinningError> {
-    let ParsedPinRequest { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
+    let ParsedPinRequest { pin_request, cid, expires, ignored } =
+        read(request.into_body(), &served.node, &caller).await?;
     let pins = caller.pins(&served.node).expiring(expires);
-    let id = placed(&pins, pins.place(order).await, &cid).await?;
-    answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
+    let id = placed(&pins, pins.submit_pin_request(pin_request).await, &cid).await?;
+    respond(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
 }
 
 async fn tell(
@@ -133,7 +134,7 @@ async fn tell(
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
 ) -> Result<Response, PinningError> {
-    answer(&served, &caller.pins(&served.node), parse_id(&id)?, StatusCode::OK, None).await
+    respond(&served, &caller.pins(&served.node), parse_id(&id)?, StatusCode::OK, None).await
 }
 
 async fn replace(
@@ -144,14 +145,15 @@ async fn replace(
     RawQuery(query): RawQuery,
     request: Request,
 ) -> Result<Response, PinningError> {
-    let ParsedPinRequest { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
+    let ParsedPinRequest { pin_request, cid, expires, ignored } =
+        read(request.into_body(), &served.node, &caller).await?;
     let pins = caller.pins(&served.node).expiring(expires);
     let PinEntry { id: old, pin, .. } = PinEntry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned(), cid.to_string()]);
     check_owner(&pins, &pin, query.as_deref())?;
     record.affects(&pin.owner);
-    let id = placed(&pins, pins.place_instead(old, order).await, &cid).await?;
-    answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
+    let id = placed(&pins, pins.replace_pin_request(old, pin_request).await, &cid).await?;
+    respond(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
 }
 
 async fn remove(
@@ -188,23 +190,26 @@ fn check_owner(pins: &PinSet, pin: &PinInfo, query: Option<&str>) -> Result<(), 
 
 async fn read(body: Body, node: &Node, caller: &Caller) -> Result<ParsedPinRequest, PinningError> {
     let late = |_| {
-        PinningError::new(StatusCode::REQUEST_TIMEOUT, format!("the request body didn't arrive within {BODY_PATIENCE:?}"))
+        PinningError::new(
+            StatusCode::REQUEST_TIMEOUT,
+            format!("the request body didn't arrive within {BODY_TIMEOUT:?}"),
+        )
     };
-    let bytes = timeout(BODY_PATIENCE, to_bytes(body, BODY_BYTES_MAX)).await.map_err(late)?;
-    let bytes =
-        bytes.map_err(|_| PinningError::bad_request(format!("a pin request may have at most {BODY_BYTES_MAX} bytes")))?;
-    let order = ParsedPinRequest::parse(&bytes, node, caller)?;
+    let bytes = timeout(BODY_TIMEOUT, to_bytes(body, BODY_BYTES_MAX)).await.map_err(late)?;
+    let bytes = bytes
+        .map_err(|_| PinningError::bad_request(format!("a pin request may have at most {BODY_BYTES_MAX} bytes")))?;
+    let pin_request = ParsedPinRequest::parse(&bytes, node, caller)?;
     if let Some(account) = caller.account(node) {
-        account.pay_for_roots(std::slice::from_ref(&order.cid)).await.map_err(|error| match error {
+        account.pay_for_roots(std::slice::from_ref(&pin_request.cid)).await.map_err(|error| match error {
             error if error.is_refusal() => PinningError::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
             error => error.into(),
         })?;
     }
-    Ok(order)
+    Ok(pin_request)
 }
 
 /// Tells the state of a pin, after some work if there is some.
-async fn answer(
+async fn respond(
     served: &HandlerState,
     pins: &PinSet,
     id: PinId,
@@ -214,7 +219,7 @@ async fn answer(
     let mut entry = PinEntry::read(&served.node, pins, id).await?;
     // Another task may have completed the pin a moment ago, and still be measuring the size.
     if (entry.status.goes_on() || (entry.pin.is_complete && !entry.pin.is_measured))
-        && let Some(work) = served.filling.begin(&served.node, id, entry.pin.owner.as_ref())
+        && let Some(work) = served.active_pins.begin(&served.node, id, entry.pin.owner.as_ref())
     {
         // The work goes on behind the answer.
         let ended = timeout(served.config.response_timeouts.pin, work).await;
@@ -227,7 +232,7 @@ async fn answer(
     }
     pins.settle(&entry.pin).await;
     let mut told = entry.to_json(&FetchOffer::of(&served.node));
-    if let Some(obstacle) = served.filling.obstacle(id).filter(|_| entry.status.goes_on()) {
+    if let Some(obstacle) = served.active_pins.obstacle(id).filter(|_| entry.status.goes_on()) {
         told["info"]["status_details"] = format!("pinning resumes when the bucket is available: {obstacle}").into();
     }
     if let Some(ignored) = ignored {
@@ -243,7 +248,7 @@ const OWNER: &str = "owner";
 const BODY_BYTES_MAX: usize = 64 << 10;
 
 /// The time for a description of a pin. A request under way takes a place from others.
-const BODY_PATIENCE: Duration = Duration::from_secs(20);
+const BODY_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[cfg(test)]
 mod tests;

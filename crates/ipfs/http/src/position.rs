@@ -11,11 +11,11 @@ use blockraft_node::{Consistency, Node};
 use blockraft_types::{LogIndex, Position, Term};
 use tokio::time::timeout;
 
+use crate::handler_state::HandlerState;
 use crate::quorum_failure::marked;
 use crate::rpc::error::RpcError;
 use crate::rpc::guard::{command_in, scope_of};
 use crate::rpc::upload::drain_refused;
-use crate::handler_state::HandlerState;
 use crate::token::TokenScope;
 
 /// Tells the position in every answer, except to clients without access. A read costs a look at the node's memory.

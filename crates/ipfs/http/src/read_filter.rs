@@ -48,7 +48,11 @@ impl ReadFilter {
         self.check(format_args!("this path below /ipns/{name}"), |lists| lists.of_name(name, &names))
     }
 
-    fn check(&self, subject: impl Display, find: impl FnOnce(&DenylistSet) -> Option<DenylistMatch>) -> Result<(), BlockedContent> {
+    fn check(
+        &self,
+        subject: impl Display,
+        find: impl FnOnce(&DenylistSet) -> Option<DenylistMatch>,
+    ) -> Result<(), BlockedContent> {
         let denial = self.0.as_ref().and_then(|denylist| find(&denylist.current()));
         denial.map_or(Ok(()), |_| Err(BlockedContent { subject: subject.to_string() }))
     }

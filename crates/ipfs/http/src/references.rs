@@ -9,14 +9,14 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use blockraft_catalog::{Label, Reference, ReferencePage, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, Reference, ReferencePage, ReferenceTarget, Reserved};
 use blockraft_node::{Consistency, Node, Owner, ReadError};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
+use crate::handler_state::HandlerState;
 use crate::rpc::error::RpcError;
 use crate::rpc::json::json as answer;
-use crate::handler_state::HandlerState;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/references", get(list))
@@ -87,7 +87,7 @@ pub(crate) async fn history(
         }
         let keeper = pins.iter().rfind(|pin| {
             let is_visible = caller.owner().is_none_or(|owner| pin.owner.as_ref() == Some(owner));
-            pin.keeps_graph() && (is_visible || pin.name.kept_reference() == Some(name.as_str()))
+            pin.keeps_dag() && (is_visible || pin.name.kept_reference() == Some(name.as_str()))
         });
         let is_pinned = match keeper.and_then(|pin| pin.id) {
             Some(id) => node.lost_blocks_of_pin(id, 1).await?.is_empty(),

@@ -3,8 +3,8 @@
 //! Each node records its gateway's address in a reference under `blockraft/gateway/`. A gateway that listens on all
 //! addresses is listed with the host of its member address.
 
-mod client;
 mod bitswap;
+mod client;
 mod filters;
 pub(crate) mod gateways;
 
@@ -24,9 +24,9 @@ use crate::caller::Caller;
 use crate::gateway::origin::RequestOrigin;
 use crate::gateway::record;
 use crate::gateway_url::GatewayUrl;
+use crate::handler_state::HandlerState;
 use crate::routing::client::RoutingClient;
 use crate::routing::filters::passes;
-use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
 pub(crate) use gateways::announce;
@@ -64,8 +64,8 @@ async fn providers(
     };
     let gateways = if is_here { reachable(&served, &caller, &request).await } else { Vec::new() };
     let query = request.uri.query().unwrap_or_default();
-    let asker = RoutingClient::of(&caller, &request);
-    let peer = if is_here { bitswap::provider(&served.node, &cid, asker, query).await } else { None };
+    let client = RoutingClient::of(&caller, &request);
+    let peer = if is_here { bitswap::provider(&served.node, &cid, client, query).await } else { None };
     let providers = gateways.iter().filter_map(|(peer_id, url)| provider(peer_id, url, query)).chain(peer);
     let accepts = |value: &str| value.contains(LINES);
     let as_lines = request.headers.get_all(header::ACCEPT).iter().any(|value| value.to_str().is_ok_and(accepts));

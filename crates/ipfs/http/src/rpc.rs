@@ -15,12 +15,11 @@ use axum::{Extension, Router};
 use tokio::time::timeout;
 
 use crate::caller::Caller;
-use crate::connections::timeouts::ARGUMENT_PATIENCE;
+use crate::connections::timeouts::ARGUMENT_TIMEOUT;
 use crate::gateway::headers::disposition;
 use crate::handler_state::HandlerState;
 use crate::token::TokenScope;
 
-mod node_info;
 mod add;
 mod add_limits;
 mod add_lines;
@@ -32,10 +31,8 @@ mod call;
 mod car;
 mod cat;
 pub(crate) mod cid_text;
-mod unsupported;
 mod dag;
 mod deadline;
-mod link_walk;
 pub(crate) mod error;
 mod files;
 mod follow;
@@ -43,26 +40,29 @@ mod get;
 mod go_mode;
 pub(crate) mod guard;
 pub(crate) mod json;
-mod pins_by_cid;
 mod key;
+mod link_walk;
 mod ls;
 mod name;
+mod node_info;
 pub(crate) mod options;
 mod output;
-mod upload_rate;
 mod part_headers;
-mod upload_factory;
 mod pin;
 mod pin_adder;
 mod pin_name;
 pub(crate) mod pins;
+mod pins_by_cid;
 pub(crate) mod query;
 mod refs;
 mod repeat_limit;
 mod repo;
 mod revocation;
 mod swarm;
+mod unsupported;
 pub(crate) mod upload;
+mod upload_factory;
+mod upload_rate;
 mod uploaded_names;
 
 #[cfg(test)]
@@ -76,10 +76,10 @@ use query::RpcQuery;
 use upload::drain_refused;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
-    Router::new().route("/api/v0/{*command}", any(answer))
+    Router::new().route("/api/v0/{*command}", any(respond))
 }
 
-async fn answer(
+async fn respond(
     State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     Path(path): Path<String>,
@@ -104,14 +104,14 @@ async fn answer(
     let rest = call.body.clone();
     let file_name = call.query.text("filename").map(str::to_owned);
     let ignored = COMMANDS.get(command).and_then(|signature| signature.ignored(&call.query));
-    let answered = admit(command, call, lacks_swarm).await;
-    match &answered {
+    let result = admit(command, call, lacks_swarm).await;
+    match &result {
         _ if lacks_swarm => record.end(|| "refused: no swarm".to_owned()),
         // The command of a stream may still run, and notes its outcome itself.
         Ok(response) if response.headers().contains_key(TRAILER) => {}
-        Ok(_) | Err(_) => record.end(|| audit::outcome(&answered)),
+        Ok(_) | Err(_) => record.end(|| audit::outcome(&result)),
     }
-    let mut response = answered.unwrap_or_else(IntoResponse::into_response);
+    let mut response = result.unwrap_or_else(IntoResponse::into_response);
     if let Some(Ok(names)) = ignored.map(HeaderValue::try_from) {
         response.headers_mut().insert(options::IGNORED, names);
     }
@@ -137,8 +137,8 @@ async fn admit(command: &str, mut call: RpcCall, lacks_swarm: bool) -> Result<Re
 
 async fn run(command: &str, signature: &CommandSignature, call: RpcCall) -> Result<Response, RpcError> {
     let call = if takes_list(command) {
-        let late = |_| RpcError::too_slow(format!("the arguments didn't arrive within {ARGUMENT_PATIENCE:?}"));
-        timeout(ARGUMENT_PATIENCE, call.with_sent_arguments()).await.map_err(late)??
+        let late = |_| RpcError::too_slow(format!("the arguments didn't arrive within {ARGUMENT_TIMEOUT:?}"));
+        timeout(ARGUMENT_TIMEOUT, call.with_sent_arguments()).await.map_err(late)??
     } else {
         call
     };

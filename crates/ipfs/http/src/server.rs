@@ -18,13 +18,13 @@ use crate::api_origin::admitting;
 use crate::bandwidth::BandwidthMeter;
 use crate::caller::AddressScope;
 use crate::connections::ListenerKind;
-use crate::connections::admission::{self, RoutePurpose, RequestSlots};
+use crate::connections::admission::{self, RequestSlots, RoutePurpose};
 use crate::connections::buffering::ResponseBuffers;
 use crate::connections::drain::ConnectionDrain;
+use crate::handler_state::{HandlerState, HttpConfig};
 use crate::hosts::VirtualHosts;
 use crate::no_quorum::with_verdict;
 use crate::position::{carried, told};
-use crate::handler_state::{HttpConfig, HandlerState};
 use crate::settings_gate::gated;
 use crate::traffic::RouteGroup;
 use crate::{connections, console, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc};
@@ -43,7 +43,7 @@ pub struct Server {
 #[derive(Debug)]
 struct BoundListener {
     socket: TcpListener,
-    reach: AddressScope,
+    address_scope: AddressScope,
 }
 
 impl Server {
@@ -74,17 +74,17 @@ impl Server {
     pub(crate) async fn bind_as(
         node: Node,
         mut config: HttpConfig,
-        reach: impl Fn(SocketAddr) -> AddressScope,
+        address_scope: impl Fn(SocketAddr) -> AddressScope,
     ) -> io::Result<Self> {
         let denylist = ActiveDenylist::new(std::mem::take(&mut config.denylist));
-        Self::bind_with(node, config, denylist, reach).await
+        Self::bind_with(node, config, denylist, address_scope).await
     }
 
     async fn bind_with(
         node: Node,
         mut config: HttpConfig,
         denylist: ActiveDenylist,
-        reach: impl Fn(SocketAddr) -> AddressScope,
+        address_scope: impl Fn(SocketAddr) -> AddressScope,
     ) -> io::Result<Self> {
         if config.insecure && config.tokens_on_loopback {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "insecure contradicts tokens_on_loopback"));
@@ -96,12 +96,12 @@ impl Server {
         let allowed = config.tls.is_some() || config.allow_plaintext || config.insecure;
         let listen = async |address: Option<SocketAddr>| -> io::Result<Option<BoundListener>> {
             let Some(address) = address else { return Ok(None) };
-            let reach = reach(address);
-            if reach == AddressScope::Elsewhere && !allowed {
+            let address_scope = address_scope(address);
+            if address_scope == AddressScope::Elsewhere && !allowed {
                 let refusal = format!("{address} isn't a loopback address, and needs a certificate");
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
             }
-            Ok(Some(BoundListener { socket: TcpListener::bind(address).await?, reach }))
+            Ok(Some(BoundListener { socket: TcpListener::bind(address).await?, address_scope }))
         };
         let (api, gateway) = (listen(config.api).await?, listen(config.gateway).await?);
         if let (Some(api), Some(gateway)) = (&api, &gateway)
@@ -116,7 +116,7 @@ impl Server {
             let refusal = "every stored page could call the RPC: remove the gateway's origin from http_api_origins";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
-        let is_for_others = gateway.as_ref().is_some_and(|gateway| gateway.reach == AddressScope::Elsewhere);
+        let is_for_others = gateway.as_ref().is_some_and(|gateway| gateway.address_scope == AddressScope::Elsewhere);
         let buffers = ResponseBuffers::new(node.memory_budget().clone());
         Ok(Self {
             served: Arc::new(HandlerState {
@@ -127,7 +127,7 @@ impl Server {
                 config,
                 member_names: watch::Sender::default(),
                 directories: Default::default(),
-                filling: Default::default(),
+                active_pins: Default::default(),
                 walk: Default::default(),
                 tokens_confirmed: Default::default(),
                 first_token: Default::default(),
@@ -182,14 +182,15 @@ impl Server {
         let [api, gateway] = [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, &self.served));
         let api = admitting(api, &self.served.config.api_origins);
         let traffic = &self.served.traffic;
-        let (api, gateway) = (traffic.around(api, RouteGroup::at_api), traffic.around(gateway, |_| RouteGroup::Gateway));
+        let (api, gateway) =
+            (traffic.around(api, RouteGroup::at_api), traffic.around(gateway, |_| RouteGroup::Gateway));
         let checks = traffic.around(self.gateway_checks(), |_| RouteGroup::Other);
         let gateway = gateway::health::with_checks(gateway, checks, &self.served);
         let (config, drain) = (&self.served.config, self.drain.clone());
         let serve = async |listener: Option<BoundListener>, router: Router| {
-            if let Some(BoundListener { socket, reach }) = listener {
-                let door = ListenerKind::new(reach, config, self.served.node.memory_budget().clone());
-                connections::serve(socket, door, router, drain.clone()).await;
+            if let Some(BoundListener { socket, address_scope }) = listener {
+                let listener_kind = ListenerKind::new(address_scope, config, self.served.node.memory_budget().clone());
+                connections::serve(socket, listener_kind, router, drain.clone()).await;
             }
             std::future::pending::<()>().await;
         };
@@ -202,13 +203,15 @@ impl Server {
     }
 
     fn api_routes(&self) -> Router {
-        let reach = self.api.as_ref().map_or(AddressScope::Loopback, |api| api.reach);
+        let address_scope = self.api.as_ref().map_or(AddressScope::Loopback, |api| api.address_scope);
         // Health and metrics have their own slots, so they respond under any load. The page holds no data, and asks for a
         // token where one is needed.
-        let (probes, users) =
-            (|| RequestSlots::new(&self.served, RoutePurpose::Probes), || RequestSlots::new(&self.served, RoutePurpose::Users));
+        let (probes, users) = (
+            || RequestSlots::new(&self.served, RoutePurpose::Probes),
+            || RequestSlots::new(&self.served, RoutePurpose::Users),
+        );
         let open = self.ready(health::routes(), &probes()).merge(self.ready(page::routes(), &users()));
-        let open = guarded(open, &self.served, reach, RouteAudience::Everybody);
+        let open = guarded(open, &self.served, address_scope, RouteAudience::Everybody);
         // All routes that owners may use share their slots, so that an owner has one share of the connections too.
         let shared = users();
         let closed = self
@@ -216,8 +219,8 @@ impl Server {
             .merge(self.ready(metrics::routes(), &probes()))
             .merge(self.ready(overview::routes().merge(console::routes()), &users()));
         let pins = self.ready(self.at_api(pinning::routes()), &shared);
-        let pins = guarded(pins, &self.served, reach, RouteAudience::Holders);
-        open.merge(guarded(closed, &self.served, reach, RouteAudience::Holders)).merge(pinning::explained(pins))
+        let pins = guarded(pins, &self.served, address_scope, RouteAudience::Holders);
+        open.merge(guarded(closed, &self.served, address_scope, RouteAudience::Holders)).merge(pinning::explained(pins))
     }
 
     /// Lets requests demand a position, and explains the failures that a missing quorum causes.
@@ -226,17 +229,18 @@ impl Server {
     }
 
     fn gateway_routes(&self) -> Router {
-        let reach = self.gateway.as_ref().map_or(AddressScope::Loopback, |gateway| gateway.reach);
+        let address_scope = self.gateway.as_ref().map_or(AddressScope::Loopback, |gateway| gateway.address_scope);
         let routes = gateway::by_host(gateway::routes().merge(routing::routes()), &self.served);
         let routes = self.ready(carried(routes, &self.served), &RequestSlots::new(&self.served, RoutePurpose::Users));
-        let routes = gated(guarded(routes, &self.served, reach, RouteAudience::Readers), self.served.node.clone());
+        let routes =
+            gated(guarded(routes, &self.served, address_scope, RouteAudience::Readers), self.served.node.clone());
         cors::readable(routes, &self.served.config)
     }
 
     fn gateway_checks(&self) -> Router {
-        let reach = self.gateway.as_ref().map_or(AddressScope::Loopback, |gateway| gateway.reach);
+        let address_scope = self.gateway.as_ref().map_or(AddressScope::Loopback, |gateway| gateway.address_scope);
         let checks = self.ready(health::routes(), &RequestSlots::new(&self.served, RoutePurpose::Probes));
-        guarded(checks, &self.served, reach, RouteAudience::Everybody)
+        guarded(checks, &self.served, address_scope, RouteAudience::Everybody)
     }
 
     /// Gives routes the shared state, and makes their requests take `slots`.

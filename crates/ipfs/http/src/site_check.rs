@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_files::{BlockAccess, Content, open};
 
-use crate::gateway::fallback::SiteFiles;
-use crate::gateway::redirects::{RedirectTarget, RedirectRules, redirects_mistakes};
 use crate::gateway::error::GatewayError;
+use crate::gateway::fallback::SiteFiles;
+use crate::gateway::redirects::{RedirectRules, RedirectTarget, redirects_problems};
 
 /// Whether `root` is a symbolic link, whose text a site would serve. False if the root can't be read.
 pub async fn is_symbolic_link<A: BlockAccess>(access: &A, root: &Cid) -> bool {
@@ -16,25 +16,25 @@ pub async fn is_symbolic_link<A: BlockAccess>(access: &A, root: &Cid) -> bool {
 
 /// A few warnings about the file `_redirects` in `root` and its targets, each of which begins with the file's name.
 pub async fn redirects_warnings<A: BlockAccess + Clone>(access: &A, root: &Cid) -> Vec<String> {
-    let (site, mut mistakes) = (SiteFiles::new(access, root.clone()), Vec::new());
-    let unchecked = Box::pin(check(&site, &mut mistakes)).await.err();
-    let shown = mistakes.iter().take(SHOWN_MAX);
-    let mut warnings: Vec<String> = shown.map(|mistake| format!("{RULES} would break a site: {mistake}")).collect();
-    warnings.extend((SHOWN_MAX < mistakes.len()).then(|| format!("{RULES} has {} wrong lines in all", mistakes.len())));
+    let (site, mut problems) = (SiteFiles::new(access, root.clone()), Vec::new());
+    let unchecked = Box::pin(check(&site, &mut problems)).await.err();
+    let shown = problems.iter().take(SHOWN_MAX);
+    let mut warnings: Vec<String> = shown.map(|problem| format!("{RULES} would break a site: {problem}")).collect();
+    warnings.extend((SHOWN_MAX < problems.len()).then(|| format!("{RULES} has {} wrong lines in all", problems.len())));
     warnings.extend(unchecked.map(|cause| format!("{RULES} wasn't checked completely: {cause}")));
     warnings
 }
 
-/// Adds to `mistakes`. The error says why the check ended early.
-async fn check<A: BlockAccess + Clone>(site: &SiteFiles<'_, A>, mistakes: &mut Vec<String>) -> Result<(), String> {
+/// Adds to `problems`. The error says why the check ended early.
+async fn check<A: BlockAccess + Clone>(site: &SiteFiles<'_, A>, problems: &mut Vec<String>) -> Result<(), String> {
     let text = match site.rules().await {
         Ok(text) => text.unwrap_or_default(),
         Err(refusal) => {
-            mistakes.push(mistake(refusal)?);
+            problems.push(problem(refusal)?);
             return Ok(());
         }
     };
-    mistakes.extend(redirects_mistakes(text.as_bytes()));
+    problems.extend(redirects_problems(text.as_bytes()));
     let Ok(rules) = RedirectRules::parse(&text) else { return Ok(()) };
     let mut checked = BTreeSet::new();
     for (line, destination) in rules.fixed_destinations() {
@@ -45,7 +45,7 @@ async fn check<A: BlockAccess + Clone>(site: &SiteFiles<'_, A>, mistakes: &mut V
             return Err(format!("it has more than {TARGETS_MAX} targets"));
         }
         if let Err(refusal) = visit(site, &rules, &destination).await {
-            mistakes.push(format!("line {line}: {}", mistake(refusal)?));
+            problems.push(format!("line {line}: {}", problem(refusal)?));
         }
     }
     Ok(())
@@ -70,7 +70,7 @@ async fn visit<A: BlockAccess + Clone>(
 }
 
 /// The text of a refusal; as the error if it says nothing about the site.
-fn mistake(refusal: GatewayError) -> Result<String, String> {
+fn problem(refusal: GatewayError) -> Result<String, String> {
     if refusal.is_about_a_block() { Err(refusal.text) } else { Ok(refusal.text) }
 }
 

@@ -1,3 +1,5 @@
 //! Tokens for clients on other machines. The node keeps their records.
 
-pub use blockraft_node::token::{BadTokenName, ParseScopeError, TokenScope, TOKENS, Token, TokenName, USAGES, TokenUsage};
+pub use blockraft_node::token::{
+    BadTokenName, ParseScopeError, TOKENS, Token, TokenName, TokenScope, TokenUsage, USAGES,
+};

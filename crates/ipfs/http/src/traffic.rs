@@ -50,7 +50,8 @@ impl TrafficMetrics {
             let traffic = Arc::clone(&traffic);
             async move {
                 let (method, path) = (request.method(), request.uri().path());
-                let pending = RequestTimer { counters: traffic.of(route_of(path)), begun: Instant::now(), status: None };
+                let pending =
+                    RequestTimer { counters: traffic.of(route_of(path)), begun: Instant::now(), status: None };
                 let record = audit::begin(RequestLog::Requests, request.extensions(), || format!("{method} {path}"));
                 if record.is_on() {
                     // HTTP/2 has the host in the URI.
@@ -98,8 +99,12 @@ impl Drop for RequestTimer<'_> {
     }
 }
 
-pub(crate) const ROUTES: [(RouteGroup, &str); 4] =
-    [(RouteGroup::Gateway, "gateway"), (RouteGroup::Rpc, "rpc"), (RouteGroup::Pins, "pins"), (RouteGroup::Other, "other")];
+pub(crate) const ROUTES: [(RouteGroup, &str); 4] = [
+    (RouteGroup::Gateway, "gateway"),
+    (RouteGroup::Rpc, "rpc"),
+    (RouteGroup::Pins, "pins"),
+    (RouteGroup::Other, "other"),
+];
 
 /// The first is for requests that ended before their answer.
 pub(crate) const STATUSES: [&str; 5] = ["none", "2xx", "3xx", "4xx", "5xx"];

@@ -39,6 +39,6 @@ impl BlockVisibility {
     pub(crate) async fn includes_root(self, served: &HandlerState, root: &Cid) -> Result<bool, ReadError> {
         // Clients probe a gateway with the empty one.
         let is_probe = matches!(root.target(), CidTarget::Inline(bytes) if bytes.is_empty());
-        Ok(self == Self::All || is_probe || self.includes(served, PinRoot::for_cid(root).vertex().multihash).await?)
+        Ok(self == Self::All || is_probe || self.includes(served, PinRoot::for_cid(root).dag_node().multihash).await?)
     }
 }

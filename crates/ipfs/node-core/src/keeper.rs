@@ -9,22 +9,22 @@
 //! A task may act on stale state. This is safe because the catalog validates each command when it applies it.
 //! The tasks never check the cluster version: start them once the catalog has the newest one.
 
-mod pin_queue;
 mod backfill;
-mod tasks;
 mod clock_jump;
 mod expiry;
 mod guard;
 mod host;
 mod leader;
+mod pin_queue;
 mod progress;
 #[cfg(test)]
 mod quota_tests;
 mod refunds;
 mod scan;
+mod tasks;
 
-pub use tasks::finish_replacement;
 pub use expiry::{ClockHost, expire_pins, report_clock};
 pub use guard::{GcGuard, GcPause};
-pub use host::{FillOutcome, PinKeeperHost, KeeperError, KeeperReplica, KeeperCatalog};
+pub use host::{FillOutcome, KeeperCatalog, KeeperError, KeeperReplica, PinKeeperHost};
 pub use leader::lead;
+pub use tasks::finish_replacement;

@@ -62,12 +62,12 @@ pub mod machine;
 pub mod replay;
 pub mod snapshot;
 
-pub mod entry_ages;
 pub mod batch_read_machine;
-pub mod mfs_commit_machine;
+pub mod entry_ages;
 pub mod forwarding;
 pub mod freshness;
 pub mod import_watch;
+pub mod mfs_commit_machine;
 pub mod pacing;
 pub mod pin_machine;
 pub mod read_machine;

@@ -73,7 +73,7 @@
 //!    and `Applied` in order. Report `Compacted` only after the compaction is synced and the catalog is flushed to the
 //!    same index. Never compact beyond [`Exchange::compaction_floor`].
 //! 7. **At startup**, report the membership, every uncompacted entry as `Replayed`, the applied inlined bodies as
-//!    `InlineApplied` (as fast as [`Exchange::has_room_for_inline`] allows), and then `ReplayFinished`. The loop can
+//!    `InlineApplied` (as fast as [`Exchange::has_capacity_for_inline`] allows), and then `ReplayFinished`. The loop can
 //!    run during the replay; only compaction and reclamation wait for it.
 //! 8. **Serve catalog row queries in the loop**, so that each result reflects exactly the entries reported as
 //!    `Applied`.
@@ -90,7 +90,6 @@
 //! uncompacted log, the staged blocks and the open puts, but not with the size of the store.
 
 pub mod config;
-pub mod replication_lag;
 pub mod effect;
 pub mod exchange;
 pub mod identity;
@@ -98,10 +97,13 @@ pub mod input;
 pub mod manifest;
 pub mod message;
 pub mod payload;
+pub mod replication_lag;
 pub mod status;
 pub mod ticket;
 
 mod announced_payloads;
+mod capacity;
+mod capacity_monitor;
 mod cursor_map;
 mod dissemination;
 mod eviction;
@@ -109,7 +111,6 @@ mod fetch;
 mod fetch_window;
 mod gate;
 mod inline;
-mod retained_log;
 mod lane;
 mod ledger;
 mod log_names;
@@ -117,8 +118,7 @@ mod lost_blocks;
 mod proposal;
 mod reclamation;
 mod repair;
-mod capacity;
-mod capacity_monitor;
+mod retained_log;
 mod seeded_map;
 mod serve;
 mod snapshot_cleanup;
@@ -129,15 +129,15 @@ mod view;
 mod write_queue;
 
 pub use config::ExchangeConfig;
-pub use replication_lag::{ReplicationLag, LagInputs, QuorumReserve, reserve};
-pub use effect::{ProposalAdmission, ExchangeEffect};
+pub use effect::{ExchangeEffect, ProposalAdmission};
 pub use exchange::Exchange;
 pub use identity::ProcessIdentity;
 pub use input::ExchangeInput;
 pub use ledger::record::LeaseHolder;
-pub use manifest::{SnapshotChunk, SnapshotManifest, ManifestRow, MoreRows, SealOutcome};
+pub use manifest::{ManifestRow, MoreRows, SealOutcome, SnapshotChunk, SnapshotManifest};
 pub use message::{BulkHeader, ExchangeMessage};
-pub use payload::{EntryBlocks, BlockDescriptor, Payload};
+pub use payload::{BlockDescriptor, EntryBlocks, Payload};
+pub use replication_lag::{LagInputs, QuorumReserve, ReplicationLag, reserve};
 pub use status::ExchangeStatus;
 pub use ticket::{ProposalTicket, PutId};
 

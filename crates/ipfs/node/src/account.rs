@@ -17,13 +17,13 @@ use blockraft_types::{ImportId, LogIndex, SessionId};
 use tokio::sync::{Mutex, RwLock};
 use tokio::time::sleep;
 
-use crate::read_response::Written;
 use crate::charge_error::ChargeError;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::node::gc::{SHARED_GARBAGE_BYTES, WasteLevel};
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
+use crate::read_response::Written;
 use crate::runtime;
 use crate::token::{Token, TokenName};
 
@@ -217,8 +217,8 @@ impl QuotaAccount {
         let wanted: u64 = blocks.iter().map(|block| block.bytes().len() as u64).sum();
         let written = self.put_many(blocks).await;
         if let (Err(ChargeError::OverQuota), ChargedAccount::Owner(account)) = (&written, &self.0)
-            && let Ok(answer) = account.node.owner(&account.owner, Consistency::Linearizable).await
-            && let Some(record) = answer.value
+            && let Ok(response) = account.node.owner(&account.owner, Consistency::Linearizable).await
+            && let Some(record) = response.value
             && let Some(quota) = record.quota
         {
             let (used, unpinned) = (record.usage.bytes(), record.usage.uploaded_bytes);
@@ -233,7 +233,8 @@ impl QuotaAccount {
     /// # Errors
     /// See [`ChargeError`]. Don't pin the roots then.
     pub async fn pay_for_roots(self: &Arc<Self>, roots: &[Cid]) -> Result<(), ChargeError> {
-        let blocks: Vec<Block> = roots.iter().filter_map(IdentityPlaceholder::of).map(|stand_in| stand_in.block).collect();
+        let blocks: Vec<Block> =
+            roots.iter().filter_map(IdentityPlaceholder::of).map(|stand_in| stand_in.block).collect();
         for blocks in blocks.chunks(STAND_INS_MAX) {
             for written in self.put_or_explain(blocks.to_vec()).await? {
                 written?;
@@ -287,9 +288,9 @@ impl OwnerAccount {
             Err(error) => Err(error),
         };
         let results = written.as_deref().unwrap_or_default();
-        let has_failed = |place: usize| !matches!(results.get(place), Some(Ok(_) | Err(WriteError::Unknown { .. })));
+        let has_failed = |index: usize| !matches!(results.get(index), Some(Ok(_) | Err(WriteError::Unknown { .. })));
         let failed: Vec<Multihash> =
-            sizes.iter().enumerate().filter(|(place, _)| has_failed(*place)).map(|(_, (name, _))| *name).collect();
+            sizes.iter().enumerate().filter(|(index, _)| has_failed(*index)).map(|(_, (name, _))| *name).collect();
         if let Some(through) = through {
             for names in Vec::from_iter(Names::lists(&failed)) {
                 // The leader sweeps what is left.
@@ -448,9 +449,9 @@ impl TokenUsageCounter {
     async fn add(&self, least: u64, most: u64, quota: u64) -> Result<u64, ChargeError> {
         let mut added = 0;
         self.change(|used| {
-            let room = quota.saturating_sub(used);
-            added = most.min(room);
-            if room < least { Err(ChargeError::UsedUp { quota, used, wanted: least }) } else { Ok(used + added) }
+            let free_bytes = quota.saturating_sub(used);
+            added = most.min(free_bytes);
+            if free_bytes < least { Err(ChargeError::UsedUp { quota, used, wanted: least }) } else { Ok(used + added) }
         })
         .await?;
         Ok(added)
@@ -465,10 +466,10 @@ impl TokenUsageCounter {
     async fn change(&self, mut after: impl FnMut(u64) -> Result<u64, ChargeError>) -> Result<(), ChargeError> {
         let (node, name) = (&self.node, self.name.usage_label());
         // Calls through this node take turns. The compare-and-swap notices calls through other nodes.
-        let place = BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.name) as usize;
-        let turns = &node.shared.charging;
-        let _turn = match turns.get(place % turns.len()) {
-            Some(turn) => Some(turn.lock().await),
+        let index = BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.name) as usize;
+        let charge_locks = &node.shared.charging;
+        let _charge_lock = match charge_locks.get(index % charge_locks.len()) {
+            Some(charge_lock) => Some(charge_lock.lock().await),
             None => None,
         };
         for attempt in 0..ATTEMPTS_MAX {

@@ -57,8 +57,9 @@ impl ConsensusLoop {
             let queue = Arc::<ApplyQueue>::default();
             let options =
                 FutureOptions::new(ApplyMode::Queue(Arc::clone(&queue))).with_clock(|| Instant::now().into_std());
-            let (driver, turns) = Driver::start_as_future_with(config, parts, options, |at| sleep_until(at.into()))?;
-            runtime::spawn(turns);
+            let (driver, driver_loop) =
+                Driver::start_as_future_with(config, parts, options, |at| sleep_until(at.into()))?;
+            runtime::spawn(driver_loop);
             runtime::spawn(queue.run(move |_| ready_to_apply(Arc::clone(&inline))));
             return Ok(driver);
         }
@@ -66,9 +67,9 @@ impl ConsensusLoop {
             return Driver::start(config, parts);
         }
         let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
-        let (driver, turns) =
+        let (driver, driver_loop) =
             Driver::start_as_future_with(config, parts, FutureOptions::new(ApplyMode::Thread), timer)?;
-        runtime::spawn(turns);
+        runtime::spawn(driver_loop);
         Ok(driver)
     }
 }
@@ -76,7 +77,7 @@ impl ConsensusLoop {
 /// The state machine blocks while too many inlined blocks wait for the store, which would hang a simulation.
 async fn ready_to_apply(inline: Arc<InlinePending>) {
     runtime::delay(BlockingWork::Apply).await;
-    while !inline.has_room() {
+    while !inline.has_space() {
         trace!("waited_for_inlined_blocks");
         sleep(runtime::POLL_PERIOD).await;
     }

@@ -11,11 +11,10 @@ use blockraft_blocks::internal::first_kind;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 
 use crate::charge_error::ChargeError;
-use crate::tiering::admin::BucketError;
-use crate::mfs::root::NodeMfsError;
 use crate::gc::import::ImportError;
 use crate::gc::sweep::CollectError;
 use crate::members_error::MembersError;
+use crate::mfs::root::NodeMfsError;
 use crate::owners::OwnerError;
 use crate::pins::dag::{LinkError, PinError};
 use crate::pins::pin_request::PinRequestError;
@@ -23,6 +22,7 @@ use crate::pins::references::{PublishError, ReferenceError};
 use crate::read::read_error::ReadError;
 use crate::swarm::fetch_requests::FetchError;
 use crate::swarm::traits::{SwarmError, SwarmErrorKind};
+use crate::tiering::admin::BucketError;
 
 /// The kind of any error that a node's failure has caused, such as an error of `blockraft-files`.
 ///
@@ -65,7 +65,7 @@ error_kinds! {
     BucketError {
         Self::NotAttached | Self::OtherBucket { .. } | Self::AwaitsAdoption | Self::Outdated => Conflict,
         Self::Moving { .. } | Self::LaterState { .. } | Self::OldClusterRuns => Conflict,
-        Self::LongAddress | Self::NoRoom { .. } => Invalid,
+        Self::LongAddress | Self::NoSpace { .. } => Invalid,
         Self::Unusable { .. } | Self::NoCopy { .. } => Failed,
         Self::Silent { .. } => Unavailable,
         // The variant stands for failed reads and writes alike, so a write may have taken effect.
@@ -181,7 +181,8 @@ mod tests {
 
     #[test]
     fn the_kind_of_a_failed_write_shows_through_every_wrapper() {
-        for (reason, kind) in [(NotProposedReason::DiskFull, ErrorKind::StorageFull), (NotProposedReason::NoLeader, ErrorKind::TimedOut)]
+        for (reason, kind) in
+            [(NotProposedReason::DiskFull, ErrorKind::StorageFull), (NotProposedReason::NoLeader, ErrorKind::TimedOut)]
         {
             let write = WriteError::NotProposed { within: Duration::from_secs(1), reason, leader: None };
             let access = AccessError::new("putting blocks", PinError::from(write.clone()));

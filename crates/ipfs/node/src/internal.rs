@@ -1,6 +1,6 @@
 //! For blockraft's server, front ends and simulator. Any release may change these items.
 
-pub use blockraft_files::internal::{MemoryBudget, ReclaimableValue, MemoryReservation};
+pub use blockraft_files::internal::{MemoryBudget, MemoryReservation, ReclaimableValue};
 pub use blockraft_protocol::client::swarm::PrivateKey;
 pub use blockraft_protocol::client::{KeyReport, MissingKey};
 

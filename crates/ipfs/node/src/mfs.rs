@@ -30,8 +30,8 @@
 //! reference points to it. GC spares an incomplete MFS pin only beyond 1,000 blocks, since steady writes would
 //! otherwise block GC entirely. As a result, copying unpinned content into MFS can lose a race with GC and fail.
 
+pub(crate) mod commit_queue;
 pub(crate) mod group;
 pub(crate) mod inbox;
 pub(crate) mod root;
 pub(crate) mod stage;
-pub(crate) mod commit_queue;

@@ -40,13 +40,13 @@ use tokio::sync::{OnceCell, Semaphore, watch};
 use tokio::time::timeout;
 
 use crate::audit::reading::AuditReadState;
+use crate::data_plane::block_writes::{close_at_stop, write_at_stop};
 use crate::driver::{NodeDriver, NodeRequests};
 use crate::dump::open::OpenDumps;
-use crate::gc::policy::GcState;
 use crate::gc::import_watch::ImportLeases;
+use crate::gc::policy::GcState;
 use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::reports::ReportRouter;
-use crate::data_plane::block_writes::{close_at_stop, write_at_stop};
 use crate::read::read_error::ReadError;
 use crate::read::reader::{BlockReader, storage};
 use crate::runtime;
@@ -55,7 +55,7 @@ use crate::settings_gate::{SETTINGS, SettingsReferences};
 use crate::status::Status;
 use crate::swarm::attachment::SwarmAttachment;
 use crate::swarm::config::SharingPolicy;
-use crate::tasks::{TaskWatch, NodeTasks};
+use crate::tasks::{NodeTasks, TaskWatch};
 use crate::write::put_timer::PutTimer;
 use crate::write::session_register::OwnSession;
 use crate::write::verifier::HashVerifier;
@@ -89,7 +89,7 @@ pub(crate) struct NodeState {
     pub(crate) put_timer: Arc<PutTimer>,
     /// Blocks asked for since the start.
     pub(crate) gets: AtomicU64,
-    pub(crate) collection: Arc<GcState>,
+    pub(crate) gc: Arc<GcState>,
     /// Places for blocks that are held in memory to read their links.
     pub(crate) link_reads: Semaphore,
     pub(crate) memory_budget: MemoryBudget,
@@ -101,14 +101,14 @@ pub(crate) struct NodeState {
     pub(crate) upload_session: OwnSession,
     /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
     pub(crate) command_session: OwnSession,
-    pub(crate) folders_inbox: crate::mfs::inbox::MfsInbox,
+    pub(crate) mfs_inbox: crate::mfs::inbox::MfsInbox,
     /// Held by the change of the mutable folders that is under way.
-    pub(crate) folders_turn: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) mfs_commit_lock: Arc<tokio::sync::Mutex<()>>,
     /// Turns for changes of quotas; the calls of one token share one.
     pub(crate) charging: [tokio::sync::Mutex<()>; 16],
     pub(crate) swarm: SwarmAttachment,
     pub(crate) settings: crate::settings_state::SettingsState,
-    pub(crate) report_mail: Arc<ReportRouter>,
+    pub(crate) report_router: Arc<ReportRouter>,
     /// The latest result of asking all members for their reports.
     pub(crate) cluster_health: tokio::sync::Mutex<Option<Arc<ClusterHealth>>>,
     pub(crate) is_shutting_down: AtomicBool,
@@ -255,14 +255,14 @@ impl Node {
         self.shared.tasks.watch.clone()
     }
 
-    /// Refuses new writes, ends those that certainly aren't proposed, and waits up to `patience` until requests of
+    /// Refuses new writes, ends those that certainly aren't proposed, and waits up to `timeout` until requests of
     /// other nodes are answered. Then a leader begins to hand over, so that the other members can write again.
     ///
     /// Call this method before a [shutdown](Self::shutdown), or after the node was removed. Requests without an answer
     /// end as unknown for the node that sent them.
-    pub async fn finish(&self, patience: Duration) {
+    pub async fn finish(&self, timeout: Duration) {
         self.shared.writer.close();
-        self.shared.requests.finish(patience).await;
+        self.shared.requests.finish(timeout).await;
         if let Some(&to) = self.shared.driver.status().core.successors(self.shared.election_ticks_min).first() {
             tracing::info!(to = to.0, "handing_over");
             self.transfer_leadership(to);

@@ -1,7 +1,7 @@
 //! Answers of a node: values with their positions in the log.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Outcome, BlockRecord, RecordedOutcome};
+use blockraft_catalog::{BlockRecord, Outcome, RecordedOutcome};
 use blockraft_types::Position;
 
 /// A committed and applied write.

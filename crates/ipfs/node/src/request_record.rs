@@ -164,16 +164,16 @@ impl RequestDetails {
 impl Drop for RequestDetails {
     fn drop(&mut self) {
         let outcome =
-            |place: usize| self.outcomes.get(place).or(self.outcome.as_ref()).map_or("unknown", String::as_str);
+            |index: usize| self.outcomes.get(index).or(self.outcome.as_ref()).map_or("unknown", String::as_str);
         if self.objects.is_empty() {
             self.write(&[], outcome(0));
         }
         let mut line = Vec::new();
-        for (place, object) in self.objects.iter().enumerate() {
+        for (index, object) in self.objects.iter().enumerate() {
             line.push(object.as_str());
-            if place + 1 == self.objects.len() || line.len() == LINE_OBJECTS_MAX || outcome(place + 1) != outcome(place)
+            if index + 1 == self.objects.len() || line.len() == LINE_OBJECTS_MAX || outcome(index + 1) != outcome(index)
             {
-                self.write(&line, outcome(place));
+                self.write(&line, outcome(index));
                 line.clear();
             }
         }

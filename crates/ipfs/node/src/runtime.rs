@@ -30,7 +30,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::simulation::{TaskEvent, SimulatedProcess, BlockingWork};
+use crate::simulation::{BlockingWork, SimulatedProcess, TaskEvent};
 use crate::task_handle::TaskHandle;
 
 pub(crate) fn is_simulated() -> bool {
@@ -165,7 +165,8 @@ pub(crate) fn since_boot() -> Option<Duration> {
 
 /// A number that no other process draws. Not for secrets.
 pub(crate) fn random() -> u64 {
-    SimulatedProcess::current().map_or_else(|| RandomState::new().hash_one(SystemTime::now()), |process| process.random())
+    SimulatedProcess::current()
+        .map_or_else(|| RandomState::new().hash_one(SystemTime::now()), |process| process.random())
 }
 
 pub(crate) fn cores() -> usize {

@@ -23,24 +23,28 @@ use blockraft_node_core::payloads::{ExchangeInput, ExchangeStatus};
 use blockraft_node_core::tiering::TieringCatalog;
 use blockraft_peers::guarded::GuardedTransport;
 use blockraft_peers::{
-    GuardedOutbox, ReadIndexRequester, RemovalFence, PeerRequests, RollbackGuard, confirm_rounds, keep_addresses, log_outages,
-    report_condition, set_addresses,
+    GuardedOutbox, PeerRequests, ReadIndexRequester, RemovalFence, RollbackGuard, confirm_rounds, keep_addresses,
+    log_outages, report_condition, set_addresses,
 };
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, Membership};
 use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 
 use crate::audit::task::audit;
-use crate::tiering::bucket::Bucket;
-use crate::tiering::fence::{BucketFence, starts_with_bucket};
-use crate::tiering::host::ColdHost;
-use crate::tiering::stop_notice::record_return;
 use crate::consensus_loop::{ConsensusLoop, start_log};
+use crate::data_plane::deferred_stores::DeferredStores;
+use crate::data_plane::effect_queue::EffectReceiver;
+use crate::data_plane::effects::EffectExecutor;
+use crate::data_plane::exchange_frame::WIRE_VERSIONS;
+use crate::data_plane::group_gate::{GroupGate, InputBatch};
+use crate::data_plane::log_holds::LogHolds;
+use crate::data_plane::log_repair::LogRepair;
+use crate::data_plane::snapshot_tasks::{OpenExports, import_all};
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
 use crate::gc::continuous::GarbageCollector;
-use crate::gc::policy::GcState;
 use crate::gc::import_watch::{ImportLeases, watch_imports};
+use crate::gc::policy::GcState;
 use crate::gc::renewals::{RENEWALS_MAX, renew_blocks};
 use crate::node::health::serve_reports;
 use crate::node::{Node, NodeState};
@@ -53,16 +57,8 @@ use crate::peers::replication_lag::watch_lag;
 use crate::peers::reports::ReportRouter;
 use crate::pins::keeper::keep_pins;
 use crate::pins::linking::LINK_READS_MAX;
-use crate::data_plane::deferred_stores::DeferredStores;
-use crate::data_plane::effect_queue::EffectReceiver;
-use crate::data_plane::effects::EffectExecutor;
-use crate::data_plane::exchange_frame::WIRE_VERSIONS;
-use crate::data_plane::group_gate::{GroupGate, InputBatch};
-use crate::data_plane::log_holds::LogHolds;
-use crate::data_plane::log_repair::LogRepair;
-use crate::data_plane::snapshot_tasks::{OpenExports, import_all};
 use crate::read::disk_stall::DiskStall;
-use crate::read::reader::{CHECKS_MAX, BlockReader, RenewalRequest, SCANS_MAX};
+use crate::read::reader::{BlockReader, CHECKS_MAX, RenewalRequest, SCANS_MAX};
 use crate::read::uptime::Uptime;
 use crate::runtime;
 use crate::scrub::background::scrub;
@@ -70,10 +66,14 @@ use crate::scrub::copies::CopyChecker;
 use crate::scrub::state::ScrubState;
 use crate::swarm::attachment::SwarmAttachment;
 use crate::tasks::NodeTasks;
+use crate::tiering::bucket::Bucket;
+use crate::tiering::fence::{BucketFence, starts_with_bucket};
+use crate::tiering::host::ColdHost;
+use crate::tiering::stop_notice::record_return;
 use crate::waiters::PayloadWaiters;
 use crate::work_tracker::WorkToken;
-use crate::write::round_trip::PeerRoundTrip;
 use crate::write::put_timer::{PutTimer, trace_times};
+use crate::write::round_trip::PeerRoundTrip;
 use crate::write::session_register::OwnSession;
 use crate::write::verifier::HashVerifier;
 use crate::write::writer::{CommandWriter, batch_commands};
@@ -148,8 +148,8 @@ async fn start_with(
     let NodeConfig { identity, group, genesis, seed, driver: driver_config, limits, witness, .. } = config;
     let rollback_guard = Arc::new(guard_against_rollback((identity, group), &assembly, &transport, witness));
     restore_fence(rollback_guard.removal_fence());
-    let patience = driver_config.tick * driver_config.replica.core.options().election_ticks_max;
-    let connected = rollback_guard.ask_all(patience).await?;
+    let election_timeout = driver_config.tick * driver_config.replica.core.options().election_ticks_max;
+    let connected = rollback_guard.ask_all(election_timeout).await?;
 
     let put_timer = Arc::<PutTimer>::default();
     let wiring = TaskDependencies {
@@ -190,8 +190,10 @@ fn check_identity(config: &NodeConfig) -> Result<(), StartError> {
 /// The limits of the data plane, in which no put outlasts its request.
 fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::ExchangeConfig {
     let tick_millis = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX);
-    let mut exchange =
-        config.exchange.clone().unwrap_or_else(|| blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_millis));
+    let mut exchange = config
+        .exchange
+        .clone()
+        .unwrap_or_else(|| blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_millis));
     let request_ticks = config.limits.request_timeout.as_millis().div_ceil(u128::from(tick_millis.max(1)));
     exchange.put_ticks_max = exchange.put_ticks_max.min(u64::try_from(request_ticks).unwrap_or(u64::MAX).max(1));
     exchange
@@ -207,8 +209,9 @@ async fn assemble(
     sessions: SessionLimits,
 ) -> Result<NodeAssembly, StartError> {
     let NodeConfig { identity, group, genesis, .. } = config;
-    let ground = MemberResources { identity: *identity, group: *group, genesis, exchange, log, blocks, table, sessions };
-    MemberComponents::build_for(ground).await
+    let resources =
+        MemberResources { identity: *identity, group: *group, genesis, exchange, log, blocks, table, sessions };
+    MemberComponents::build_for(resources).await
 }
 
 /// Builds the guard that will ask all other members, and gives the transport their addresses.
@@ -268,7 +271,7 @@ impl TaskDependencies {
         consensus: ConsensusLoop,
     ) -> Result<(NodeDriver, DataPlane), StartError> {
         let (membership_index, membership) = assembly.membership;
-        let (gate, effects) = GroupGate::new(assembly.gate, assembly.wishes, self.log_holds.clone());
+        let (gate, effects) = GroupGate::new(assembly.gate, assembly.effects, self.log_holds.clone());
         let data_plane = DataPlane {
             importer: assembly.importer,
             applied_feed: assembly.told,
@@ -304,7 +307,7 @@ impl TaskDependencies {
     ) -> Node {
         let limits = self.limits;
         let rows = Arc::new(self.rows.clone());
-        let distance = PeerRoundTrip::over(&self.transport);
+        let peer_round_trip = PeerRoundTrip::over(&self.transport);
         let proposer = self.proposer(&driver, &rows);
         let put_timer = Arc::clone(&self.put_timer);
         let (writer, commands) = CommandWriter::new(
@@ -312,7 +315,7 @@ impl TaskDependencies {
             driver.clone(),
             Arc::clone(&self.waiting),
             Arc::clone(&put_timer),
-            distance.clone(),
+            peer_round_trip.clone(),
             (
                 BucketFence::new(
                     Arc::clone(&self.bucket.gauge),
@@ -323,27 +326,29 @@ impl TaskDependencies {
                 Arc::clone(self.rollback_guard.removal_fence()),
             ),
         );
-        let (rounds, askers) = mpsc::channel(READ_ASKERS_MAX);
+        let (rounds, requesters) = mpsc::channel(READ_REQUESTERS_MAX);
         let (renewals, renewed) = mpsc::channel(RENEWALS_MAX);
-        let collection = Arc::new(GcState::begin());
-        let reader = self.reader(&driver, config, Arc::clone(&collection), (rounds, renewals));
+        let gc = Arc::new(GcState::begin());
+        let reader = self.reader(&driver, config, Arc::clone(&gc), (rounds, renewals));
         let exchange = data_plane.status.clone();
         let copies = Arc::new(CopyChecker::new(reader.clone()));
 
         let tasks = NodeTasks::new(driver.clone(), &writer.closing);
         let work_token = tasks.tracker.token();
         self.data_plane_tasks(&tasks, &driver, data_plane, &work_token, reader.scrub.clone(), genesis);
-        let (report_mail, report_requests) = ReportRouter::new();
-        let report_mail = Arc::new(report_mail);
-        let inbox = self.inbox(&reader, config, Arc::clone(&proposer), Arc::clone(&report_mail));
-        let swarm = SwarmAttachment { key_mail: Arc::clone(&inbox.key_mail), ..SwarmAttachment::default() };
+        let (report_router, report_requests) = ReportRouter::new();
+        let report_router = Arc::new(report_router);
+        let inbox = self.inbox(&reader, config, Arc::clone(&proposer), Arc::clone(&report_router));
+        let swarm =
+            SwarmAttachment { key_request_router: Arc::clone(&inbox.key_request_router), ..SwarmAttachment::default() };
         (0..BULK_TASKS).for_each(|_| tasks.spawn("bulk inbox", inbox.clone().run_bulk()));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
         let leases = Arc::new(ImportLeases::new(limits.import_lease));
         let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), Arc::clone(&leases));
         let batch_limits = write_batch::limits(&limits);
         // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
-        let batches = batch_commands(commands, Arc::clone(&proposer), batch_limits, distance, writer.closing.clone());
+        let batches =
+            batch_commands(commands, Arc::clone(&proposer), batch_limits, peer_round_trip, writer.closing.clone());
         runtime::spawn(tasks.watch.endless("batches", batches));
         let cold = ColdHost {
             identity: self.identity,
@@ -352,11 +357,11 @@ impl TaskDependencies {
             log_holds: self.log_holds.clone(),
             work_token: work_token.clone(),
         };
-        tasks.spawn("bucket", cold.do_chores());
+        tasks.spawn("bucket", cold.run_tiering_tasks());
         let returned = record_return(writer.clone(), reader.clone(), Arc::clone(&proposer));
         tasks.spawn("return", returned);
         tasks.spawn("inbox", inbox.run());
-        tasks.spawn("read index", confirm_rounds(askers, proposer.requests.clone()));
+        tasks.spawn("read index", confirm_rounds(requesters, proposer.requests.clone()));
         tasks.spawn("condition", report_condition(proposer.requests.clone()));
         tasks.spawn("replication lag", lag);
         tasks.spawn("disk stall", reader.disk_stall.clone().watch(exchange.clone()));
@@ -396,16 +401,16 @@ impl TaskDependencies {
             put_timer,
             gets: AtomicU64::new(0),
             readings: Arc::default(),
-            collection,
+            gc,
             link_reads: Semaphore::new(LINK_READS_MAX),
             memory_budget: blockraft_files::internal::MemoryBudget::new(usize::MAX),
-            folders_inbox: crate::mfs::inbox::MfsInbox::default(),
-            folders_turn: Arc::default(),
+            mfs_inbox: crate::mfs::inbox::MfsInbox::default(),
+            mfs_commit_lock: Arc::default(),
             charging: Default::default(),
             swarm,
             is_shutting_down: false.into(),
             settings: Default::default(),
-            report_mail,
+            report_router,
             cluster_health: Default::default(),
             tasks,
             closed: OnceCell::new(),
@@ -429,7 +434,7 @@ impl TaskDependencies {
         &self,
         driver: &NodeDriver,
         config: &DriverConfig,
-        collection: Arc<GcState>,
+        gc: Arc<GcState>,
         (rounds, renewals): (mpsc::Sender<ReadIndexRequester>, mpsc::Sender<RenewalRequest>),
     ) -> BlockReader {
         // The configured timeout, not the measured one: a proof of freshness never holds longer on a slow network.
@@ -447,7 +452,7 @@ impl TaskDependencies {
             rounds,
             removal_fence: Arc::clone(self.rollback_guard.removal_fence()),
             renewals,
-            collection,
+            gc,
             scrub: watch::Sender::new(ScrubState::new()),
             freshness: Arc::new(ReadFreshness::new(election_timeout)),
             disk_stall: DiskStall::new(driver.clone()),
@@ -463,7 +468,7 @@ impl TaskDependencies {
         reader: &BlockReader,
         config: &DriverConfig,
         proposer: Arc<BatchProposer>,
-        report_mail: Arc<ReportRouter>,
+        report_router: Arc<ReportRouter>,
     ) -> PeerInbox {
         PeerInbox {
             driver: reader.driver.clone(),
@@ -472,8 +477,8 @@ impl TaskDependencies {
             proposer,
             decoded: Arc::clone(&self.decoded),
             verifier: self.verifier.clone(),
-            report_mail,
-            key_mail: Arc::default(),
+            report_router,
+            key_request_router: Arc::default(),
             keeps_checksums: self.blocks.vouched().is_some(),
             input_bytes_min: config.message_bytes_max / config.messages_max.max(1),
         }
@@ -492,7 +497,7 @@ impl TaskDependencies {
     ) {
         let DataPlane { importer, applied_feed, mut inputs, effects, named, .. } = data_plane;
         let (imports, import_jobs) = mpsc::unbounded_channel();
-        let plane = EffectExecutor {
+        let executor = EffectExecutor {
             work_token: work_token.clone(),
             driver: driver.clone(),
             transport: Arc::clone(&self.transport),
@@ -528,7 +533,7 @@ impl TaskDependencies {
             inline: Arc::clone(&self.inline),
             scrub,
         };
-        tasks.spawn("data plane", plane.run(effects));
+        tasks.spawn("data plane", executor.run(effects));
         tasks.spawn("snapshot import", import_all(work_token.clone(), importer, import_jobs, driver.clone()));
         tasks.spawn("applied entries", tell);
         tasks.spawn_finite("log repair", log_repair.run(named));
@@ -542,7 +547,7 @@ const BULK_TASKS: usize = 16;
 const APPLIED_INPUTS_MAX: usize = 128;
 
 /// Reads queued for the next read-index round; further reads wait for a place.
-const READ_ASKERS_MAX: usize = 4_096;
+const READ_REQUESTERS_MAX: usize = 4_096;
 
 #[cfg(test)]
 pub(crate) mod tests;

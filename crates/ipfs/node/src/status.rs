@@ -3,7 +3,7 @@
 use blockraft_catalog::row::CatalogState;
 use blockraft_driver::status::DriverStatus;
 use blockraft_node_core::member::config::Identity;
-use blockraft_node_core::payloads::{ReplicationLag, QuorumReserve, reserve};
+use blockraft_node_core::payloads::{QuorumReserve, ReplicationLag, reserve};
 use blockraft_transport::PeerStatus;
 use blockraft_types::{LogIndex, NodeId, Position, Role, Term};
 
@@ -61,8 +61,8 @@ impl Status {
 
     /// The replication lag of the members, about a second old; empty unless this node leads.
     #[must_use]
-    pub fn debts(&self) -> &[ReplicationLag] {
-        if self.role() == Role::Leader { &self.exchange.debts } else { &[] }
+    pub fn lags(&self) -> &[ReplicationLag] {
+        if self.role() == Role::Leader { &self.exchange.lags } else { &[] }
     }
 
     /// Whether a voter may fail without making the others wait for a voter that is far behind.
@@ -70,8 +70,8 @@ impl Status {
     /// `None` unless this node leads and has measured the lag.
     #[must_use]
     pub fn reserve(&self) -> Option<QuorumReserve> {
-        let debts = self.debts();
-        (!debts.is_empty()).then(|| reserve(&self.driver.core.membership, debts))
+        let lags = self.lags();
+        (!lags.is_empty()).then(|| reserve(&self.driver.core.membership, lags))
     }
 
     /// The last entry applied.

@@ -52,7 +52,7 @@ impl TaskWatch {
         let (watch, task) = (self.clone(), task.boxed());
         self.finite(name, async move {
             task.await;
-            if timeout(CAUSE_PATIENCE, watch.may_end.run_until_cancelled(watch.driver.stopped())).await.is_err() {
+            if timeout(CAUSE_TIMEOUT, watch.may_end.run_until_cancelled(watch.driver.stopped())).await.is_err() {
                 watch.driver.fail_member(Arc::new(TaskExit::Ended(name)));
             }
         })
@@ -101,7 +101,7 @@ impl Drop for NodeTasks {
 }
 
 /// A task may end because the node is failing. That failure is the better reason, and has this long to be reported.
-const CAUSE_PATIENCE: Duration = Duration::from_secs(1);
+const CAUSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests;

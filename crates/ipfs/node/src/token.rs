@@ -7,7 +7,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::{ForeignRecord, Label, Owner, Reserved, ReferenceTarget};
+use blockraft_catalog::{ForeignRecord, Label, Owner, ReferenceTarget, Reserved};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
@@ -90,8 +90,8 @@ impl FromStr for TokenName {
     type Err = BadTokenName;
 
     fn from_str(text: &str) -> Result<Self, BadTokenName> {
-        let is_sound = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'));
-        if is_sound && (1..=NAME_BYTES_MAX).contains(&text.len()) {
+        let is_valid = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'));
+        if is_valid && (1..=NAME_BYTES_MAX).contains(&text.len()) {
             Ok(Self(text.to_owned()))
         } else {
             Err(BadTokenName)

@@ -25,11 +25,11 @@ use futures::TryStreamExt;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use crate::account::{QuotaAccount, ChargeOutcome};
-use crate::read_response::Written;
+use crate::account::{ChargeOutcome, QuotaAccount};
 use crate::gc::import::ImportError;
 use crate::pins::dag::PinError;
 use crate::pins::pin_set::PinSet;
+use crate::read_response::Written;
 use crate::runtime;
 use crate::task_handle::TaskHandle;
 
@@ -265,7 +265,7 @@ impl BlockAccess for Upload {
     async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
         self.prepare_read().await?;
         let found = self.pins.node.has_many(names, Consistency::default()).await;
-        found.map(|answer| answer.value).map_err(|source| AccessError::new("looking for blocks", source))
+        found.map(|response| response.value).map_err(|source| AccessError::new("looking for blocks", source))
     }
 }
 

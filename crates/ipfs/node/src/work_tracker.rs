@@ -32,18 +32,18 @@ impl WorkTracker {
         self.tokens.track_future(work)
     }
 
-    /// Waits until all tokens are dropped and `others` has ended, for [`PATIENCE`] at most: a disk may never answer.
+    /// Waits until all tokens are dropped and `others` has ended, for [`DRAIN_TIMEOUT`] at most: a disk may never answer.
     pub(crate) async fn end(&self, others: impl Future<Output = ()>) {
         let all_gone = async {
             others.await;
             self.tokens.close();
             self.tokens.wait().await;
         };
-        if timeout(PATIENCE, all_gone).await.is_err() {
-            warn!(seconds = PATIENCE.as_secs(), "disks_still_worked_on");
+        if timeout(DRAIN_TIMEOUT, all_gone).await.is_err() {
+            warn!(seconds = DRAIN_TIMEOUT.as_secs(), "disks_still_worked_on");
         }
     }
 }
 
 /// How long a stopping node waits for work on its disks.
-const PATIENCE: Duration = Duration::from_secs(5);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);

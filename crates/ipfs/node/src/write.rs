@@ -15,11 +15,11 @@
 //! the id, so the put can never take effect, or the id is already used, and repeating the put returns the stored
 //! response.
 
-pub(crate) mod round_trip;
 pub(crate) mod late_puts;
 pub(crate) mod put_timer;
-pub(crate) mod session_register;
+pub(crate) mod round_trip;
 pub(crate) mod rounds;
 pub(crate) mod session;
+pub(crate) mod session_register;
 pub(crate) mod verifier;
 pub(crate) mod writer;

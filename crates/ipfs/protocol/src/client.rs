@@ -9,16 +9,16 @@
 mod any_request;
 mod audit;
 mod bucket;
-mod bucket_result;
 mod bucket_frame;
+mod bucket_result;
 mod cid_bytes;
 mod cluster_time;
 mod consistency;
-mod dump;
-mod dump_frame;
 pub mod dag;
 mod dag_change;
 mod dag_frame;
+mod dump;
+mod dump_frame;
 mod health;
 mod inspection;
 mod inspection_frame;
@@ -48,10 +48,10 @@ pub use bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, Bucke
 pub use bucket_result::BucketResult;
 pub use cluster_time::ClusterTime;
 pub use consistency::Consistency;
-pub use dump::{DUMP_BLOCKS_MAX, DUMP_BYTES_MAX, DumpResult, DumpOperation};
-pub use dag::{DagResult, DagOperation};
+pub use dag::{DagOperation, DagResult};
 pub use dag_change::DagChange;
 pub use dag_frame::{DagRequest, DagResponse};
+pub use dump::{DUMP_BLOCKS_MAX, DUMP_BYTES_MAX, DumpOperation, DumpResult};
 pub use health::{NodeHealth, StoreHealth};
 pub use inspection::{InspectionRequest, InspectionResult, ScrubCursor, ScrubPage, SettingStatus};
 pub use key_report::{KeyReport, MissingKey};
@@ -69,5 +69,7 @@ pub use reference::{KeptVersions, ListedReference, Reference, ReferenceChange, R
 pub use refusal::{GiveUpReason, LeaderHint, Refusal, RetryElsewhereReason, RetryLaterReason};
 pub use report::{MemberReport, PeerReport};
 pub use request::{ListCursor, Operation, Request, UnverifiedBlock};
-pub use response::{OperationResult, ChangeMembersOutcome, DeleteOutcome, GetResult, ListedBlock, BlockPresence, PutOutcome, Response};
+pub use response::{
+    BlockPresence, ChangeMembersOutcome, DeleteOutcome, GetResult, ListedBlock, OperationResult, PutOutcome, Response,
+};
 pub use status::{Connection, GroupStatus, MemberKind, MemberStatus, NodeStatus, QuorumReserve};

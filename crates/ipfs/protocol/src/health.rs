@@ -35,7 +35,7 @@ pub use can_stop::{StopVerdict, can_stop, can_stop_named, committed};
 pub use diagnosis::{catalog_fault, catch_up, member_problems};
 pub use names::NodeNames;
 pub use next_step::NextStep;
-pub use observation::{ClockOffset, NoReport, NodeObservation, ClusterObservations};
+pub use observation::{ClockOffset, ClusterObservations, NoReport, NodeObservation};
 pub use problem::{HealthProblem, ProblemKind};
 pub use ready::ReadinessInputs;
 pub use removal::{RemovalVerdict, can_remove, furthest_applied};

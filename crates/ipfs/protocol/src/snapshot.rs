@@ -24,7 +24,7 @@ pub struct SnapshotRow {
     /// The entry that made the block visible.
     pub created: Position,
     /// The bytes of the bond, less than 4 GiB; empty for a block without a bond.
-    pub bond: Bytes,
+    pub block_refs: Bytes,
 }
 
 /// Why bytes are not rows of a snapshot.
@@ -53,27 +53,27 @@ pub enum DecodeRowsError {
 /// Writes rows behind the encoded tables of clients, which may be empty and have less than 4 GiB.
 #[must_use]
 pub fn encode_rows(rows: &[SnapshotRow], clients: &[u8]) -> Vec<u8> {
-    let bond_bytes: usize = rows.iter().map(|row| row.bond.len()).sum();
-    let rows_bytes = rows.len() * (ROW_BYTES_MAX + LENGTH_BYTES) + bond_bytes;
+    let block_refs_bytes: usize = rows.iter().map(|row| row.block_refs.len()).sum();
+    let rows_bytes = rows.len() * (ROW_BYTES_MAX + LENGTH_BYTES) + block_refs_bytes;
     let mut bytes = Vec::with_capacity(1 + LENGTH_BYTES + clients.len() + rows_bytes);
-    let version = match bond_bytes {
+    let version = match block_refs_bytes {
         0 if clients.is_empty() => VERSION,
         0 => CLIENTS_VERSION,
-        _ => BONDS_VERSION,
+        _ => BLOCK_REFS_VERSION,
     };
     bytes.push(version);
     if version != VERSION {
         put_with_length(&mut bytes, clients);
     }
-    for SnapshotRow { multihash, length, created, bond } in rows {
+    for SnapshotRow { multihash, length, created, block_refs } in rows {
         let name = multihash.as_bytes();
         bytes.push(u8::try_from(name.len()).expect("a multihash has at most 66 bytes"));
         bytes.extend_from_slice(name);
         bytes.extend_from_slice(&length.to_le_bytes());
         bytes.extend_from_slice(&created.term.0.to_le_bytes());
         bytes.extend_from_slice(&created.index.0.to_le_bytes());
-        if version == BONDS_VERSION {
-            put_with_length(&mut bytes, bond);
+        if version == BLOCK_REFS_VERSION {
+            put_with_length(&mut bytes, block_refs);
         }
     }
     bytes
@@ -88,8 +88,8 @@ pub fn encode_rows(rows: &[SnapshotRow], clients: &[u8]) -> Vec<u8> {
 pub fn decode_rows(bytes: &Bytes) -> Result<(Vec<SnapshotRow>, Bytes), DecodeRowsError> {
     let version = bytes.first().copied().unwrap_or_default();
     let mut rest = match version {
-        VERSION | CLIENTS_VERSION | BONDS_VERSION => bytes.slice(1..),
-        found => return Err(DecodeRowsError::Version { found, supported: BONDS_VERSION }),
+        VERSION | CLIENTS_VERSION | BLOCK_REFS_VERSION => bytes.slice(1..),
+        found => return Err(DecodeRowsError::Version { found, supported: BLOCK_REFS_VERSION }),
     };
     let clients = match version {
         VERSION => Bytes::new(),
@@ -123,8 +123,8 @@ fn take_row(rest: &mut Bytes, version: u8) -> Option<SnapshotRow> {
     rest.advance(name_bytes.into());
     let length = u32::from_le_bytes(take(rest)?);
     let (term, index) = (Term(u64::from_le_bytes(take(rest)?)), LogIndex(u64::from_le_bytes(take(rest)?)));
-    let bond = if version == BONDS_VERSION { take_with_length(rest)? } else { Bytes::new() };
-    Some(SnapshotRow { multihash, length, created: Position { term, index }, bond })
+    let block_refs = if version == BLOCK_REFS_VERSION { take_with_length(rest)? } else { Bytes::new() };
+    Some(SnapshotRow { multihash, length, created: Position { term, index }, block_refs })
 }
 
 fn take<const N: usize>(rest: &mut Bytes) -> Option<[u8; N]> {
@@ -138,7 +138,7 @@ const VERSION: u8 = 1;
 /// Rows behind the tables of clients.
 const CLIENTS_VERSION: u8 = 2;
 /// Rows with bonds, behind the tables of clients, if any.
-const BONDS_VERSION: u8 = 3;
+const BLOCK_REFS_VERSION: u8 = 3;
 
 /// How many bytes encode a length.
 const LENGTH_BYTES: usize = 4;

@@ -17,7 +17,7 @@ use blockraft_types::{
 };
 use bytes::Bytes;
 use peak_alloc::PeakAlloc;
-use samples::{SampleRng, Sample, fixed, random};
+use samples::{Sample, SampleRng, fixed, random};
 
 #[global_allocator]
 static ALLOCATOR: PeakAlloc = PeakAlloc;
@@ -27,18 +27,18 @@ fn decoding_allocates_in_proportion_to_its_input() {
     a_greedy_decoder_would_be_found();
     for (_, sample) in fixed() {
         let frame = sample.encode().unwrap();
-        judge(sample.kind(), frame.to_vec());
+        check(sample.kind(), frame.to_vec());
         claims_of_enormous_lengths(sample.kind(), &frame);
     }
     for seed in 0..3_000 {
         let sample = random(seed);
         let mut frame = sample.encode().unwrap().to_vec();
-        let mut dice = SampleRng::new(!seed);
-        for _ in 0..dice.below(4) {
-            let place = dice.below(frame.len() as u64) as usize;
-            frame[place] = dice.any() as u8;
+        let mut rng = SampleRng::new(!seed);
+        for _ in 0..rng.below(4) {
+            let index = rng.below(frame.len() as u64) as usize;
+            frame[index] = rng.any() as u8;
         }
-        judge(sample.kind(), frame);
+        check(sample.kind(), frame);
     }
     the_densest_frames();
 }
@@ -52,12 +52,12 @@ fn a_greedy_decoder_would_be_found() {
 
 /// Replaces every byte of the header in turn by a length of 2^28.
 fn claims_of_enormous_lengths(kind: FrameKind, frame: &Bytes) {
-    for place in PRELUDE_BYTES..frame.len() {
+    for index in PRELUDE_BYTES..frame.len() {
         let mut claim = frame.to_vec();
-        claim.splice(place..=place, [0xff, 0xff, 0xff, 0x7f]);
+        claim.splice(index..=index, [0xff, 0xff, 0xff, 0x7f]);
         let header_bytes = u32::from_le_bytes(claim[4..8].try_into().unwrap()) + 3;
         claim[4..8].copy_from_slice(&header_bytes.to_le_bytes());
-        judge(kind, claim);
+        check(kind, claim);
     }
 }
 
@@ -66,11 +66,11 @@ fn the_densest_frames() {
     let bare = RaftMessage::bare(GroupId(0), Message::TimeoutNow(TimeoutNow { term: Term(0), last: Position::ZERO }));
     let frame = raft::encode(&vec![bare; MESSAGES_MAX]).unwrap();
     assert!(raft::decode(frame.clone()).is_ok());
-    judge(FrameKind::Raft, frame.to_vec());
+    check(FrameKind::Raft, frame.to_vec());
     // A peer with another encoder can forge the number of heads.
     for count in [1, 50, 90, 200, 1000, HEADS_MAX as u64] {
         let frame = memberships_forged(count);
-        judge(FrameKind::Raft, frame.clone());
+        check(FrameKind::Raft, frame.clone());
         let decoded = raft::decode(frame.into());
         match count {
             ..=90 => assert_eq!(decoded.unwrap(), [of_memberships(count as usize)]),
@@ -118,7 +118,7 @@ fn of_memberships(count: usize) -> RaftMessage {
     RaftMessage { group: GroupId(0), message, bodies: vec![Bytes::new(); count] }
 }
 
-fn judge(kind: FrameKind, frame: Vec<u8>) {
+fn check(kind: FrameKind, frame: Vec<u8>) {
     measure(&frame, |frame| drop(Sample::decode(kind, frame)));
 }
 

@@ -66,7 +66,7 @@ impl Candidate {
     }
 
     /// An answer to a campaign. Only answers to the present campaign count.
-    pub(crate) fn answered(&mut self, member: &mut Member, from: NodeId, reply: RequestVoteReply) -> Transition {
+    pub(crate) fn on_response(&mut self, member: &mut Member, from: NodeId, reply: RequestVoteReply) -> Transition {
         let this_campaign = reply.ballot == self.ballot && reply.campaign == self.campaign;
         let granted_other_term = reply.verdict == VoteVerdict::Granted && reply.term != self.term;
         // The requests leave with the own vote: an earlier reply answers no request.
@@ -85,7 +85,7 @@ impl Candidate {
             self.verdicts.insert(member.id, VoteVerdict::Granted);
             member.asked_for_votes();
         }
-        match member.electorate().tally(|node| self.verdicts.get(&node).copied()) {
+        match member.voter_set().tally(|node| self.verdicts.get(&node).copied()) {
             VoteTally::Open => Transition::Stay,
             VoteTally::Lost => Transition::Follow { leader: None },
             VoteTally::Won if self.ballot == Ballot::Vote => Transition::Lead,

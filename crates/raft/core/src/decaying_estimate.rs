@@ -27,7 +27,7 @@ impl DecayingEstimate {
     }
 
     /// One and a half times the measure: a longer duration is late.
-    pub(crate) const fn patience(self) -> u32 {
+    pub(crate) const fn timeout(self) -> u32 {
         self.ticks.saturating_add(self.ticks / 2)
     }
 }
@@ -40,14 +40,14 @@ mod tests {
 
     #[test]
     fn a_slow_sample_counts_at_once_and_fades_with_fast_ones() {
-        let mut measure = DecayingEstimate::default();
-        measure.observe(40);
-        assert_eq!(measure.ticks(), 40);
-        measure.observe(0);
-        assert_eq!(measure.ticks(), 35);
-        (0..40).for_each(|_| measure.observe(3));
-        assert_eq!(measure.ticks(), 3);
-        (0..40).for_each(|_| measure.observe(0));
-        assert_eq!(measure.ticks(), 0);
+        let mut estimate = DecayingEstimate::default();
+        estimate.observe(40);
+        assert_eq!(estimate.ticks(), 40);
+        estimate.observe(0);
+        assert_eq!(estimate.ticks(), 35);
+        (0..40).for_each(|_| estimate.observe(3));
+        assert_eq!(estimate.ticks(), 3);
+        (0..40).for_each(|_| estimate.observe(0));
+        assert_eq!(estimate.ticks(), 0);
     }
 }

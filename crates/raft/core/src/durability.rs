@@ -10,9 +10,9 @@ use alloc::vec::Vec;
 
 use blockraft_types::{EntryHead, GroupId, LogIndex, PersistNumber, PersistReceipt, PersistTicket};
 
+use crate::buffer_pool;
 use crate::config::Config;
 use crate::log_point::LogPoint;
-use crate::buffer_pool;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Durability {

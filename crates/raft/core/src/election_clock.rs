@@ -15,7 +15,7 @@ pub(crate) struct ElectionClock {
     min: u32,
     max: u32,
     configured: (u32, u32),
-    dice: SeededRng,
+    rng: SeededRng,
 }
 
 /// The result of a tick.
@@ -28,10 +28,10 @@ pub(crate) enum TickOutcome {
 impl ElectionClock {
     pub(crate) fn new(options: &Options, seed: u64) -> Self {
         let (min, max) = (options.election_ticks_min, options.election_ticks_max);
-        let mut dice = SeededRng::new(seed);
-        let timeout = dice.between(min, max);
+        let mut rng = SeededRng::new(seed);
+        let timeout = rng.between(min, max);
         // A member that just started has no leader to wait for: only the jitter remains of the timeout.
-        Self { elapsed: min.min(timeout - 1), timeout, min, max, configured: (min, max), dice }
+        Self { elapsed: min.min(timeout - 1), timeout, min, max, configured: (min, max), rng }
     }
 
     pub(crate) fn tick(&mut self) -> TickOutcome {
@@ -50,7 +50,7 @@ impl ElectionClock {
     /// A new wait begins, with a new timeout.
     pub(crate) fn redraw(&mut self) {
         self.elapsed = 0;
-        self.timeout = self.dice.between(self.min, self.max);
+        self.timeout = self.rng.between(self.min, self.max);
     }
 
     /// An election takes `ticks` here. Timeouts leave room for one election, and are so far apart that two members
@@ -62,7 +62,7 @@ impl ElectionClock {
         }
         (self.min, self.max) = (min, max);
         if !(min..=max).contains(&self.timeout) {
-            self.timeout = self.dice.between(min, max).max(self.elapsed.saturating_add(1));
+            self.timeout = self.rng.between(min, max).max(self.elapsed.saturating_add(1));
         }
     }
 

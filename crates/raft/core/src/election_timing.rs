@@ -23,7 +23,7 @@ pub(crate) struct ElectionTiming {
     write: Option<(PersistNumber, u32)>,
     /// The latest campaigns, and the ticks since votes were requested: answers may come during a later campaign.
     campaigns: VecDeque<(CampaignId, u32)>,
-    answers: BTreeMap<NodeId, DecayingEstimate>,
+    response_times: BTreeMap<NodeId, DecayingEstimate>,
     /// Ticks since all measures faded.
     unfaded_ticks: u32,
 }
@@ -47,7 +47,7 @@ impl ElectionTiming {
             return false;
         }
         self.unfaded_ticks = 0;
-        self.answers.values_mut().chain([&mut self.writes]).for_each(DecayingEstimate::fade);
+        self.response_times.values_mut().chain([&mut self.writes]).for_each(DecayingEstimate::fade);
         true
     }
 
@@ -57,8 +57,8 @@ impl ElectionTiming {
     }
 
     /// How long `from` takes to answer. After a campaign, that includes the sync of its vote.
-    pub(crate) fn answer_of(&self, from: NodeId) -> DecayingEstimate {
-        self.answers.get(&from).copied().unwrap_or_default()
+    pub(crate) fn response_time_of(&self, from: NodeId) -> DecayingEstimate {
+        self.response_times.get(&from).copied().unwrap_or_default()
     }
 
     /// A batch was handed out to the disk.
@@ -89,20 +89,20 @@ impl ElectionTiming {
     /// `from` answered a campaign, possibly an earlier one.
     pub(crate) fn voted(&mut self, from: NodeId, campaign: CampaignId) {
         if let Some(&(_, ticks)) = self.campaigns.iter().find(|(asked, _)| *asked == campaign) {
-            self.answered(from, ticks);
+            self.on_response(from, ticks);
         }
     }
 
     /// `from` took so long to answer.
-    pub(crate) fn answered(&mut self, from: NodeId, ticks: u32) {
+    pub(crate) fn on_response(&mut self, from: NodeId, ticks: u32) {
         if 0 < self.ticks_max {
-            self.answers.entry(from).or_default().observe(ticks.min(self.ticks_max));
+            self.response_times.entry(from).or_default().observe(ticks.min(self.ticks_max));
         }
     }
 
     /// Forgets the measures of former voters, and of members that didn't answer a campaign and may be down.
     pub(crate) fn forget(&mut self, is_gone: impl Fn(NodeId) -> bool) {
-        self.answers.retain(|node, _| !is_gone(*node));
+        self.response_times.retain(|node, _| !is_gone(*node));
     }
 
     /// A batch that takes longer is late: some batches take two syncs, others one.
@@ -112,17 +112,17 @@ impl ElectionTiming {
 
     /// The duration of an election in ticks: until a majority has answered, and at least as long as the own disk needs
     /// for a vote.
-    pub(crate) fn election_ticks(&self, own: NodeId, electorate: VoterSet<'_>) -> u32 {
+    pub(crate) fn election_ticks(&self, own: NodeId, voter_set: VoterSet<'_>) -> u32 {
         // Where no member is slower than the disk, the majority doesn't matter.
-        if self.answers.values().all(|measure| measure.ticks() <= self.writes.ticks()) {
+        if self.response_times.values().all(|estimate| estimate.ticks() <= self.writes.ticks()) {
             return self.writes.ticks();
         }
-        let answer = |node| match self.answers.get(&node) {
+        let response_time = |node| match self.response_times.get(&node) {
             _ if node == own => Reverse(0),
-            Some(measure) => Reverse(measure.ticks()),
+            Some(estimate) => Reverse(estimate.ticks()),
             None => Reverse(UNKNOWN),
         };
-        let majority = electorate.reached(answer).map(|Reverse(ticks)| ticks).filter(|ticks| *ticks != UNKNOWN);
+        let majority = voter_set.reached(response_time).map(|Reverse(ticks)| ticks).filter(|ticks| *ticks != UNKNOWN);
         majority.unwrap_or(0).max(self.writes.ticks())
     }
 }

@@ -142,13 +142,13 @@ impl Follower {
         self.offered = Some(offer.stream);
         let least = LogPoint { position: offer.least, chain: offer.least_chain };
         if member.covers(from, least) {
-            return self.answer_offer(member);
+            return self.respond_to_offer(member);
         }
         member.outbox.snapshot_wanted = Some(SnapshotOffer { from, least });
     }
 
     /// Tells the leader how far snapshot and log reach, once the entries are durable.
-    pub(crate) fn answer_offer(&self, member: &mut Member) {
+    pub(crate) fn respond_to_offer(&self, member: &mut Member) {
         let (Some(leader), Some(stream)) = (self.leader, self.offered) else { return };
         let index = member.commit_index();
         let Some(term) = member.log.term_at(index) else { return };

@@ -27,7 +27,7 @@ impl Inflight {
     }
 
     /// The bytes available for the next append; `None` while the window is full.
-    pub(crate) fn room(&self, options: &Options) -> Option<u64> {
+    pub(crate) fn capacity(&self, options: &Options) -> Option<u64> {
         if options.inflight_messages_max <= self.appends.len() || options.inflight_bytes_max <= self.bytes {
             return None;
         }

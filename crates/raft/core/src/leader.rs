@@ -13,18 +13,19 @@ use blockraft_types::{
 use crate::abstention::Abstention;
 use crate::alarm::Alarm;
 use crate::append_range::AppendSent;
-use crate::removed_members::RemovedMembers;
 use crate::input::{BodyHead, ChangeTicket, ProposalTicket, ReadTicket};
 use crate::log_point::LogPoint;
 use crate::member::Member;
-use crate::progress::{ProgressDiagnosis, NeedsSnapshot, Progress, LeaderView};
+use crate::progress::{LeaderView, NeedsSnapshot, Progress, ProgressDiagnosis};
 use crate::promotion;
 use crate::quorum::VoterSet;
 use crate::reads::PendingReads;
 use crate::ready::{
-    AcceptedProposal, ChangeResponse, ChangeOutcome, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, SafeRead,
+    AcceptedProposal, ChangeOutcome, ChangeResponse, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead,
+    SafeRead,
 };
 use crate::reconfiguration::{self, ChangePlan, ChangeRequest};
+use crate::removed_members::RemovedMembers;
 use crate::status::ProgressStatus;
 use crate::successor;
 use crate::transit::TransitProgress;
@@ -36,7 +37,7 @@ pub(crate) struct Leader {
     first_index: LogIndex,
     /// The progress of all other members, and of removed members that haven't heard of the removal yet.
     progress: BTreeMap<NodeId, Progress>,
-    departures: RemovedMembers,
+    removed_members: RemovedMembers,
     reads: PendingReads,
     /// The last round begun. Every round is a heartbeat to all members.
     round: ReadRound,
@@ -73,17 +74,17 @@ impl Leader {
         let last = member.log.last_index();
         let others = member.membership().members().map(|(node, _)| node).filter(|node| *node != member.id);
         let mut progress: BTreeMap<NodeId, Progress> =
-            others.map(|node| (node, Progress::new(last, member.answer_of(node)))).collect();
-        let mut departures = RemovedMembers::default();
+            others.map(|node| (node, Progress::new(last, member.response_time_of(node)))).collect();
+        let mut removed_members = RemovedMembers::default();
         for (node, removal) in departed(member) {
-            departures.begin(node, removal, member.commit_stall_ticks());
-            progress.insert(node, Progress::new(last, member.answer_of(node)));
+            removed_members.begin(node, removal, member.commit_stall_ticks());
+            progress.insert(node, Progress::new(last, member.response_time_of(node)));
         }
         let first = member.append_own(EntryKind::Blank, 0, BodyDigest::of(&[]));
         Self {
             first_index: first.index,
             progress,
-            departures,
+            removed_members,
             reads: PendingReads::default(),
             round: ReadRound(0),
             heartbeat: HeartbeatRound::Due,
@@ -109,9 +110,9 @@ impl Leader {
                 None => return Transition::Follow { leader: None },
             }
         }
-        let patience = member.commit_stall_ticks();
-        self.count_still_ticks(member, patience);
-        if patience <= self.commit_still_ticks {
+        let timeout = member.commit_stall_ticks();
+        self.count_still_ticks(member, timeout);
+        if timeout <= self.commit_still_ticks {
             if let Some(before) = self.revertible(member) {
                 self.commit_still_ticks = 0;
                 self.append_membership(member, before);
@@ -124,7 +125,7 @@ impl Leader {
                 member.alarm(Alarm::CommitStalled { commit_index: member.commit_index(), last_index: last.index });
             }
             if self.is_replaceable(member) {
-                member.abstention = Some(Abstention::new(last, patience));
+                member.abstention = Some(Abstention::new(last, timeout));
                 return Transition::Follow { leader: None };
             }
         }
@@ -138,11 +139,11 @@ impl Leader {
     fn tick_others(&mut self, member: &mut Member) {
         // Removed members can't learn of their removal before they get entries.
         if self.first_index <= member.commit_index() {
-            for node in self.departures.tick() {
+            for node in self.removed_members.tick() {
                 self.progress.remove(&node);
             }
         }
-        let (patience, measured_max) = (member.commit_stall_ticks(), member.config.measured_ticks_max());
+        let (timeout, measured_max) = (member.commit_stall_ticks(), member.config.measured_ticks_max());
         for (&peer, progress) in &mut self.progress {
             if member.measures_faded() {
                 progress.fade();
@@ -150,13 +151,13 @@ impl Leader {
             // A member that is sent no entries must not be reported as frozen.
             let due =
                 if gets_entries(member, peer, self.first_index) { member.log.last_index() } else { LogIndex::ZERO };
-            let finding = progress.tick(due, patience, measured_max);
-            report(member, peer, finding, progress);
+            let diagnosis = progress.tick(due, timeout, measured_max);
+            report(member, peer, diagnosis, progress);
         }
     }
 
-    /// Counts how long the commit index has stood still although heartbeats are answered, up to `patience`.
-    fn count_still_ticks(&mut self, member: &Member, patience: u32) {
+    /// Counts how long the commit index has stood still although heartbeats are answered, up to `timeout`.
+    fn count_still_ticks(&mut self, member: &Member, timeout: u32) {
         let commit_index = member.commit_index();
         let moved = self.commit_index_seen < commit_index || commit_index == member.log.last_index();
         self.commit_index_seen = commit_index;
@@ -165,25 +166,25 @@ impl Leader {
             progress.waits_for_link(member.election_ticks_max()) && member.membership().is_voter(*peer)
         });
         let still_ticks = self.commit_still_ticks.saturating_add(u32::from(!waits_for_link));
-        self.commit_still_ticks = if moved { 0 } else { still_ticks.min(patience) };
+        self.commit_still_ticks = if moved { 0 } else { still_ticks.min(timeout) };
     }
 
     /// Whether the other members could elect a leader without this member's vote, which no candidate with a shorter log
     /// gets. If not, a leader that stepped down would leave lagging members without a source to catch up from.
     fn is_replaceable(&self, member: &Member) -> bool {
-        let patience = member.election_ticks_max();
-        member.electorate().agrees(|node| node != member.id && self.is_heard(node, patience))
+        let timeout = member.election_ticks_max();
+        member.voter_set().agrees(|node| node != member.id && self.is_heard(node, timeout))
     }
 
     /// Whether a majority of each half of `membership` was heard within an election timeout.
     fn is_heard_by_quorum(&self, member: &Member, membership: &Membership) -> bool {
-        let patience = member.election_ticks_max();
-        let heard = |node| node == member.id || self.is_heard(node, patience);
+        let timeout = member.election_ticks_max();
+        let heard = |node| node == member.id || self.is_heard(node, timeout);
         VoterSet::new(membership).agrees(heard)
     }
 
-    fn is_heard(&self, node: NodeId, patience: u32) -> bool {
-        self.progress.get(&node).is_some_and(|peer| peer.is_heard_within(patience))
+    fn is_heard(&self, node: NodeId, timeout: u32) -> bool {
+        self.progress.get(&node).is_some_and(|peer| peer.is_heard_within(timeout))
     }
 }
 
@@ -234,7 +235,7 @@ impl Leader {
                 continue;
             }
             let source = LeaderView { term, log: &member.log, readable, commit_index, config: &member.config };
-            match progress.next_range(peer, source, &mut member.outbox.spare_terms) {
+            match progress.next_range(peer, source, &mut member.outbox.term_buffers) {
                 Some(Ok(range)) => member.outbox.appends.push(range),
                 Some(Err(NeedsSnapshot)) => offer_snapshot(member, peer, progress),
                 None => {}
@@ -257,7 +258,7 @@ impl Leader {
         let (term, commit_index, held_by_all) = (member.term(), member.commit_index(), member.held_by_all);
         for (&peer, progress) in &mut self.progress {
             let commit = progress.heartbeat_commit(self.round, commit_index);
-            self.departures.told(peer, self.round, |index| progress.knows_commit(index));
+            self.removed_members.told(peer, self.round, |index| progress.knows_commit(index));
             member.send(peer, Message::Heartbeat(Heartbeat { term, round: self.round, commit, held_by_all }));
             offer_snapshot(member, peer, progress);
         }
@@ -271,7 +272,7 @@ impl Leader {
         }
     }
 
-    pub(crate) fn append_answered(
+    pub(crate) fn on_append_response(
         &mut self,
         member: &mut Member,
         from: NodeId,
@@ -279,8 +280,8 @@ impl Leader {
     ) -> Transition {
         let Some(progress) = self.progress.get_mut(&from) else { return Transition::Stay };
         let before = progress.match_index();
-        let finding = progress.answered(reply.stream, reply.verdict, &member.log);
-        report(member, from, finding, progress);
+        let diagnosis = progress.on_response(reply.stream, reply.verdict, &member.log);
+        report(member, from, diagnosis, progress);
         if progress.match_index() <= before {
             return Transition::Stay;
         }
@@ -293,25 +294,25 @@ impl Leader {
         transition
     }
 
-    pub(crate) fn heartbeat_answered(&mut self, member: &mut Member, from: NodeId, reply: HeartbeatReply) {
+    pub(crate) fn on_heartbeat_response(&mut self, member: &mut Member, from: NodeId, reply: HeartbeatReply) {
         // No valid answer names a round that this leader never began.
         if self.round < reply.round {
             return;
         }
         let Some(progress) = self.progress.get_mut(&from) else { return };
         let trip = progress.round_trip(reply.round);
-        let finding = progress.heartbeat_answered(reply, &member.log);
-        report(member, from, finding, progress);
+        let diagnosis = progress.on_heartbeat_response(reply, &member.log);
+        report(member, from, diagnosis, progress);
         if let Some(ticks) = trip {
-            member.heartbeat_answered(from, ticks);
+            member.on_heartbeat_response(from, ticks);
         }
-        if self.departures.answered(from, reply.round) {
+        if self.removed_members.on_response(from, reply.round) {
             self.progress.remove(&from);
         }
         self.confirm_reads(member);
     }
 
-    pub(crate) fn snapshot_answered(
+    pub(crate) fn on_snapshot_response(
         &mut self,
         member: &mut Member,
         from: NodeId,
@@ -349,7 +350,7 @@ impl Leader {
     pub(crate) fn advance_commit(&mut self, member: &mut Member) -> Transition {
         let own = member.durability.durable_index();
         let held = |node| if node == member.id { own } else { self.match_of(node) };
-        let Some(index) = member.electorate().reached(held) else { return Transition::Stay };
+        let Some(index) = member.voter_set().reached(held) else { return Transition::Stay };
         let own_term = member.log.term_at(index) == Some(member.term());
         if member.commit_index() < index && own_term {
             member.commit_to(index);
@@ -374,7 +375,7 @@ impl Leader {
     /// The read index, if `follower` and this leader are a quorum. See [`crate::Raft::read_index_with`].
     pub(crate) fn read_index_with(&self, member: &Member, follower: NodeId) -> Option<LogIndex> {
         let is_counted = self.progress.get(&follower).is_some_and(|progress| !progress.is_fenced());
-        let are_quorum = member.electorate().agrees(|node| node == member.id || node == follower && is_counted);
+        let are_quorum = member.voter_set().agrees(|node| node == member.id || node == follower && is_counted);
         (are_quorum && self.may_read(member)).then(|| member.commit_index())
     }
 
@@ -385,12 +386,12 @@ impl Leader {
     }
 
     fn confirmed_round(&self, member: &Member) -> ReadRound {
-        let answered = |node| match self.progress.get(&node) {
+        let responded = |node| match self.progress.get(&node) {
             _ if node == member.id => self.round,
-            Some(progress) if !progress.is_fenced() => progress.answered_round(),
+            Some(progress) if !progress.is_fenced() => progress.acknowledged_round(),
             _ => ReadRound(0),
         };
-        member.electorate().reached(answered).unwrap_or_default()
+        member.voter_set().reached(responded).unwrap_or_default()
     }
 
     fn confirm_reads(&mut self, member: &mut Member) {
@@ -449,13 +450,13 @@ impl Leader {
     /// Appends a configuration, which is in force at once.
     fn append_membership(&mut self, member: &mut Member, membership: Membership) {
         member.append_own(EntryKind::Membership(Box::new(membership)), 0, BodyDigest::of(&[]));
-        let (last, patience) = (member.log.last_index(), member.commit_stall_ticks());
+        let (last, timeout) = (member.log.last_index(), member.commit_stall_ticks());
         for (node, _) in member.membership().members().filter(|(node, _)| *node != member.id) {
-            self.departures.cancel(node);
-            self.progress.entry(node).or_insert_with(|| Progress::new(last, member.answer_of(node)));
+            self.removed_members.cancel(node);
+            self.progress.entry(node).or_insert_with(|| Progress::new(last, member.response_time_of(node)));
         }
         for node in self.progress.keys().filter(|node| member.membership().incarnation(**node).is_none()) {
-            self.departures.begin(*node, last, patience);
+            self.removed_members.begin(*node, last, timeout);
         }
     }
 
@@ -554,7 +555,7 @@ impl Leader {
 
     /// The other members, without removed ones.
     fn members(&self) -> impl Iterator<Item = (&NodeId, &Progress)> {
-        self.progress.iter().filter(|(node, _)| !self.departures.contains(**node))
+        self.progress.iter().filter(|(node, _)| !self.removed_members.contains(**node))
     }
 }
 
@@ -583,8 +584,8 @@ fn offer_snapshot(member: &mut Member, peer: NodeId, progress: &Progress) {
     member.send(peer, Message::InstallSnapshot(offer));
 }
 
-fn report(member: &mut Member, peer: NodeId, finding: ProgressDiagnosis, progress: &Progress) {
-    let alarm = match finding {
+fn report(member: &mut Member, peer: NodeId, diagnosis: ProgressDiagnosis, progress: &Progress) {
+    let alarm = match diagnosis {
         ProgressDiagnosis::Nothing => return,
         ProgressDiagnosis::Regressed { matched, reported } => Alarm::FollowerRegressed { peer, matched, reported },
         ProgressDiagnosis::Frozen => Alarm::FollowerFrozen { peer, match_index: progress.match_index() },

@@ -128,7 +128,7 @@
 //!    parallel (thesis 10.2.1).
 //! 3. `Follower::append` refuses unless the preceding entry matches. Otherwise the follower drops conflicting entries,
 //!    appends new entries, and seals the response until the entries are durable.
-//! 4. `Leader::append_answered` records the follower's progress. `Leader::advance_commit` commits what a majority holds
+//! 4. `Leader::on_append_response` records the follower's progress. `Leader::advance_commit` commits what a majority holds
 //!    durably, through an entry of the leader's own term; the leader's own copy counts like any other, by its receipt.
 //! 5. [`Ready::committed`] lists the entries to apply. Followers learn the commit index with the next append or
 //!    heartbeat.
@@ -139,7 +139,7 @@
 //!    No term and no vote changes.
 //! 2. A member that recently heard from a leader refuses (`Raft::receive_vote_request`, thesis 4.2.3). Other members
 //!    agree if they haven't voted for another candidate and the candidate's log is not older than their own
-//!    (`Member::answer_vote`).
+//!    (`Member::respond_to_vote`).
 //! 3. With a majority, `Candidate::begin_vote` enters the next term, votes for the candidate itself and requests real
 //!    votes. Until the term and vote are durable, no request or response is sent, and the candidate's own vote isn't
 //!    counted.
@@ -170,7 +170,7 @@
 //! | Election Safety (5.2): one leader per term | `Member` forgets a vote only when the term grows, and seals every message that names a term until the term is durable; `VoterSet` computes majorities |
 //! | Leader Append-Only (5.3) | only `Follower::append` truncates |
 //! | Log Matching (5.3) | `match_prev` and `merge` of `follower.rs`, by terms; chain digests prove the match where they are held |
-//! | Leader Completeness (5.4) | `Member::answer_vote` compares logs; `Leader::advance_commit` never commits an entry of an older term by counting |
+//! | Leader Completeness (5.4) | `Member::respond_to_vote` compares logs; `Leader::advance_commit` never commits an entry of an older term by counting |
 //! | State Machine Safety (5.4.3) | `Member::commit_to` and `Member::truncate_from` assert it; `Member::take_committed` returns only durable entries |
 //! | State Machine Safety after a disk loses acknowledged entries | `Recovery`, which documents the rule and its proof; script 17 |
 //! | nothing is acknowledged before it is durable | `Durability` numbers the batches, [`SealedMessage`] waits |
@@ -299,26 +299,26 @@ pub mod raft;
 mod transit;
 mod transition;
 
-mod removed_members;
 mod inflight;
 mod progress;
 mod promotion;
 mod reads;
 mod reconfiguration;
+mod removed_members;
 
 mod abstention;
-mod rng;
+mod buffer_pool;
+mod decaying_estimate;
 mod durability;
 mod election_clock;
+mod election_timing;
 mod log_view;
-mod decaying_estimate;
 mod member;
 mod membership_history;
 mod outbox;
-mod election_timing;
 mod quorum;
 pub mod recovery;
-mod buffer_pool;
+mod rng;
 
 pub mod config;
 pub mod restored;

@@ -14,15 +14,15 @@ use blockraft_types::{
 use crate::abstention::Abstention;
 use crate::alarm::Alarm;
 use crate::config::{Config, Options};
+use crate::decaying_estimate::DecayingEstimate;
 use crate::durability::{Durability, NextBatch};
 use crate::election_clock::ElectionClock;
+use crate::election_timing::ElectionTiming;
 use crate::input::BodyHead;
 use crate::log_point::LogPoint;
 use crate::log_view::LogView;
-use crate::decaying_estimate::DecayingEstimate;
 use crate::membership_history::MembershipHistory;
 use crate::outbox::Outbox;
-use crate::election_timing::ElectionTiming;
 use crate::quorum::VoterSet;
 use crate::ready::{CommittedRange, PersistBatch};
 use crate::recovery::Recovery;
@@ -36,7 +36,7 @@ pub(crate) struct Member {
     pub(crate) memberships: MembershipHistory,
     pub(crate) durability: Durability,
     pub(crate) clock: ElectionClock,
-    pace: ElectionTiming,
+    election_timing: ElectionTiming,
     pub(crate) outbox: Outbox,
     /// Set while this member must not campaign, because it could not commit as a leader.
     pub(crate) abstention: Option<Abstention>,
@@ -101,7 +101,7 @@ impl Member {
             memberships,
             durability,
             clock,
-            pace: ElectionTiming::new(&config),
+            election_timing: ElectionTiming::new(&config),
             outbox: Outbox::default(),
             abstention: None,
             recovery: memory.recovery,
@@ -152,7 +152,7 @@ impl Member {
     }
 
     /// The voters of the configuration in force, whatever role this member has.
-    pub(crate) fn electorate(&self) -> VoterSet<'_> {
+    pub(crate) fn voter_set(&self) -> VoterSet<'_> {
         VoterSet::new(self.membership())
     }
 
@@ -175,19 +175,19 @@ impl Member {
 impl Member {
     /// One unit of time passed, in any role.
     pub(crate) fn tick(&mut self) {
-        if self.pace.tick() {
-            self.keep_pace();
+        if self.election_timing.tick() {
+            self.update_election_timing();
         }
     }
 
     /// Whether measured times faded with this tick.
     pub(crate) const fn measures_faded(&self) -> bool {
-        self.pace.has_just_faded()
+        self.election_timing.has_just_faded()
     }
 
     /// How long `node` takes to answer as a voter.
-    pub(crate) fn answer_of(&self, node: NodeId) -> DecayingEstimate {
-        self.pace.answer_of(node)
+    pub(crate) fn response_time_of(&self, node: NodeId) -> DecayingEstimate {
+        self.election_timing.response_time_of(node)
     }
 
     /// The longest election timeout in force; a member silent for so long counts as lost.
@@ -197,7 +197,7 @@ impl Member {
 
     /// How long the disk may take for a batch.
     pub(crate) fn storage_ticks_max(&self) -> u32 {
-        self.options().election_ticks_max.max(self.pace.late_write_ticks())
+        self.options().election_ticks_max.max(self.election_timing.late_write_ticks())
     }
 
     /// How long a leader may fail to commit. An election has to fit in twice.
@@ -208,33 +208,33 @@ impl Member {
     /// Votes were requested just now: the wait for answers begins.
     pub(crate) fn asked_for_votes(&mut self) {
         self.clock.rewind();
-        self.pace.asked(self.campaign);
+        self.election_timing.asked(self.campaign);
     }
 
     /// `from` answered a campaign, possibly an earlier one; the answer shows how long answers take.
-    pub(crate) fn vote_answered(&mut self, from: NodeId, campaign: CampaignId) {
+    pub(crate) fn on_vote_response(&mut self, from: NodeId, campaign: CampaignId) {
         if self.membership().is_voter(from) {
-            self.pace.voted(from, campaign);
-            self.keep_pace();
+            self.election_timing.voted(from, campaign);
+            self.update_election_timing();
         }
     }
 
     /// `from` took so long to answer a heartbeat.
-    pub(crate) fn heartbeat_answered(&mut self, from: NodeId, ticks: u32) {
+    pub(crate) fn on_heartbeat_response(&mut self, from: NodeId, ticks: u32) {
         if self.membership().is_voter(from) {
-            self.pace.answered(from, ticks);
-            self.keep_pace();
+            self.election_timing.on_response(from, ticks);
+            self.update_election_timing();
         }
     }
 
     /// A campaign ended undecided, without answers from the `silent` members.
     pub(crate) fn campaign_failed(&mut self, silent: impl Fn(NodeId) -> bool) {
-        self.pace.forget(silent);
-        self.keep_pace();
+        self.election_timing.forget(silent);
+        self.update_election_timing();
     }
 
-    fn keep_pace(&mut self) {
-        let ticks = self.pace.election_ticks(self.id, self.electorate());
+    fn update_election_timing(&mut self) {
+        let ticks = self.election_timing.election_ticks(self.id, self.voter_set());
         self.clock.allow(ticks);
     }
 }
@@ -280,7 +280,7 @@ impl Member {
         let Some(recovery) = self.recovery.filter(|recovery| recovery.is_in_its_term(self.term())) else {
             return Ok(());
         };
-        if !Recovery::is_possible(self.id, self.electorate()) {
+        if !Recovery::is_possible(self.id, self.voter_set()) {
             return Err(recovery.lost());
         }
         self.next_term().into_iter().for_each(|term| self.enter_term(term));
@@ -321,7 +321,7 @@ impl Member {
     }
 
     /// Answers a request for a vote in the present term, or a pre-vote in any (Raft paper, sections 5.2 and 5.4.1).
-    pub(crate) fn answer_vote(&mut self, from: NodeId, request: RequestVote) -> VoteVerdict {
+    pub(crate) fn respond_to_vote(&mut self, from: NodeId, request: RequestVote) -> VoteVerdict {
         let own_last = self.log.last().position;
         let up_to_date = own_last <= request.last;
         let voted_for = self.hard_state.voted_for;
@@ -392,7 +392,7 @@ impl Member {
                 // The new member holds no entry yet.
                 self.held_by_all = LogIndex::ZERO;
             }
-            self.pace.forget(|node| !membership.is_voter(node));
+            self.election_timing.forget(|node| !membership.is_voter(node));
             self.memberships.append(head.position.index, membership.as_ref().clone());
         }
         self.durability.adopt(heads);
@@ -489,8 +489,8 @@ impl Member {
         match self.durability.confirm(receipt) {
             Ok(()) => {
                 self.disk = DiskState::Moving;
-                self.pace.persisted(receipt.number());
-                self.keep_pace();
+                self.election_timing.persisted(receipt.number());
+                self.update_election_timing();
                 self.end_recovery();
             }
             Err(_) => self.alarm(Alarm::DriverOverreached {
@@ -522,7 +522,7 @@ impl Member {
     /// The next persist batch, if any change waits and not too many batches are under way.
     pub(crate) fn take_persist(&mut self) -> Option<PersistBatch> {
         let NextBatch { ticket, carries_hard_state, reset, truncate_from, heads } = self.durability.take_next()?;
-        self.pace.issued(ticket.number());
+        self.election_timing.issued(ticket.number());
         let hard_state = carries_hard_state.then_some(self.hard_state);
         Some(PersistBatch { ticket, reset, hard_state, truncate_from, heads })
     }

@@ -7,10 +7,10 @@ use blockraft_types::{GroupId, LostTail, Message, NodeId, PersistNumber, Positio
 
 use crate::alarm::Alarm;
 use crate::append_range::AppendRange;
+use crate::buffer_pool::{TermBufferPool, exchange};
 use crate::ready::{AcceptedProposal, ChangeResponse, OutgoingMessage, Ready, RefusedProposal, RefusedRead, SafeRead};
 use crate::sealed::SealedMessage;
 use crate::snapshot::SnapshotOffer;
-use crate::buffer_pool::{TermBufferPool, exchange};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Outbox {
@@ -26,7 +26,7 @@ pub(crate) struct Outbox {
     pub(crate) snapshot_unneeded: Option<Position>,
     pub(crate) recovered: Option<LostTail>,
     pub(crate) alarms: Vec<Alarm>,
-    pub(crate) spare_terms: TermBufferPool,
+    pub(crate) term_buffers: TermBufferPool,
     /// Sealed messages. A message waits here until its batch is handed out.
     sealed: Vec<SealedMessage>,
 }
@@ -67,7 +67,7 @@ impl Outbox {
             snapshot_unneeded,
             recovered,
             alarms,
-            spare_terms: _,
+            term_buffers: _,
             sealed,
         } = self;
         messages.is_empty()

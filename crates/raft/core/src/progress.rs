@@ -19,12 +19,12 @@ use blockraft_types::message::{AppendVerdict, ConflictHint, HeartbeatReply, Read
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 
 use crate::append_range::{AppendRange, AppendSent};
+use crate::buffer_pool::TermBufferPool;
 use crate::config::Config;
+use crate::decaying_estimate::DecayingEstimate;
 use crate::inflight::Inflight;
 use crate::log_point::LogPoint;
 use crate::log_view::LogView;
-use crate::decaying_estimate::DecayingEstimate;
-use crate::buffer_pool::TermBufferPool;
 use crate::status::{ProgressState, ProgressStatus};
 use crate::transit::TransitProgress;
 
@@ -40,9 +40,9 @@ pub(crate) struct Progress {
     /// The last entry sent in any stream: the follower can't have matched more.
     sent_ever: LogIndex,
     inflight: Inflight,
-    order: AppendFillState,
+    fill_state: AppendFillState,
     /// The last round that the follower answered.
-    answered_round: ReadRound,
+    acknowledged_round: ReadRound,
     /// The last round begun.
     begun_round: ReadRound,
     /// Heartbeats up to this round were queued behind a slow append, so their replies don't show that anything is lost.
@@ -79,7 +79,7 @@ struct AckWait {
     /// Heartbeats up to this round left before the wait began: their answers say nothing about the append.
     after: ReadRound,
     /// Answers to later heartbeats.
-    answers: u32,
+    responses: u32,
     ticks: u32,
 }
 
@@ -88,7 +88,7 @@ const FIRST_STREAM: StreamEpoch = StreamEpoch(1);
 
 /// An append counts as lost after answers to this many later heartbeats without an acknowledgement. The first answer
 /// may have overtaken the acknowledgement.
-const ANSWERS_BEFORE_PROBE: u32 = 2;
+const RESPONSES_BEFORE_PROBE: u32 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum ReplicationState {
@@ -104,7 +104,7 @@ enum ReplicationState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum ProbeWait {
     None,
-    ForAnswer,
+    ForResponse,
     /// The follower may be down: the next answer to a heartbeat ends the wait.
     ForSignOfLife,
 }
@@ -155,8 +155,8 @@ pub(crate) struct NeedsSnapshot;
 impl Progress {
     /// A follower unknown to a new leader: probe at the end of the log (Raft paper, section 5.3).
     ///
-    /// `answer` is how long the follower took to answer as a voter.
-    pub(crate) fn new(last: LogIndex, answer: DecayingEstimate) -> Self {
+    /// `response` is how long the follower took to answer as a voter.
+    pub(crate) fn new(last: LogIndex, response: DecayingEstimate) -> Self {
         Self {
             state: ReplicationState::Probe(ProbeWait::None),
             match_index: LogIndex::ZERO,
@@ -165,13 +165,13 @@ impl Progress {
             sent_through: LogIndex::ZERO,
             sent_ever: LogIndex::ZERO,
             inflight: Inflight::default(),
-            order: AppendFillState::None,
-            answered_round: ReadRound(0),
+            fill_state: AppendFillState::None,
+            acknowledged_round: ReadRound(0),
             begun_round: ReadRound(0),
             delayed_round: ReadRound(0),
             is_link_busy: false,
             wait: AckWait::default(),
-            acknowledged: answer,
+            acknowledged: response,
             is_fading: false,
             timed_entry: None,
             timed_round: None,
@@ -189,8 +189,8 @@ impl Progress {
         self.match_index
     }
 
-    pub(crate) const fn answered_round(&self) -> ReadRound {
-        self.answered_round
+    pub(crate) const fn acknowledged_round(&self) -> ReadRound {
+        self.acknowledged_round
     }
 
     pub(crate) const fn is_fenced(&self) -> bool {
@@ -232,8 +232,8 @@ impl Progress {
     }
 
     /// Counts a tick; durations are measured up to `measured_max`. Reports, once, a follower that answers but has stood
-    /// still for `patience` ticks.
-    pub(crate) fn tick(&mut self, last: LogIndex, patience: u32, measured_max: u32) -> ProgressDiagnosis {
+    /// still for `timeout` ticks.
+    pub(crate) fn tick(&mut self, last: LogIndex, timeout: u32, measured_max: u32) -> ProgressDiagnosis {
         if let Some((_, _, ticks)) = &mut self.timed_entry {
             *ticks = (*ticks + 1).min(measured_max);
         }
@@ -249,7 +249,7 @@ impl Progress {
             return ProgressDiagnosis::Nothing;
         }
         self.frozen_ticks = self.frozen_ticks.saturating_add(u32::from(!self.is_link_busy));
-        if self.freeze == FreezeAlarmState::Told || self.frozen_ticks < patience || patience <= self.silent_ticks {
+        if self.freeze == FreezeAlarmState::Told || self.frozen_ticks < timeout || timeout <= self.silent_ticks {
             return ProgressDiagnosis::Nothing;
         }
         self.freeze = FreezeAlarmState::Told;
@@ -280,7 +280,7 @@ impl Progress {
 
     /// Whether the follower could learn of a commit that no message on the way announces.
     pub(crate) fn misses_commit(&self, commit_index: LogIndex) -> bool {
-        let idle = self.state == ReplicationState::Replicate && self.order == AppendFillState::None;
+        let idle = self.state == ReplicationState::Replicate && self.fill_state == AppendFillState::None;
         idle && self.told_commit < commit_index.min(self.match_index)
     }
 
@@ -289,15 +289,17 @@ impl Progress {
         &mut self,
         to: NodeId,
         source: LeaderView<'_>,
-        spare: &mut TermBufferPool,
+        buffer_pool: &mut TermBufferPool,
     ) -> Option<Result<AppendRange, NeedsSnapshot>> {
         let LeaderView { term, log, readable, commit_index, config } = source;
-        if self.order != AppendFillState::None {
+        if self.fill_state != AppendFillState::None {
             return None;
         }
-        let room = self.inflight.room(config.options())?;
+        let capacity = self.inflight.capacity(config.options())?;
         match self.state {
-            ReplicationState::Fenced | ReplicationState::Snapshot | ReplicationState::Probe(ProbeWait::ForAnswer | ProbeWait::ForSignOfLife) => return None,
+            ReplicationState::Fenced
+            | ReplicationState::Snapshot
+            | ReplicationState::Probe(ProbeWait::ForResponse | ProbeWait::ForSignOfLife) => return None,
             ReplicationState::Replicate if readable < self.next_index => return None,
             ReplicationState::Replicate | ReplicationState::Probe(ProbeWait::None) => {}
         }
@@ -314,7 +316,7 @@ impl Progress {
             let (term, chain) = (log.term_at(index)?, log.chain_at(index)?);
             (prev_index < index).then_some(LogPoint { position: Position { term, index }, chain })
         });
-        self.order = AppendFillState::Out { prev: prev_index };
+        self.fill_state = AppendFillState::Out { prev: prev_index };
         if self.inflight.is_empty() {
             self.await_acknowledgement();
         }
@@ -326,9 +328,9 @@ impl Progress {
             prev: Position { term: prev_term, index: prev_index },
             prev_chain: log.chain_at(prev_index),
             last,
-            terms: log.runs(prev_index.next(), last, spare.take()),
+            terms: log.runs(prev_index.next(), last, buffer_pool.take()),
             known,
-            bytes_max: room,
+            bytes_max: capacity,
             leader_commit: commit_index,
         }))
     }
@@ -337,10 +339,10 @@ impl Progress {
     pub(crate) fn sent(&mut self, sent: AppendSent) {
         let prev = sent.prev;
         self.sent_ever = self.sent_ever.max(sent.last);
-        if sent.stream != self.stream || self.order != (AppendFillState::Out { prev }) {
+        if sent.stream != self.stream || self.fill_state != (AppendFillState::Out { prev }) {
             return;
         }
-        self.order = AppendFillState::None;
+        self.fill_state = AppendFillState::None;
         self.sent_through = self.sent_through.max(sent.last);
         if self.inflight.is_empty() {
             self.await_acknowledgement();
@@ -351,7 +353,7 @@ impl Progress {
             self.timed_entry.get_or_insert((self.stream, sent.last, 0));
         }
         match self.state {
-            ReplicationState::Probe(_) => self.state = ReplicationState::Probe(ProbeWait::ForAnswer),
+            ReplicationState::Probe(_) => self.state = ReplicationState::Probe(ProbeWait::ForResponse),
             ReplicationState::Replicate => self.next_index = sent.last.max(self.match_index).next(),
             ReplicationState::Snapshot | ReplicationState::Fenced => {}
         }
@@ -359,11 +361,16 @@ impl Progress {
 
     /// The wait for an acknowledgement begins anew.
     fn await_acknowledgement(&mut self) {
-        self.wait = AckWait { after: self.begun_round, answers: 0, ticks: 0 };
+        self.wait = AckWait { after: self.begun_round, responses: 0, ticks: 0 };
     }
 
     /// An answer to an append of this term.
-    pub(crate) fn answered(&mut self, stream: StreamEpoch, verdict: AppendVerdict, log: &LogView) -> ProgressDiagnosis {
+    pub(crate) fn on_response(
+        &mut self,
+        stream: StreamEpoch,
+        verdict: AppendVerdict,
+        log: &LogView,
+    ) -> ProgressDiagnosis {
         self.silent_ticks = 0;
         if self.is_fenced() {
             return ProgressDiagnosis::Nothing;
@@ -403,7 +410,7 @@ impl Progress {
         self.inflight.free_through(self.match_index);
         self.await_acknowledgement();
         // An answer from before the connection broke is no sign of life afterwards: `ForSignOfLife` stays.
-        if matches!(self.state, ReplicationState::Probe(ProbeWait::None | ProbeWait::ForAnswer)) {
+        if matches!(self.state, ReplicationState::Probe(ProbeWait::None | ProbeWait::ForResponse)) {
             self.state = ReplicationState::Replicate;
             // A gate may let in the first part of an append before the rest: all entries sent in this stream are on
             // their way.
@@ -427,12 +434,14 @@ impl Progress {
                 self.next_index = next.max(self.match_index.next()).min(prev_index);
                 self.state = ReplicationState::Probe(ProbeWait::None);
                 self.sent_through = self.match_index;
-                self.order = AppendFillState::None;
+                self.fill_state = AppendFillState::None;
                 self.inflight.clear();
                 self.await_acknowledgement();
                 ProgressDiagnosis::Nothing
             }
-            ReplicationState::Probe(_) | ReplicationState::Snapshot | ReplicationState::Fenced => ProgressDiagnosis::Nothing,
+            ReplicationState::Probe(_) | ReplicationState::Snapshot | ReplicationState::Fenced => {
+                ProgressDiagnosis::Nothing
+            }
         }
     }
 
@@ -452,14 +461,14 @@ impl Progress {
     }
 
     /// An answer to a heartbeat of this term; `log` is the leader's.
-    pub(crate) fn heartbeat_answered(&mut self, reply: HeartbeatReply, log: &LogView) -> ProgressDiagnosis {
+    pub(crate) fn on_heartbeat_response(&mut self, reply: HeartbeatReply, log: &LogView) -> ProgressDiagnosis {
         self.silent_ticks = 0;
         self.is_link_busy = false;
         self.waiting_for = reply.waiting_for;
-        if self.is_fenced() || reply.round <= self.answered_round {
+        if self.is_fenced() || reply.round <= self.acknowledged_round {
             return ProgressDiagnosis::Nothing;
         }
-        self.answered_round = reply.round;
+        self.acknowledged_round = reply.round;
         if let Some((round, matched)) = self.must_still_hold
             && round <= reply.round
         {
@@ -470,7 +479,8 @@ impl Progress {
         }
         // The awaited payload may have been deleted since, on all members: a snapshot names the payloads that still
         // exist.
-        let has_sent = matches!(self.state, ReplicationState::Replicate | ReplicationState::Probe(ProbeWait::ForAnswer));
+        let has_sent =
+            matches!(self.state, ReplicationState::Replicate | ReplicationState::Probe(ProbeWait::ForResponse));
         if has_sent && self.waiting_for.is_some_and(|index| index <= log.anchor().position.index) {
             self.probe();
             return ProgressDiagnosis::Nothing;
@@ -479,16 +489,18 @@ impl Progress {
             self.probe();
             return ProgressDiagnosis::Nothing;
         }
-        let answer_is_due = !self.inflight.is_empty() || self.order != AppendFillState::None || self.state != ReplicationState::Replicate;
-        if !answer_is_due || self.waiting_for.is_some() {
+        let response_is_due = !self.inflight.is_empty()
+            || self.fill_state != AppendFillState::None
+            || self.state != ReplicationState::Replicate;
+        if !response_is_due || self.waiting_for.is_some() {
             self.wait = AckWait::default();
             self.timed_entry = None;
             return ProgressDiagnosis::Nothing;
         }
         if self.wait.after < reply.round {
-            self.wait.answers = self.wait.answers.saturating_add(1);
+            self.wait.responses = self.wait.responses.saturating_add(1);
         }
-        let late = ANSWERS_BEFORE_PROBE <= self.wait.answers && self.acknowledged.patience() <= self.wait.ticks;
+        let late = RESPONSES_BEFORE_PROBE <= self.wait.responses && self.acknowledged.timeout() <= self.wait.ticks;
         if late && self.state != ReplicationState::Snapshot {
             self.probe();
         }
@@ -514,7 +526,7 @@ impl Progress {
         self.stream = StreamEpoch(self.stream.0.saturating_add(1));
         self.sent_through = self.match_index;
         self.inflight.clear();
-        self.order = AppendFillState::None;
+        self.fill_state = AppendFillState::None;
         self.await_acknowledgement();
     }
 

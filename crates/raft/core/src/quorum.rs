@@ -55,7 +55,7 @@ fn middle<T: Ord + Copy>(values: impl ExactSizeIterator<Item = T>) -> Option<T> 
     let (mut few, mut many) = ([None; VOTERS_WITHOUT_ALLOCATION], Vec::new());
     let sorted = match few.get_mut(..values.len()) {
         Some(few) => {
-            few.iter_mut().zip(values).for_each(|(place, value)| *place = Some(value));
+            few.iter_mut().zip(values).for_each(|(slot, value)| *slot = Some(value));
             few
         }
         None => {

@@ -25,7 +25,8 @@ use crate::leader::Leader;
 use crate::log_view::LogView;
 use crate::member::{InstallOutcome, Member, RestoredMemberState};
 use crate::ready::{
-    ChangeResponse, ActiveMembership, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, MembershipStatus, StateChange,
+    ActiveMembership, ChangeResponse, MembershipStatus, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead,
+    StateChange,
 };
 use crate::reconfiguration::ChangeRequest;
 use crate::recovery::Recovery;
@@ -84,7 +85,7 @@ impl Raft {
         let mut member = Member::new(id, config, log, memberships, durability, clock, memory);
         member.begin_recovery().map_err(|lost| RestoreError::Irrecoverable { id, lost })?;
         let role = RoleState::Follower(Follower::of(None));
-        let told_membership = in_force(&member);
+        let told_membership = active_membership(&member);
         let told_state = StateChange { role: role.name(&member), term: hard_state.term, leader: None };
         Ok(Self { member, role, told_state, told_membership })
     }
@@ -184,12 +185,13 @@ impl Raft {
     /// The configuration in force, if the configuration or its standing changed since the last call.
     fn take_membership(&mut self) -> Option<ActiveMembership> {
         let (member, told) = (&self.member, &self.told_membership);
-        let is_told = (told.index, told.standing) == (member.membership_index(), standing(member));
+        let is_told = (told.index, told.membership_status) == (member.membership_index(), membership_status(member));
         // A committed configuration is never replaced in its place.
-        if is_told && (told.standing == MembershipStatus::Committed || told.membership == *member.membership()) {
+        if is_told && (told.membership_status == MembershipStatus::Committed || told.membership == *member.membership())
+        {
             return None;
         }
-        self.told_membership = in_force(member);
+        self.told_membership = active_membership(member);
         Some(self.told_membership.clone())
     }
 
@@ -265,18 +267,18 @@ impl Raft {
                 if named < own => {}
             Message::AppendEntriesReply(reply) => {
                 if let RoleState::Leader(leader) = &mut self.role {
-                    let transition = leader.append_answered(&mut self.member, from, &reply);
+                    let transition = leader.on_append_response(&mut self.member, from, &reply);
                     self.perform(transition);
                 }
             }
             Message::HeartbeatReply(reply) => {
                 if let RoleState::Leader(leader) = &mut self.role {
-                    leader.heartbeat_answered(&mut self.member, from, reply);
+                    leader.on_heartbeat_response(&mut self.member, from, reply);
                 }
             }
             Message::InstallSnapshotReply(reply) => {
                 if let RoleState::Leader(leader) = &mut self.role {
-                    let transition = leader.snapshot_answered(&mut self.member, from, reply);
+                    let transition = leader.on_snapshot_response(&mut self.member, from, reply);
                     self.perform(transition);
                 }
             }
@@ -297,7 +299,7 @@ impl Raft {
         if request.ballot == Ballot::Vote && self.member.term() < request.term {
             self.enter_term(request.term, None);
         }
-        let verdict = self.member.answer_vote(from, request);
+        let verdict = self.member.respond_to_vote(from, request);
         if request.ballot == Ballot::Vote && verdict == VoteVerdict::Granted {
             self.member.clock.rewind();
             if let RoleState::Candidate(_) = self.role {
@@ -307,14 +309,14 @@ impl Raft {
     }
 
     fn receive_vote_reply(&mut self, from: NodeId, reply: RequestVoteReply) {
-        self.member.vote_answered(from, reply.campaign);
+        self.member.on_vote_response(from, reply.campaign);
         // A granted pre-vote names a term that no member has entered yet; a refusal names the voter's own term.
         let hypothetical = reply.ballot == Ballot::PreVote && reply.verdict == VoteVerdict::Granted;
         if self.member.term() < reply.term && !hypothetical {
             return self.hear_later_term(from, reply.term);
         }
         if let RoleState::Candidate(candidate) = &mut self.role {
-            let transition = candidate.answered(&mut self.member, from, reply);
+            let transition = candidate.on_response(&mut self.member, from, reply);
             self.perform(transition);
         }
     }
@@ -367,7 +369,7 @@ impl Raft {
             self.member.outbox.snapshot_unneeded = Some(position);
         }
         if let RoleState::Follower(follower) = &self.role {
-            follower.answer_offer(&mut self.member);
+            follower.respond_to_offer(&mut self.member);
         }
     }
 
@@ -578,11 +580,11 @@ impl RoleState {
     }
 }
 
-fn in_force(member: &Member) -> ActiveMembership {
+fn active_membership(member: &Member) -> ActiveMembership {
     let (membership, index) = (member.membership().clone(), member.membership_index());
-    ActiveMembership { membership, index, standing: standing(member) }
+    ActiveMembership { membership, index, membership_status: membership_status(member) }
 }
 
-fn standing(member: &Member) -> MembershipStatus {
+fn membership_status(member: &Member) -> MembershipStatus {
     if member.membership_is_committed() { MembershipStatus::Committed } else { MembershipStatus::Appended }
 }

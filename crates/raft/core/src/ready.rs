@@ -197,7 +197,7 @@ pub struct ActiveMembership {
     /// The entry with the configuration; zero if the group was born with it.
     pub index: LogIndex,
     /// Whether the configuration may still be rolled back.
-    pub standing: MembershipStatus,
+    pub membership_status: MembershipStatus,
 }
 
 /// Whether a configuration can be rolled back.

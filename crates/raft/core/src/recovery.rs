@@ -85,7 +85,7 @@ impl Recovery {
     }
 
     /// Whether any leader can be elected without `node`.
-    pub(crate) fn is_possible(node: NodeId, electorate: VoterSet<'_>) -> bool {
-        electorate.agrees(|voter| voter != node)
+    pub(crate) fn is_possible(node: NodeId, voter_set: VoterSet<'_>) -> bool {
+        voter_set.agrees(|voter| voter != node)
     }
 }

@@ -39,8 +39,8 @@ impl RemovedMembers {
 
     /// Counts a tick and returns the members whose time is up.
     pub(crate) fn tick(&mut self) -> Vec<NodeId> {
-        for departure in self.0.values_mut() {
-            departure.ticks_left = departure.ticks_left.saturating_sub(1);
+        for removed_member in self.0.values_mut() {
+            removed_member.ticks_left = removed_member.ticks_left.saturating_sub(1);
         }
         let over: Vec<NodeId> = self.0.iter().filter(|(_, left)| left.ticks_left == 0).map(|(node, _)| *node).collect();
         for node in &over {
@@ -51,14 +51,15 @@ impl RemovedMembers {
 
     /// A heartbeat of `round` leaves for `peer`; `knows` says whether `peer` then knows an entry to be committed.
     pub(crate) fn told(&mut self, peer: NodeId, round: ReadRound, knows: impl Fn(LogIndex) -> bool) {
-        if let Some(departure) = self.0.get_mut(&peer).filter(|departure| knows(departure.removal)) {
-            departure.told_in.get_or_insert(round);
+        if let Some(removed_member) = self.0.get_mut(&peer).filter(|removed_member| knows(removed_member.removal)) {
+            removed_member.told_in.get_or_insert(round);
         }
     }
 
     /// `peer` answered a heartbeat of `round`. Returns whether `peer` now knows of its removal.
-    pub(crate) fn answered(&mut self, peer: NodeId, round: ReadRound) -> bool {
-        let knows = self.0.get(&peer).and_then(|departure| departure.told_in).is_some_and(|told| told <= round);
+    pub(crate) fn on_response(&mut self, peer: NodeId, round: ReadRound) -> bool {
+        let knows =
+            self.0.get(&peer).and_then(|removed_member| removed_member.told_in).is_some_and(|told| told <= round);
         if knows {
             self.0.remove(&peer);
         }

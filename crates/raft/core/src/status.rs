@@ -50,10 +50,10 @@ pub struct Status {
 impl Status {
     /// The configuration in force, and whether a rollback is possible.
     #[must_use]
-    pub fn in_force(&self) -> ActiveMembership {
+    pub fn active_membership(&self) -> ActiveMembership {
         let committed = self.membership_index <= self.commit_index;
-        let standing = if committed { MembershipStatus::Committed } else { MembershipStatus::Appended };
-        ActiveMembership { membership: self.membership.clone(), index: self.membership_index, standing }
+        let membership_status = if committed { MembershipStatus::Committed } else { MembershipStatus::Appended };
+        ActiveMembership { membership: self.membership.clone(), index: self.membership_index, membership_status }
     }
 }
 

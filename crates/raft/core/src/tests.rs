@@ -3,22 +3,24 @@
 #![expect(clippy::indexing_slicing, reason = "a test may fail by panicking")]
 
 mod after_failures;
-mod rng;
+mod checker;
 mod cluster;
 mod configurations;
 mod demotion;
 mod hostile;
 mod image;
-mod checker;
 mod late_acknowledgement;
 mod links;
 mod liveness;
 mod membership;
+#[cfg(mutations)]
+mod mutation_checks;
 mod node;
 mod page;
 mod paper;
 mod pitfalls;
 mod recovery;
+mod rng;
 mod scripts;
 mod simulation;
 mod slow_links;
@@ -27,5 +29,3 @@ mod snapshots;
 mod solo;
 mod stale_promotion;
 mod transcript;
-#[cfg(mutations)]
-mod mutation_checks;

@@ -286,8 +286,9 @@ fn join_front(applier: &dyn ApplyWorker, jobs: &mut VecDeque<StateMachineJob>) {
         bytes += entries.iter().map(|entry| entry.body.len() as u64).sum::<u64>();
         bytes <= READ_BYTES
     };
-    let wanted =
-        applier.ranges_to_join(&mut jobs.iter().map_while(StateMachineJob::entries).take_while(fits).inspect(|_| offered += 1));
+    let wanted = applier.ranges_to_join(
+        &mut jobs.iter().map_while(StateMachineJob::entries).take_while(fits).inspect(|_| offered += 1),
+    );
     for _ in 1..wanted.min(offered) {
         if let Some(StateMachineJob::Apply(ApplyRange { last, entries: Some(next), .. })) = jobs.remove(1)
             && let Some(StateMachineJob::Apply(front)) = jobs.front_mut()
@@ -316,7 +317,12 @@ enum FlushMode {
 }
 
 impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
-    fn new(machine: SM, reader: Arc<dyn LogReader>, shared: Arc<DriverShared<SM::Output, E>>, flushes: FlushMode) -> Self {
+    fn new(
+        machine: SM,
+        reader: Arc<dyn LogReader>,
+        shared: Arc<DriverShared<SM::Output, E>>,
+        flushes: FlushMode,
+    ) -> Self {
         Self { machine, reader, shared, flushes, flushing: None }
     }
 
@@ -352,9 +358,9 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         let positions = entries.iter().map(|entry| entry.head.position);
         let applied: Vec<(Position, SM::Output)> = positions.zip(outputs).collect();
         let mut settled = self.shared.proposals.lock().resolve(applied, leader);
-        ProposalResponder::give_back(settled.iter_mut().map(|(promise, _)| promise));
-        for (promise, result) in settled {
-            promise.keep(result);
+        ProposalResponder::give_back(settled.iter_mut().map(|(responder, _)| responder));
+        for (responder, result) in settled {
+            responder.respond(result);
         }
         self.tell(InboxItem::Applied(last));
         Ok(())
@@ -364,8 +370,8 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         let installed = self.machine.install(anchor);
         installed.map_err(|source| StopReason::InstallFailed { source: Arc::new(source) })?;
         let skipped = self.shared.proposals.lock().skip(anchor.position.index);
-        for (promise, error) in skipped {
-            promise.keep(Err(error));
+        for (responder, error) in skipped {
+            responder.respond(Err(error));
         }
         self.shared.applied.send_replace(ApplyProgress::Running(anchor.position.index));
         self.tell(InboxItem::Installed(anchor));
@@ -413,7 +419,9 @@ impl<SM: StateMachine, E: Send + 'static> ApplyWorker for Applier<SM, E> {
             return ControlFlow::Break(());
         }
         let done = match job {
-            StateMachineJob::Apply(_) | StateMachineJob::Install(_) | StateMachineJob::Flush if self.is_late() => Ok(()),
+            StateMachineJob::Apply(_) | StateMachineJob::Install(_) | StateMachineJob::Flush if self.is_late() => {
+                Ok(())
+            }
             StateMachineJob::Apply(range) => self.apply(range),
             StateMachineJob::Install(anchor) => self.install(anchor),
             StateMachineJob::Flush => self.begin_flush(),
@@ -478,7 +486,8 @@ mod tests {
     use blockraft_types::LogIndex;
 
     use super::{
-        ApplyWorker, ApplyRange, ApplyThread, Arc, ControlFlow, Entry, IdleApplier, StateMachineJob, Mutex, Position, VecDeque, join_front, mpsc,
+        ApplyRange, ApplyThread, ApplyWorker, Arc, ControlFlow, Entry, IdleApplier, Mutex, Position, StateMachineJob,
+        VecDeque, join_front, mpsc,
     };
 
     struct Unreached;
@@ -519,6 +528,9 @@ mod tests {
         let apply = ApplyThread::Own { jobs, thread: std::thread::spawn(|| {}), idle };
         apply.flush();
         apply.apply(ApplyRange { first: Position::ZERO.index, last: Position::ZERO, entries: Some(Vec::new()) });
-        assert!(matches!(waiting.try_iter().collect::<Vec<_>>().as_slice(), [StateMachineJob::Flush, StateMachineJob::Apply(_)]));
+        assert!(matches!(
+            waiting.try_iter().collect::<Vec<_>>().as_slice(),
+            [StateMachineJob::Flush, StateMachineJob::Apply(_)]
+        ));
     }
 }

@@ -25,7 +25,7 @@ impl Backlog {
     }
 
     /// Whether entries may be handed over from memory; otherwise the apply thread reads the log when their turn comes.
-    pub(crate) const fn has_room(&self) -> bool {
+    pub(crate) const fn has_capacity(&self) -> bool {
         self.bytes < self.bytes_max
     }
 

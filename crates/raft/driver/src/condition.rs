@@ -107,8 +107,9 @@ impl ConditionReports {
 
     /// Whether `node` is known to keep up with the log, although its gate may be obstructed.
     pub(crate) fn keeps_up(&self, node: NodeId) -> bool {
-        let keeps_up =
-            |ConditionReport { tick, condition, lag, .. }: &ConditionReport| !condition.is_log_full && lag.age(*tick) < self.tolerance;
+        let keeps_up = |ConditionReport { tick, condition, lag, .. }: &ConditionReport| {
+            !condition.is_log_full && lag.age(*tick) < self.tolerance
+        };
         self.members.get(&node).is_some_and(keeps_up)
     }
 

@@ -41,5 +41,5 @@ pub enum LogCheckResult {
     /// The local log is as written, as far as hashing tells, and so is the other log: no disk is the cause. Possible
     /// causes are two clusters under the same name, or a bug.
     #[error("the local log passed its hash check: suspect two clusters with one id, or a bug")]
-    Sound,
+    Intact,
 }

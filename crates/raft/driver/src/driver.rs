@@ -16,7 +16,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread::Builder;
 use std::time::Instant;
 
-use blockraft_core::ready::{ChangeResponse, ActiveMembership, ReadRefusal};
+use blockraft_core::ready::{ActiveMembership, ChangeResponse, ReadRefusal};
 use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket};
 use blockraft_log::LogReader;
 use blockraft_types::{GroupId, LogIndex, Membership, Message, NodeId, Role};
@@ -27,7 +27,6 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tracing::{Span, debug, error, info, info_span, trace};
 
 use crate::apply_thread::{ApplyThread, ApplyThreadExit};
-use crate::sorted_queue_map::SortedQueueMap;
 use crate::change::{ChangeError, ChangeResponder};
 use crate::clock::TickClock;
 use crate::config::DriverConfig;
@@ -35,16 +34,17 @@ use crate::driver::alarms::trace_alarm;
 use crate::effect::Effect;
 use crate::event::Event;
 use crate::gate::AppendGate;
-use crate::handle::{ApplyProgress, DriverHandle, ProposalCapacity, DriverShared};
+use crate::handle::{ApplyProgress, DriverHandle, DriverShared, ProposalCapacity};
 use crate::inbox::{Inbox, InboxItem, LogClient};
 use crate::log_sizes::measure;
 use crate::log_thread::{LogThread, ReadJob};
-use crate::outbox::{SendOutcome, Outbox};
+use crate::outbox::{Outbox, SendOutcome};
 use crate::proposal::{NotProposed, ProposeError, Unknown};
-use crate::proposals::{ProposalResponder, PendingProposals};
+use crate::proposals::{PendingProposals, ProposalResponder};
 use crate::read::ReadError;
 use crate::replica::Replica;
 use crate::restore::{PersistedState, RestoreFailure, restore};
+use crate::sorted_queue_map::SortedQueueMap;
 use crate::state_machine::StateMachine;
 use crate::status::RoleStatus;
 use crate::stop::StopReason;
@@ -175,8 +175,9 @@ impl Driver {
         let reader = log.reader();
         let (anchor, last) = (state.anchor.position.index, state.last.position.index);
         let log_sizes = if log_sizes.is_empty() { measure(&*reader, group, anchor, last) } else { log_sizes };
-        let remains = PersistedState { node, group, log: state, applied, membership, membership_index, reader: &*reader };
-        let restored = restore(remains)?;
+        let persisted =
+            PersistedState { node, group, log: state, applied, membership, membership_index, reader: &*reader };
+        let restored = restore(persisted)?;
         let inconsistent = |source| RestoreFailure::Inconsistent { group, source };
         let mut replica = Replica::new(config.replica, seed, restored, gate).map_err(inconsistent)?;
         replica.found(&log_sizes);
@@ -190,7 +191,7 @@ impl Driver {
             group,
             inbox: Arc::new(Inbox::new(config.messages_max, config.message_bytes_max)),
             refusals: 0.into(),
-            room: ProposalCapacity {
+            capacity: ProposalCapacity {
                 proposals: Arc::new(Semaphore::new(config.proposals_max)),
                 bytes: Arc::new(Semaphore::new(config.proposal_bytes_max as usize)),
                 bytes_max: config.proposal_bytes_max.min(outbox.body_bytes_max()),
@@ -198,7 +199,7 @@ impl Driver {
             proposals: Mutex::new(PendingProposals::new()),
             status: watch::Sender::new(replica.status()),
             role: watch::Sender::new(replica.role()),
-            membership: watch::Sender::new(replica.status().core.in_force()),
+            membership: watch::Sender::new(replica.status().core.active_membership()),
             condition: watch::Sender::new(replica.condition()),
             unfit: Mutex::default(),
             choice: Mutex::default(),
@@ -299,28 +300,28 @@ fn end<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread, r
     raft.log.unregister(shared.group);
     // A proposal without an answer of the core never left this thread. After a panic in the middle of a turn the
     // outcome is unknown.
-    let unanswered = match reason {
+    let stop_error = match reason {
         StopReason::Panicked { .. } => ProposeError::Unknown { reason: Unknown::Stopped },
         _ => ProposeError::Stopped,
     };
-    for promise in raft.entering.drain_from(ProposalTicket(0)) {
-        promise.keep(Err(unanswered.clone()));
+    for responder in raft.entering.drain_from(ProposalTicket(0)) {
+        responder.respond(Err(stop_error.clone()));
     }
     drop(raft);
     for item in shared.inbox.end() {
-        if let InboxItem::Propose { promise, .. } = item {
-            promise.keep(Err(ProposeError::Stopped));
+        if let InboxItem::Propose { responder, .. } = item {
+            responder.respond(Err(ProposeError::Stopped));
         }
     }
-    shared.room.proposals.close();
-    shared.room.bytes.close();
+    shared.capacity.proposals.close();
+    shared.capacity.bytes.close();
     if matches!(apply, ApplyThread::Own { .. }) {
         shared.apply_deadline.get_or_init(|| Instant::now() + APPLY_TIME_AT_SHUTDOWN);
     }
     apply.end(if matches!(reason, StopReason::Shutdown) { ApplyThreadExit::Graceful } else { ApplyThreadExit::Abrupt });
     let stopped = shared.proposals.lock().stop();
-    for (promise, error) in stopped {
-        promise.keep(Err(error));
+    for (responder, error) in stopped {
+        responder.respond(Err(error));
     }
     let applied = shared.applied.borrow().index();
     shared.applied.send_replace(ApplyProgress::Ended(applied));
@@ -338,14 +339,16 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         let (mut reads, mut failure) = (Vec::new(), None);
         for item in items.drain(..) {
             match item {
-                InboxItem::Read(following, answer) => match following.and_then(|of| self.replica.read_index_with(of)) {
-                    Some(index) => {
-                        trace!("read_without_round");
-                        // The caller may have dropped the future.
-                        let _ = answer.send(Ok(index));
+                InboxItem::Read(follower_read, responder) => {
+                    match follower_read.and_then(|of| self.replica.read_index_with(of)) {
+                        Some(index) => {
+                            trace!("read_without_round");
+                            // The caller may have dropped the future.
+                            let _ = responder.send(Ok(index));
+                        }
+                        None => reads.push(responder),
                     }
-                    None => reads.push(answer),
-                },
+                }
                 InboxItem::Shutdown => self.leave(),
                 InboxItem::Failed(reason) => failure = failure.or(Some(reason)),
                 item => self.take(item),
@@ -376,8 +379,8 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         self.tick += 1;
         self.replica.step(Event::Tick);
         let expired = self.shared.proposals.lock().expire(self.tick);
-        for (promise, error) in expired {
-            promise.keep(Err(error));
+        for (responder, error) in expired {
+            responder.respond(Err(error));
         }
         *self.shared.unfit.lock() = self.replica.unfit_members();
         let preferred = self.replica.follow_priorities(self.shared.node, &mut self.shared.choice.lock());
@@ -402,23 +405,23 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
     fn take(&mut self, item: InboxItem<O, G::Event>) {
         let event = match item {
             InboxItem::Message { from, message, bodies } => Event::Received { from, message, bodies },
-            InboxItem::Propose { term, body, promise } if self.leaving.is_none() => {
+            InboxItem::Propose { term, body, responder } if self.leaving.is_none() => {
                 let ticket = ProposalTicket(self.next_ticket());
-                self.entering.insert(ticket, promise);
+                self.entering.insert(ticket, responder);
                 Event::Propose { ticket, term, body }
             }
-            InboxItem::Propose { promise, .. } => {
+            InboxItem::Propose { responder, .. } => {
                 let leader = self.replica.role().leader;
-                return promise.keep(Err(ProposeError::NotProposed { reason: NotProposed::ShuttingDown, leader }));
+                return responder.respond(Err(ProposeError::NotProposed { reason: NotProposed::ShuttingDown, leader }));
             }
-            InboxItem::Change { change, promise } => {
+            InboxItem::Change { change, responder } => {
                 let ticket = ChangeTicket(self.next_ticket());
-                self.changes.insert(ticket, promise);
+                self.changes.insert(ticket, responder);
                 Event::ChangeMembership { ticket, change }
             }
-            InboxItem::SetVoters { voters, based_on, promise } => {
+            InboxItem::SetVoters { voters, based_on, responder } => {
                 let ticket = ChangeTicket(self.next_ticket());
-                self.changes.insert(ticket, promise);
+                self.changes.insert(ticket, responder);
                 return self.replica.set_voters(ticket, &voters, based_on);
             }
             InboxItem::InTransit { peer, term, transit } => return self.replica.in_transit(peer, term, transit),
@@ -434,7 +437,9 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
             InboxItem::Applied(index) => Event::Applied { index },
             InboxItem::Flushed(index) => Event::Flushed { index },
             InboxItem::Installed(anchor) => Event::Installed { anchor },
-            InboxItem::Read(..) | InboxItem::Shutdown | InboxItem::Failed(_) => unreachable!("the turn takes these itself"),
+            InboxItem::Read(..) | InboxItem::Shutdown | InboxItem::Failed(_) => {
+                unreachable!("the turn takes these itself")
+            }
         };
         self.replica.step(event);
     }
@@ -472,40 +477,40 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
                 self.log.read(ReadJob { group, request, first, last, bytes_max, client });
             }
             Effect::Apply(range) => {
-                self.shared.proposals.lock().answer_committed(range.last);
+                self.shared.proposals.lock().respond_to_committed(range.last);
                 apply.apply(range);
             }
             Effect::Accepted { ticket, position } => {
-                if let Some(promise) = self.entering.remove(ticket) {
-                    self.shared.proposals.lock().accept(position, promise);
+                if let Some(responder) = self.entering.remove(ticket) {
+                    self.shared.proposals.lock().accept(position, responder);
                 }
             }
             Effect::Refused { ticket, reason, leader } => {
-                if let Some(promise) = self.entering.remove(ticket) {
-                    promise.keep(Err(ProposeError::NotProposed { reason, leader }));
+                if let Some(responder) = self.entering.remove(ticket) {
+                    responder.respond(Err(ProposeError::NotProposed { reason, leader }));
                 }
             }
-            Effect::ReadSafe { ticket, index } => self.answer_reads(ticket, Ok(index)),
+            Effect::ReadSafe { ticket, index } => self.respond_to_reads(ticket, Ok(index)),
             Effect::ReadRefused { ticket, reason } => {
                 let error = match reason {
                     ReadRefusal::NotLeader { leader } => ReadError::NotLeader { leader },
                     _ => ReadError::Full,
                 };
-                self.answer_reads(ticket, Err(error));
+                self.respond_to_reads(ticket, Err(error));
             }
             Effect::RoleChanged(role) => self.change_role(role),
-            Effect::ChangeAnswered(ChangeResponse { ticket, outcome }) => {
-                if let Some(promise) = self.changes.remove(&ticket) {
+            Effect::ChangeResponse(ChangeResponse { ticket, outcome }) => {
+                if let Some(responder) = self.changes.remove(&ticket) {
                     // The caller may have dropped the future.
-                    let _ = promise.send(outcome.map_err(ChangeError::Refused));
+                    let _ = responder.send(outcome.map_err(ChangeError::Refused));
                 }
             }
-            Effect::MembershipChanged(in_force) => {
-                let ActiveMembership { membership, index, standing } = &in_force;
+            Effect::MembershipChanged(active_membership) => {
+                let ActiveMembership { membership, index, membership_status } = &active_membership;
                 let (voters, joint) = (membership.voters.len(), membership.is_joint());
                 let learners = membership.learners.len();
-                info!(index = index.0, ?standing, voters, learners, joint, "changed_membership");
-                self.shared.membership.send_replace(in_force);
+                info!(index = index.0, standing = ?membership_status, voters, learners, joint, "changed_membership");
+                self.shared.membership.send_replace(active_membership);
             }
             Effect::Flush => apply.flush(),
             Effect::Compact { through } => self.log.compact(self.shared.group, through),
@@ -527,10 +532,10 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         }
     }
 
-    fn answer_reads(&mut self, ticket: ReadTicket, result: Result<LogIndex, ReadError>) {
-        for answer in self.reads.remove(&ticket).into_iter().flatten() {
+    fn respond_to_reads(&mut self, ticket: ReadTicket, result: Result<LogIndex, ReadError>) {
+        for responder in self.reads.remove(&ticket).into_iter().flatten() {
             // The caller may have dropped the future.
-            let _ = answer.send(result);
+            let _ = responder.send(result);
         }
     }
 

@@ -1,6 +1,6 @@
 //! The effects that a replica asks for.
 
-use blockraft_core::ready::{ChangeResponse, ActiveMembership, ReadRefusal};
+use blockraft_core::ready::{ActiveMembership, ChangeResponse, ReadRefusal};
 use blockraft_core::{Alarm as CoreAlarm, ProposalTicket, ReadTicket};
 use blockraft_log::{Anchor, Batch, ReadError};
 use blockraft_types::{Entry, LogIndex, LostTail, Message, NodeId, Position};
@@ -86,7 +86,7 @@ pub enum Effect {
     /// Role, term or leader changed.
     RoleChanged(RoleStatus),
     /// The outcome of a requested membership change.
-    ChangeAnswered(ChangeResponse),
+    ChangeResponse(ChangeResponse),
     /// A new configuration is in force, or the present one was committed: connect to the members.
     MembershipChanged(ActiveMembership),
     /// Flush the state machine; answer [`Flushed`](crate::Event::Flushed).

@@ -36,7 +36,7 @@ pub enum Event<E> {
         /// The command.
         body: Bytes,
     },
-    /// A membership change. The answer is [`ChangeAnswered`](crate::Effect::ChangeAnswered), once.
+    /// A membership change. The answer is [`ChangeResponse`](crate::Effect::ChangeResponse), once.
     ChangeMembership {
         /// The caller's name for the change, never used before.
         ticket: ChangeTicket,

@@ -226,15 +226,15 @@ impl SurvivorState {
     ///
     /// See [`RecoveryRefusal`].
     pub fn plan(&self, lost: &BTreeSet<NodeId>) -> Result<RecoveryPlan, RecoveryRefusal> {
-        let in_force = self.membership();
-        match in_force.incarnation(self.node) {
+        let active_membership = self.membership();
+        match active_membership.incarnation(self.node) {
             None => return Err(RecoveryRefusal::NotAMember { node: self.node }),
             Some(known) if known != self.incarnation => {
                 return Err(RecoveryRefusal::OtherIncarnation { node: self.node });
             }
             Some(_) => {}
         }
-        let removed_before = !lost.is_empty() && lost.iter().all(|node| in_force.is_removed(*node));
+        let removed_before = !lost.is_empty() && lost.iter().all(|node| active_membership.is_removed(*node));
         if removed_before && self.lost_tail.is_none() && self.is_alone() {
             return Ok(RecoveryPlan::AlreadySo);
         }
@@ -282,12 +282,12 @@ impl SurvivorState {
         let agrees = |half: &BTreeMap<NodeId, Incarnation>| {
             half.is_empty() || half.len() / 2 < half.keys().filter(|node| is_left(node)).count()
         };
-        let in_force = self.membership();
-        if agrees(&in_force.voters) && agrees(&in_force.outgoing) {
-            let voters = in_force.voters.keys().chain(in_force.outgoing.keys());
+        let active_membership = self.membership();
+        if agrees(&active_membership.voters) && agrees(&active_membership.outgoing) {
+            let voters = active_membership.voters.keys().chain(active_membership.outgoing.keys());
             return Err(RecoveryRefusal::QuorumLeft { voters: voters.copied().filter(is_left).collect() });
         }
-        let others = in_force.voters.keys().chain(in_force.outgoing.keys()).copied().filter(is_left);
+        let others = active_membership.voters.keys().chain(active_membership.outgoing.keys()).copied().filter(is_left);
         match bereft.map(|node| (node, others.collect::<BTreeSet<_>>())) {
             Some((node, voters)) if !voters.is_empty() => Err(RecoveryRefusal::HeldByOthers { node, voters }),
             Some(_) | None => Ok(()),
@@ -301,11 +301,11 @@ impl SurvivorState {
         let members = self.memberships().flat_map(Membership::members).map(|(node, _)| node);
         let removed: BTreeSet<NodeId> = members.chain(lost.iter().copied()).filter(|node| *node != self.node).collect();
         let removed_before = self.memberships().filter_map(|membership| membership.removed_through).max();
-        let in_force = self.membership();
-        let addresses = in_force.addresses.iter().filter(|(node, _)| **node == self.node);
+        let active_membership = self.membership();
+        let addresses = active_membership.addresses.iter().filter(|(node, _)| **node == self.node);
         // An ordinary change that leaves the survivor alone ends with the same configuration, and the leader then sends
         // its log to the removed members, to tell them of the change. An extra used-up id makes the difference.
-        let looks_ordinary = !removed.is_empty() && in_force.voters.keys().eq([&self.node]);
+        let looks_ordinary = !removed.is_empty() && active_membership.voters.keys().eq([&self.node]);
         let unused = self.memberships().map(Membership::next_id).max().filter(|_| looks_ordinary);
         let membership = Membership {
             removed_through: removed.last().copied().max(removed_before).max(unused),

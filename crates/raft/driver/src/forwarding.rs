@@ -43,7 +43,7 @@ impl ForwardRoute {
 
 /// The answer to a forwarded batch whose proposal ended with `error`.
 #[must_use]
-pub fn answer_of(error: ProposeError) -> ForwardResult {
+pub fn forward_result_of(error: ProposeError) -> ForwardResult {
     match error {
         ProposeError::NotProposed { reason, leader } => {
             ForwardResult::NotProposed { reason: wire_reason(reason), leader }
@@ -60,7 +60,7 @@ const fn wire_reason(reason: DriverNotProposed) -> NotProposed {
         DriverNotProposed::Transferring { .. } => NotProposed::Transferring,
         DriverNotProposed::TooLarge { .. } | DriverNotProposed::Gate(GateRefusal::Never(_)) => NotProposed::Invalid,
         DriverNotProposed::Full | DriverNotProposed::Gate(GateRefusal::Later(_)) => NotProposed::Overloaded,
-        DriverNotProposed::Gate(GateRefusal::NoRoom) => NotProposed::DiskFull,
+        DriverNotProposed::Gate(GateRefusal::NoSpace) => NotProposed::DiskFull,
         DriverNotProposed::ShuttingDown => NotProposed::Stopping,
         // An overwritten entry will never commit: its commands may be proposed again, by the current leader.
         _ => NotProposed::NotLeader,

@@ -93,7 +93,7 @@ pub trait AppendGate: Send + 'static {
     }
 
     /// Whether the store of payloads is full; never, by default. Held entries then give way to an offered snapshot.
-    fn lacks_room(&self) -> bool {
+    fn lacks_space(&self) -> bool {
         false
     }
 
@@ -161,7 +161,7 @@ pub enum GateRefusal {
     Later(&'static str),
     /// The same proposal may be admitted once its payloads have room.
     #[error("not enough space for the entry's payloads")]
-    NoRoom,
+    NoSpace,
     /// The proposal is never admitted.
     #[error("permanently refused: {0}")]
     Never(&'static str),

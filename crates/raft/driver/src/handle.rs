@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use blockraft_core::TransitProgress;
-use blockraft_core::ready::{ChangeOutcome, ActiveMembership};
+use blockraft_core::ready::{ActiveMembership, ChangeOutcome};
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::{GroupId, LogIndex, MembershipChange, Message, NodeId, Term};
@@ -21,12 +21,12 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot, wat
 use tracing::{debug, warn};
 
 use crate::change::ChangeError;
-use crate::condition::{MemberCondition, LeadershipHints};
+use crate::condition::{LeadershipHints, MemberCondition};
 use crate::gate::AppendGate;
 use crate::inbox::{Inbox, InboxItem};
 use crate::outbox::SendOutcome;
 use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
-use crate::proposals::{ProposalResponder, PendingProposals};
+use crate::proposals::{PendingProposals, ProposalResponder};
 use crate::read::{FollowerReadState, ReadError};
 use crate::state_machine::StateMachine;
 use crate::status::{DriverStatus, RoleStatus};
@@ -38,13 +38,13 @@ use crate::stop::{StopReason, Stopped};
 /// [`shutdown`](Self::shutdown).
 pub struct DriverHandle<SM: StateMachine, G: AppendGate> {
     shared: Arc<DriverShared<SM::Output, G::Event>>,
-    lifeline: Arc<ShutdownOnDrop<SM::Output, G::Event>>,
+    shutdown_on_drop: Arc<ShutdownOnDrop<SM::Output, G::Event>>,
 }
 
 impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     pub(crate) fn new(shared: Arc<DriverShared<SM::Output, G::Event>>) -> Self {
-        let lifeline = Arc::new(ShutdownOnDrop { shared: Arc::clone(&shared) });
-        Self { shared, lifeline }
+        let shutdown_on_drop = Arc::new(ShutdownOnDrop { shared: Arc::clone(&shared) });
+        Self { shared, shutdown_on_drop }
     }
 
     /// The member's id.
@@ -75,7 +75,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         &self,
         body: Bytes,
     ) -> impl Future<Output = Result<CommittedProposal<SM::Output>, ProposeError>> + Send + use<SM, G> {
-        self.clone().propose_when_there_is_room(None, body, None)
+        self.clone().propose_with_backpressure(None, body, None)
     }
 
     /// Like [`propose`](Self::propose), but the entry enters the log in `term` or never, however long it waits.
@@ -91,7 +91,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         term: Term,
         body: Bytes,
     ) -> impl Future<Output = Result<CommittedProposal<SM::Output>, ProposeError>> + Send + use<SM, G> {
-        self.clone().propose_when_there_is_room(Some(term), body, None)
+        self.clone().propose_with_backpressure(Some(term), body, None)
     }
 
     /// Like [`propose_in`](Self::propose_in), but resolves at the commit, without waiting for the state machine.
@@ -100,10 +100,10 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     where
         SM: StateMachine<Output = ()>,
     {
-        self.clone().propose_when_there_is_room(Some(term), body, Some(())).await
+        self.clone().propose_with_backpressure(Some(term), body, Some(())).await
     }
 
-    async fn propose_when_there_is_room(
+    async fn propose_with_backpressure(
         self,
         term: Option<Term>,
         body: Bytes,
@@ -111,9 +111,9 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ) -> Result<CommittedProposal<SM::Output>, ProposeError> {
         let shared = &self.shared;
         shared.check_size(&body)?;
-        let permits = shared.wait_for_room(body.len()).await?;
-        let answer = shared.enqueue(term, body, permits, at_commit)?;
-        outcome(answer).await
+        let permits = shared.wait_for_capacity(body.len()).await?;
+        let response = shared.enqueue(term, body, permits, at_commit)?;
+        outcome(response).await
     }
 
     /// Like [`propose`](Self::propose), but a full queue is an error at once instead of a wait.
@@ -124,14 +124,16 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     pub fn try_propose(
         &self,
         body: Bytes,
-    ) -> Result<impl Future<Output = Result<CommittedProposal<SM::Output>, ProposeError>> + Send + use<SM, G>, ProposeError>
-    {
+    ) -> Result<
+        impl Future<Output = Result<CommittedProposal<SM::Output>, ProposeError>> + Send + use<SM, G>,
+        ProposeError,
+    > {
         self.shared.check_size(&body)?;
-        let permits = self.shared.try_room(body.len())?;
-        let answer = self.shared.enqueue(None, body, permits, None)?;
+        let permits = self.shared.try_reserve(body.len())?;
+        let response = self.shared.enqueue(None, body, permits, None)?;
         let handle = self.clone();
         Ok(async move {
-            let outcome = outcome(answer).await;
+            let outcome = outcome(response).await;
             drop(handle);
             outcome
         })
@@ -151,9 +153,9 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ) -> impl Future<Output = Result<ChangeOutcome, ChangeError>> + Send + use<SM, G> {
         let handle = self.clone();
         async move {
-            let (promise, answer) = oneshot::channel();
-            handle.shared.inbox.push(InboxItem::Change { change, promise }).map_err(|_| ChangeError::Stopped)?;
-            answer.await.unwrap_or(Err(ChangeError::Stopped))
+            let (responder, response) = oneshot::channel();
+            handle.shared.inbox.push(InboxItem::Change { change, responder }).map_err(|_| ChangeError::Stopped)?;
+            response.await.unwrap_or(Err(ChangeError::Stopped))
         }
     }
 
@@ -167,9 +169,12 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// See [`ChangeError`].
     pub async fn set_voters(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Result<ChangeOutcome, ChangeError> {
-        let (promise, answer) = oneshot::channel();
-        self.shared.inbox.push(InboxItem::SetVoters { voters, based_on, promise }).map_err(|_| ChangeError::Stopped)?;
-        answer.await.unwrap_or(Err(ChangeError::Stopped))
+        let (responder, response) = oneshot::channel();
+        self.shared
+            .inbox
+            .push(InboxItem::SetVoters { voters, based_on, responder })
+            .map_err(|_| ChangeError::Stopped)?;
+        response.await.unwrap_or(Err(ChangeError::Stopped))
     }
 
     /// The configuration in force on this member, to be watched.
@@ -202,13 +207,13 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// See [`ReadError`].
     pub fn read_index_for(
         &self,
-        following: Option<FollowerReadState>,
+        follower_read: Option<FollowerReadState>,
     ) -> impl Future<Output = Result<LogIndex, ReadError>> + Send + use<SM, G> {
         let handle = self.clone();
         async move {
-            let (sender, answer) = oneshot::channel();
-            handle.shared.inbox.push(InboxItem::Read(following, sender)).map_err(|_| ReadError::Stopped)?;
-            answer.await.unwrap_or(Err(ReadError::Stopped))
+            let (sender, response) = oneshot::channel();
+            handle.shared.inbox.push(InboxItem::Read(follower_read, sender)).map_err(|_| ReadError::Stopped)?;
+            response.await.unwrap_or(Err(ReadError::Stopped))
         }
     }
 
@@ -424,7 +429,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
 impl<SM: StateMachine, G: AppendGate> Clone for DriverHandle<SM, G> {
     fn clone(&self) -> Self {
-        Self { shared: Arc::clone(&self.shared), lifeline: Arc::clone(&self.lifeline) }
+        Self { shared: Arc::clone(&self.shared), shutdown_on_drop: Arc::clone(&self.shutdown_on_drop) }
     }
 }
 
@@ -441,7 +446,7 @@ pub(crate) struct DriverShared<O, E> {
     pub(crate) inbox: Arc<Inbox<O, E>>,
     /// How often another incarnation of a member was refused.
     pub(crate) refusals: AtomicU64,
-    pub(crate) room: ProposalCapacity,
+    pub(crate) capacity: ProposalCapacity,
     pub(crate) proposals: Mutex<PendingProposals<ProposalResponder<O>>>,
     pub(crate) status: watch::Sender<DriverStatus>,
     pub(crate) role: watch::Sender<RoleStatus>,
@@ -511,27 +516,27 @@ impl<O, E> DriverShared<O, E> {
     }
 
     fn check_size(&self, body: &Bytes) -> Result<(), ProposeError> {
-        let (bytes, bytes_max) = (body.len() as u64, u64::from(self.room.bytes_max));
+        let (bytes, bytes_max) = (body.len() as u64, u64::from(self.capacity.bytes_max));
         if bytes_max < bytes {
             return Err(self.not_proposed(NotProposed::TooLarge { bytes, bytes_max }));
         }
         Ok(())
     }
 
-    async fn wait_for_room(&self, bytes: usize) -> Result<[OwnedSemaphorePermit; 2], ProposeError> {
+    async fn wait_for_capacity(&self, bytes: usize) -> Result<[OwnedSemaphorePermit; 2], ProposeError> {
         let closed = |_| ProposeError::Stopped;
-        let proposal = Arc::clone(&self.room.proposals).acquire_owned().await.map_err(closed)?;
-        let bytes = Arc::clone(&self.room.bytes).acquire_many_owned(bytes as u32).await.map_err(closed)?;
+        let proposal = Arc::clone(&self.capacity.proposals).acquire_owned().await.map_err(closed)?;
+        let bytes = Arc::clone(&self.capacity.bytes).acquire_many_owned(bytes as u32).await.map_err(closed)?;
         Ok([proposal, bytes])
     }
 
-    fn try_room(&self, bytes: usize) -> Result<[OwnedSemaphorePermit; 2], ProposeError> {
+    fn try_reserve(&self, bytes: usize) -> Result<[OwnedSemaphorePermit; 2], ProposeError> {
         let full = |error| match error {
             TryAcquireError::NoPermits => self.not_proposed(NotProposed::Full),
             TryAcquireError::Closed => ProposeError::Stopped,
         };
-        let proposal = Arc::clone(&self.room.proposals).try_acquire_owned().map_err(full)?;
-        let bytes = Arc::clone(&self.room.bytes).try_acquire_many_owned(bytes as u32).map_err(full)?;
+        let proposal = Arc::clone(&self.capacity.proposals).try_acquire_owned().map_err(full)?;
+        let bytes = Arc::clone(&self.capacity.bytes).try_acquire_many_owned(bytes as u32).map_err(full)?;
         Ok([proposal, bytes])
     }
 
@@ -542,10 +547,10 @@ impl<O, E> DriverShared<O, E> {
         permits: [OwnedSemaphorePermit; 2],
         at_commit: Option<O>,
     ) -> Result<ProposalReceiver<O>, ProposeError> {
-        let (sender, answer) = oneshot::channel();
-        let promise = ProposalResponder { answer: sender, permits: Some(permits), at_commit };
-        self.inbox.push(InboxItem::Propose { term, body, promise }).map_err(|_| ProposeError::Stopped)?;
-        Ok(answer)
+        let (sender, response) = oneshot::channel();
+        let responder = ProposalResponder { response: sender, permits: Some(permits), at_commit };
+        self.inbox.push(InboxItem::Propose { term, body, responder }).map_err(|_| ProposeError::Stopped)?;
+        Ok(response)
     }
 
     fn not_proposed(&self, reason: NotProposed) -> ProposeError {
@@ -555,9 +560,9 @@ impl<O, E> DriverShared<O, E> {
 
 type ProposalReceiver<O> = oneshot::Receiver<Result<CommittedProposal<O>, ProposeError>>;
 
-async fn outcome<O>(answer: ProposalReceiver<O>) -> Result<CommittedProposal<O>, ProposeError> {
+async fn outcome<O>(response: ProposalReceiver<O>) -> Result<CommittedProposal<O>, ProposeError> {
     // Only a panic of the loop drops a promise without an answer, and the panic may have come at any moment.
-    answer.await.unwrap_or(Err(ProposeError::Unknown { reason: Unknown::Stopped }))
+    response.await.unwrap_or(Err(ProposeError::Unknown { reason: Unknown::Stopped }))
 }
 
 /// Shuts the driver down when the last handle is gone.

@@ -53,7 +53,7 @@ impl HeldAppends {
         Self { stream: None, queue: VecDeque::new(), bytes: 0, bytes_max, dropped: 0 }
     }
 
-    pub(crate) fn judge(&self, from: NodeId, append: &AppendEntries, bytes: u64) -> AppendAction {
+    pub(crate) fn classify(&self, from: NodeId, append: &AppendEntries, bytes: u64) -> AppendAction {
         let (Some(held), Some(first)) = (self.stream, self.queue.front()) else { return AppendAction::Enter };
         if append.term != held.term {
             return if append.term < held.term { AppendAction::Bare } else { AppendAction::Replace };
@@ -71,8 +71,8 @@ impl HeldAppends {
         if append.prev.index < self.last_index() {
             return AppendAction::Replace;
         }
-        let room = self.bytes.saturating_add(bytes) <= self.bytes_max;
-        if append.prev.index == self.last_index() && room { AppendAction::Queue } else { AppendAction::Drop }
+        let fits = self.bytes.saturating_add(bytes) <= self.bytes_max;
+        if append.prev.index == self.last_index() && fits { AppendAction::Queue } else { AppendAction::Drop }
     }
 
     /// Adds an append behind the others.

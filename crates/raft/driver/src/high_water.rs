@@ -108,15 +108,15 @@ impl HighWaterMark {
 }
 
 impl HighWaterMarks {
-    /// Records a message from `peer` to the node `ourselves`.
+    /// Records a message from `peer` to the node `local_id`.
     ///
     /// Messages from non-members are ignored, and marks of removed members are dropped in time, so that the number of
     /// marks stays limited.
-    pub fn heard(&mut self, ourselves: NodeId, peer: Peer, message: &Message, members: &Membership) {
+    pub fn heard(&mut self, local_id: NodeId, peer: Peer, message: &Message, members: &Membership) {
         if members.incarnation(peer.node) != Some(peer.incarnation) {
             return;
         }
-        let past = HighWaterMark::shown(peer.node, message, ourselves);
+        let past = HighWaterMark::shown(peer.node, message, local_id);
         match self.seen.get_mut(&peer.node) {
             Some((incarnation, seen)) if *incarnation == peer.incarnation => seen.raise(past),
             _ => {

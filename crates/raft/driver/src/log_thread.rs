@@ -360,8 +360,8 @@ impl Drop for LogWriter {
 pub(crate) fn read(reader: &dyn LogReader, jobs: impl IntoIterator<Item = ReadJob>) {
     for job in jobs {
         let ReadJob { group, request, first, last, bytes_max, .. } = job;
-        let asker = ReadRequester(job.client);
-        asker.0.entries_read(request, reader.entries(group, first, last, bytes_max));
+        let requester = ReadRequester(job.client);
+        requester.0.entries_read(request, reader.entries(group, first, last, bytes_max));
     }
 }
 

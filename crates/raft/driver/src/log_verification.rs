@@ -3,13 +3,13 @@
 use blockraft_log::{Anchor, ReadError};
 use blockraft_types::{Entry, LogIndex};
 
-use crate::contradiction::{LogContradiction, LogCheckResult};
+use crate::contradiction::{LogCheckResult, LogContradiction};
 use crate::effect::{RangeRead, RangeResult};
 
 /// The check of the local log.
 #[derive(Debug, Default)]
 pub(crate) struct LogVerification {
-    course: Option<VerificationState>,
+    verification_state: Option<VerificationState>,
     /// A contradiction of a log that was found sound. The contradiction counts once the leader repeats it: a leader
     /// with faulty memory fails to write its own log meanwhile, and stops.
     suspected: Option<LogContradiction>,
@@ -39,7 +39,7 @@ impl LogVerification {
         contradiction: LogContradiction,
         anchor: Anchor,
     ) -> Option<VerificationStep> {
-        if self.course.is_some() {
+        if self.verification_state.is_some() {
             return None;
         }
         if self.suspected == Some(contradiction) {
@@ -51,22 +51,25 @@ impl LogVerification {
     /// Entries were read, or couldn't be. `None` if the check ends without a result, or if the read was for another
     /// purpose.
     pub(crate) fn read(&mut self, request: RangeRead, result: &RangeResult) -> Option<VerificationStep> {
-        let mut course = self.course.take_if(|course| course.request == request)?;
+        let mut verification_state =
+            self.verification_state.take_if(|verification_state| verification_state.request == request)?;
         match result {
             Ok(entries) => {
-                if let Some(index) = course.hash(entries) {
-                    return Some(course.finds(LogCheckResult::Damaged { index }));
+                if let Some(index) = verification_state.hash(entries) {
+                    return Some(verification_state.finds(LogCheckResult::Damaged { index }));
                 }
             }
             // The leader will repeat the contradicting append, and a new check begins.
             Err(ReadError::Compacted { .. }) => return None,
-            Err(ReadError::Damaged { index, .. }) => return Some(course.finds(LogCheckResult::Damaged { index: *index })),
+            Err(ReadError::Damaged { index, .. }) => {
+                return Some(verification_state.finds(LogCheckResult::Damaged { index: *index }));
+            }
             Err(_) => {
-                let index = course.hashed.position.index.next();
-                return Some(course.finds(LogCheckResult::Damaged { index }));
+                let index = verification_state.hashed.position.index.next();
+                return Some(verification_state.finds(LogCheckResult::Damaged { index }));
             }
         }
-        self.go_on(course)
+        self.go_on(verification_state)
     }
 
     /// Part of the log was dropped, perhaps with the contradicting entry. If not, the leader repeats the append.
@@ -74,19 +77,20 @@ impl LogVerification {
         *self = Self::default();
     }
 
-    fn go_on(&mut self, course: VerificationState) -> Option<VerificationStep> {
-        let LogContradiction { position, ours, .. } = course.contradiction;
-        let (request, first, last) = (course.request, course.hashed.position.index.next(), position.index);
+    fn go_on(&mut self, verification_state: VerificationState) -> Option<VerificationStep> {
+        let LogContradiction { position, ours, .. } = verification_state.contradiction;
+        let (request, first, last) =
+            (verification_state.request, verification_state.hashed.position.index.next(), position.index);
         if first <= last {
-            self.course = Some(course);
+            self.verification_state = Some(verification_state);
             return Some(VerificationStep::Read { request, first, last });
         }
         // Compacted entries can't be hashed again.
-        if course.hashed.chain == ours || course.hashed.position != position {
-            self.suspected = Some(course.contradiction);
+        if verification_state.hashed.chain == ours || verification_state.hashed.position != position {
+            self.suspected = Some(verification_state.contradiction);
             return None;
         }
-        Some(course.finds(LogCheckResult::Misremembered))
+        Some(verification_state.finds(LogCheckResult::Misremembered))
     }
 }
 

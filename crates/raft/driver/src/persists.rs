@@ -41,9 +41,9 @@ impl InFlightPersists {
         }
     }
 
-    /// Whether the oldest batch has been under way for `patience` ticks. True once for each stall.
-    pub(crate) fn stalls_now(&mut self, tick: u64, patience: u64) -> bool {
-        let late = !self.under_way.is_empty() && self.oldest_since + patience <= tick;
+    /// Whether the oldest batch has been under way for `timeout` ticks. True once for each stall.
+    pub(crate) fn stalls_now(&mut self, tick: u64, timeout: u64) -> bool {
+        let late = !self.under_way.is_empty() && self.oldest_since + timeout <= tick;
         let news = late && self.stall == StallState::Untold;
         if news {
             self.stall = StallState::Told;

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_core::Status;
 use blockraft_types::NodeId;
 
-use crate::condition::{LogGap, ConditionReports};
+use crate::condition::{ConditionReports, LogGap};
 
 #[derive(Debug, Default)]
 pub(crate) struct LeaderPreference {
@@ -78,7 +78,13 @@ impl LeaderPreference {
     ///
     /// A voter counts already when no more than a first probation is left. So a leader waits for the best voter instead
     /// of moving twice, but doesn't wait for one that keeps failing.
-    pub(crate) fn best(&self, now: u64, successors: &[NodeId], reports: &ConditionReports, least: i32) -> Option<(NodeId, u64)> {
+    pub(crate) fn best(
+        &self,
+        now: u64,
+        successors: &[NodeId],
+        reports: &ConditionReports,
+        least: i32,
+    ) -> Option<(NodeId, u64)> {
         let better = successors.iter().filter(|node| reports.priority(**node) > least);
         better
             .filter_map(|node| Some((*node, self.near_end_of_probation(now, *node, reports)?)))

@@ -3,14 +3,14 @@
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::sorted_queue_map::SortedQueueMap;
 use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
+use crate::sorted_queue_map::SortedQueueMap;
 
 /// The answer for a waiting caller, with the caller's share of the queue. The share is given back with the answer,
 /// whether or not the caller still listens.
 #[derive(Debug)]
 pub(crate) struct ProposalResponder<O> {
-    pub(crate) answer: oneshot::Sender<Result<CommittedProposal<O>, ProposeError>>,
+    pub(crate) response: oneshot::Sender<Result<CommittedProposal<O>, ProposeError>>,
     /// `None` once given back.
     pub(crate) permits: Option<[OwnedSemaphorePermit; 2]>,
     /// The output for a caller that waits only for the commit.
@@ -19,17 +19,17 @@ pub(crate) struct ProposalResponder<O> {
 
 impl<O> ProposalResponder<O> {
     /// Answers the caller, who may have dropped the future.
-    pub(crate) fn keep(self, result: Result<CommittedProposal<O>, ProposeError>) {
+    pub(crate) fn respond(self, result: Result<CommittedProposal<O>, ProposeError>) {
         drop(self.permits);
-        let _ = self.answer.send(result);
+        let _ = self.response.send(result);
     }
 
     /// Gives back the shares of several callers at once: each return locks the queue of the callers without room.
-    pub(crate) fn give_back<'a>(promises: impl Iterator<Item = &'a mut Self>)
+    pub(crate) fn give_back<'a>(responders: impl Iterator<Item = &'a mut Self>)
     where
         O: 'a,
     {
-        let shares = promises.filter_map(|promise| promise.permits.take());
+        let shares = responders.filter_map(|responder| responder.permits.take());
         drop(shares.reduce(|[mut proposals, mut bytes], [proposal, body]| {
             proposals.merge(proposal);
             bytes.merge(body);
@@ -146,11 +146,13 @@ impl<O> PendingProposals<ProposalResponder<O>> {
     /// The entries up to `last` are committed: answers the callers that wait for no more than that.
     ///
     /// A proposal of an earlier term may have been overwritten, which only its apply tells.
-    pub(crate) fn answer_committed(&mut self, last: Position) {
-        let is_due = |(_, term), open: &PendingProposal<ProposalResponder<O>>| term == last.term && open.waiter.at_commit.is_some();
+    pub(crate) fn respond_to_committed(&mut self, last: Position) {
+        let is_due = |(_, term), open: &PendingProposal<ProposalResponder<O>>| {
+            term == last.term && open.waiter.at_commit.is_some()
+        };
         for PendingProposal { mut waiter, position, .. } in self.open.extract((last.index, last.term), is_due) {
             if let Some(output) = waiter.at_commit.take() {
-                waiter.keep(Ok(CommittedProposal { position, output }));
+                waiter.respond(Ok(CommittedProposal { position, output }));
             }
         }
     }

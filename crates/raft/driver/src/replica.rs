@@ -3,29 +3,29 @@
 //! A replica holds the consensus core, the gate, the bodies that aren't durable yet, and all waiting requests. It reads
 //! no clock, starts no threads and never blocks, so that the simulator runs the same code as production.
 
-mod log_start;
-mod step_down;
 mod entries;
 mod healing;
-mod log_verification;
 mod limit;
+mod log_start;
+mod log_verification;
 mod priorities;
 mod proposing;
 mod sending;
+mod step_down;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::vec::Drain;
 
 use blockraft_core::ready::OutgoingMessage;
 use blockraft_core::{
-    BodyHead, ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, RestoredState, SealedMessage, TransitProgress,
+    BodyHead, ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, RestoredState, SealedMessage,
+    TransitProgress,
 };
 use blockraft_log::Anchor;
 use blockraft_types::message::AppendEntries;
 use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
 use bytes::Bytes;
 
-use crate::sorted_queue_map::SortedQueueMap;
 use crate::backlog::Backlog;
 use crate::body_cache::BodyCache;
 use crate::compaction::Compaction;
@@ -44,6 +44,7 @@ use crate::proposal::NotProposed;
 use crate::ranges::PendingRanges;
 use crate::read::FollowerReadState;
 use crate::retention::Retention;
+use crate::sorted_queue_map::SortedQueueMap;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stuck_followers::StuckFollowers;
 use crate::writes::LogWrites;
@@ -70,7 +71,7 @@ pub struct Replica<G: AppendGate> {
     compaction: Compaction,
     retention: Retention,
     stuck: StuckFollowers,
-    inquiry: LogVerification,
+    verification: LogVerification,
     handover: Handover,
     preference: LeaderPreference,
     /// The term for which an operator has chosen this member as the leader.
@@ -156,7 +157,7 @@ impl<G: AppendGate> Replica<G> {
             first_applied: None,
             compaction,
             stuck: StuckFollowers::default(),
-            inquiry: LogVerification::default(),
+            verification: LogVerification::default(),
             handover: Handover::default(),
             preference: LeaderPreference::default(),
             chosen_term: None,
@@ -268,8 +269,10 @@ impl<G: AppendGate> Replica<G> {
     /// `None` also if the follower hasn't applied the index. The round of [`Event::Read`] then reports the commit to the
     /// follower, which would otherwise wait for that news.
     #[must_use]
-    pub fn read_index_with(&self, following: FollowerReadState) -> Option<LogIndex> {
-        self.raft.read_index_with(following.node, following.term).filter(|index| *index <= following.applied)
+    pub fn read_index_with(&self, follower_read: FollowerReadState) -> Option<LogIndex> {
+        self.raft
+            .read_index_with(follower_read.node, follower_read.term)
+            .filter(|index| *index <= follower_read.applied)
     }
 
     /// The group.
@@ -309,7 +312,7 @@ impl<G: AppendGate> Replica<G> {
         let arrival = if append.heads.is_empty() && self.held.front().is_none() || append.term < self.role.term {
             AppendAction::Bare
         } else {
-            self.held.judge(from, &append, bytes)
+            self.held.classify(from, &append, bytes)
         };
         match arrival {
             AppendAction::Enter => {}
@@ -495,11 +498,11 @@ impl<G: AppendGate> Replica<G> {
         if let Some(state) = state.take() {
             self.change_role(RoleStatus { role: state.role, term: state.term, leader: state.leader });
         }
-        if let Some(in_force) = membership.take() {
-            self.gate.observe(LogEvent::Membership(&in_force.membership));
-            self.effects.push(Effect::MembershipChanged(in_force));
+        if let Some(active_membership) = membership.take() {
+            self.gate.observe(LogEvent::Membership(&active_membership.membership));
+            self.effects.push(Effect::MembershipChanged(active_membership));
         }
-        self.effects.extend(changes.drain(..).map(Effect::ChangeAnswered));
+        self.effects.extend(changes.drain(..).map(Effect::ChangeResponse));
         self.effects.reserve(accepted.len());
         for proposal in accepted.drain(..) {
             let Some(body) = self.entering.remove(proposal.ticket) else { continue };
@@ -540,7 +543,7 @@ impl<G: AppendGate> Replica<G> {
         }
         if let Some(offer) = snapshot_wanted.take() {
             // The payloads of held entries would take the room that the snapshot needs.
-            if self.gate.lacks_room()
+            if self.gate.lacks_space()
                 && self.held.waiting_index().is_some_and(|index| index <= offer.least.position.index)
             {
                 self.drop_held();

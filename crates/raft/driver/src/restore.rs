@@ -160,8 +160,8 @@ pub fn reconcile(store: &mut dyn LogStore, group: GroupId, applied: Anchor) -> R
 /// # Errors
 ///
 /// See [`RestoreFailure`].
-pub fn restore(remains: PersistedState<'_>) -> Result<RestoredState, RestoreFailure> {
-    let PersistedState { node, group, log, applied, membership, membership_index, reader } = remains;
+pub fn restore(persisted: PersistedState<'_>) -> Result<RestoredState, RestoreFailure> {
+    let PersistedState { node, group, log, applied, membership, membership_index, reader } = persisted;
     let (position, anchor, last) = (applied.position, log.anchor, log.last);
     if position.index < anchor.position.index {
         return Err(RestoreFailure::Gap { applied: position, anchor: anchor.position });
@@ -175,10 +175,10 @@ pub fn restore(remains: PersistedState<'_>) -> Result<RestoredState, RestoreFail
         return Err(RestoreFailure::Conflict { applied: position });
     }
     let tail = source.heads(position.index.next(), last.position.index)?;
-    let in_force = log.memberships.iter().rev().find(|(at, _)| at.index <= position.index);
-    let in_force = in_force.filter(|(at, _)| membership_index < at.index);
+    let active_membership = log.memberships.iter().rev().find(|(at, _)| at.index <= position.index);
+    let active_membership = active_membership.filter(|(at, _)| membership_index < at.index);
     let (membership, membership_index) =
-        in_force.map_or((membership, membership_index), |(at, membership)| (membership.clone(), at.index));
+        active_membership.map_or((membership, membership_index), |(at, membership)| (membership.clone(), at.index));
     let earlier = log.memberships.iter().take_while(|(at, _)| at.index < membership_index);
     let earlier_memberships = earlier.map(|(at, membership)| (at.index, membership.clone())).collect();
     // A snapshot becomes durable before the hard state with the snapshot's term. A vote in that term would have become

@@ -37,7 +37,7 @@ pub struct RollbackCheck {
     /// The members that the node waits for before taking part.
     awaited: BTreeSet<NodeId>,
     /// The peers that remember no more progress than `own`. At most one entry per node.
-    answered: BTreeSet<NodeId>,
+    responded: BTreeSet<NodeId>,
 }
 
 /// Another member remembers more progress than the disks of the node show.
@@ -65,7 +65,7 @@ impl RollbackCheck {
     /// The check for a node whose disks have the mark `own`, waiting for `others`.
     #[must_use]
     pub const fn new(node: NodeId, own: HighWaterMark, others: BTreeSet<NodeId>) -> Self {
-        Self { node, own, awaited: others, answered: BTreeSet::new() }
+        Self { node, own, awaited: others, responded: BTreeSet::new() }
     }
 
     /// The members that have yet to answer.
@@ -88,20 +88,20 @@ impl RollbackCheck {
     ///
     /// Otherwise the peer must be asked first.
     #[must_use]
-    pub fn has_answered(&self, peer: NodeId) -> bool {
-        self.answered.contains(&peer)
+    pub fn has_responded(&self, peer: NodeId) -> bool {
+        self.responded.contains(&peer)
     }
 
     /// Records the mark that `by` remembers; the default if `by` remembers none.
     ///
     /// # Errors
     /// The disks of the node are behind `remembered`, and it must take no part any more.
-    pub fn answer(&mut self, by: NodeId, remembered: HighWaterMark) -> Result<(), RolledBack> {
-        if self.own.lacks(remembered) && !self.has_answered(by) {
+    pub fn respond(&mut self, by: NodeId, remembered: HighWaterMark) -> Result<(), RolledBack> {
+        if self.own.lacks(remembered) && !self.has_responded(by) {
             return Err(RolledBack { node: self.node, by, remembered, own: self.own });
         }
         self.awaited.remove(&by);
-        self.answered.insert(by);
+        self.responded.insert(by);
         Ok(())
     }
 }

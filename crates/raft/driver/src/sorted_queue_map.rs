@@ -20,8 +20,8 @@ impl<K: Ord + Copy, V> SortedQueueMap<K, V> {
             return self.pairs.push_back((key, value));
         }
         match self.find(key) {
-            Ok(place) => self.pairs[place].1 = value,
-            Err(place) => self.pairs.insert(place, (key, value)),
+            Ok(index) => self.pairs[index].1 = value,
+            Err(index) => self.pairs.insert(index, (key, value)),
         }
     }
 
@@ -29,14 +29,14 @@ impl<K: Ord + Copy, V> SortedQueueMap<K, V> {
         if let Some((_, value)) = self.pairs.pop_front_if(|(first, _)| *first == key) {
             return Some(value);
         }
-        let place = self.find(key).ok()?;
-        self.pairs.remove(place).map(|(_, value)| value)
+        let index = self.find(key).ok()?;
+        self.pairs.remove(index).map(|(_, value)| value)
     }
 
     /// Removes all values from `first` on, and returns them in order.
     pub(crate) fn drain_from(&mut self, first: K) -> impl Iterator<Item = V> {
-        let place = self.pairs.partition_point(|(key, _)| *key < first);
-        self.pairs.drain(place..).map(|(_, value)| value)
+        let index = self.pairs.partition_point(|(key, _)| *key < first);
+        self.pairs.drain(index..).map(|(_, value)| value)
     }
 
     /// Removes the values up to `last` that `is_taken` names, and returns them in order.
@@ -68,7 +68,7 @@ mod tests {
     use super::SortedQueueMap;
 
     #[test]
-    fn late_keys_find_their_place() {
+    fn late_keys_find_their_position() {
         let mut map = SortedQueueMap::new();
         for key in [2, 3, 7, 5, 1, 5] {
             map.insert(key, key * 10);

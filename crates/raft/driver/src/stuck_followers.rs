@@ -12,8 +12,8 @@ pub(crate) struct StuckFollowers {
 }
 
 impl StuckFollowers {
-    /// The last applied entry in the log for which a follower has reported a wait for `patience` ticks.
-    pub(crate) fn overdue(&mut self, now: u64, status: &Status, patience: u64) -> Option<LogIndex> {
+    /// The last applied entry in the log for which a follower has reported a wait for `timeout` ticks.
+    pub(crate) fn overdue(&mut self, now: u64, status: &Status, timeout: u64) -> Option<LogIndex> {
         let (before, mut overdue) = (core::mem::take(&mut self.waits), None);
         let in_log = status.anchor.index.next()..=status.applied_index;
         for (&node, progress) in &status.progress {
@@ -21,7 +21,7 @@ impl StuckFollowers {
             let since = before.get(&(node, index)).copied().unwrap_or(now);
             self.waits.insert((node, index), since);
             let heard_at = now.saturating_sub(u64::from(progress.silent_ticks));
-            if since.saturating_add(patience) <= heard_at {
+            if since.saturating_add(timeout) <= heard_at {
                 overdue = overdue.max(Some(index));
             }
         }

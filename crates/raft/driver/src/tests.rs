@@ -6,12 +6,14 @@ mod clock;
 pub(crate) mod cluster;
 mod contradictions;
 mod defaults;
-mod outcomes;
 mod flushes;
 mod futures;
 mod held_appends;
 mod in_loop;
 mod mutated;
+#[cfg(mutations)]
+mod mutation_checks;
+mod outcomes;
 mod preference;
 mod quick_entries;
 mod ranges;
@@ -20,6 +22,4 @@ mod retention;
 mod shell;
 mod steps;
 mod stopping;
-#[cfg(mutations)]
-mod mutation_checks;
 mod trio;

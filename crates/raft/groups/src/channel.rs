@@ -122,7 +122,11 @@ impl PendingTransfers {
 
 impl ChannelReceiver {
     /// Also starts the task that sends the frames of `connection`.
-    pub(crate) fn start(connection: Connection<Arc<ChannelSender>>, sender: Arc<ChannelSender>, budget: BulkBudget) -> Self {
+    pub(crate) fn start(
+        connection: Connection<Arc<ChannelSender>>,
+        sender: Arc<ChannelSender>,
+        budget: BulkBudget,
+    ) -> Self {
         let connection = Arc::new(connection);
         tokio::spawn(Arc::clone(&sender).send_frames(Arc::clone(&connection)));
         Self { connection: Arc::downgrade(&connection), sender, budget, arriving: None, long_header: None }

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use crate::channel::ChannelSender;
 use crate::claim::GroupClaim;
 use crate::router::Router;
-use crate::state::{DialState, HostedMember, MemberQueues, HostState};
+use crate::state::{DialState, HostState, HostedMember, MemberQueues};
 
 #[derive(Debug)]
 pub(crate) struct MemberTransport {
@@ -113,7 +113,8 @@ impl Transport for MemberTransport {
     /// Knows the members that have a channel to this one.
     async fn probe(&self, address: &PeerAddress) -> Probe {
         let host = self.router.state.lock().hosts.get(address).copied();
-        let leads_there = |sender: &Option<Arc<ChannelSender>>| sender.as_ref().is_some_and(|to| Some(to.window.host) == host);
+        let leads_there =
+            |sender: &Option<Arc<ChannelSender>>| sender.as_ref().is_some_and(|to| Some(to.window.host) == host);
         let found = self.queues.connections.peers().into_iter().find(|(_, sender)| leads_there(sender));
         match found.and_then(|(status, _)| status.connected) {
             Some(Peer { node, incarnation, .. }) => Probe::Reached { node, incarnation },

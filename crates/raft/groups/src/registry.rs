@@ -107,7 +107,9 @@ impl Registry {
             Some(stored) if stored == id && is_locked(&path) => return Err(Error::InUse { group: group.to_owned() }),
             Some(stored) if stored == id => {
                 fs::rename(path, &tombstone).map_err(|source| self.failed(source))?;
-                self.records.lock().insert(group.to_owned(), GroupRecord { stored: None, deleted: deleted.max(Some(id)) });
+                self.records
+                    .lock()
+                    .insert(group.to_owned(), GroupRecord { stored: None, deleted: deleted.max(Some(id)) });
             }
             _ if deleted == Some(id) => {}
             _ if Some(id) < deleted => return Ok(()),

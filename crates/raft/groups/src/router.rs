@@ -66,7 +66,9 @@ impl Router {
             Incoming::Connected(host) => {
                 let window = Arc::new(SendWindow::new(Arc::clone(&self.transport), host.node));
                 let mut state = self.state.lock();
-                state.links.insert(host.node, HostLink { window, channels: BTreeMap::new(), is_confirmed: Arc::default() });
+                state
+                    .links
+                    .insert(host.node, HostLink { window, channels: BTreeMap::new(), is_confirmed: Arc::default() });
                 state.dial(None);
             }
             Incoming::Disconnected(host) => drop(self.state.lock().links.remove(&host)),
@@ -105,7 +107,9 @@ impl Router {
         let mut state = self.state.lock();
         let link = state.links.get_mut(&host)?;
         match message {
-            HostMessage::LongHeader { channel, number } => link.channels.get_mut(&channel)?.take_long_header(number, body),
+            HostMessage::LongHeader { channel, number } => {
+                link.channels.get_mut(&channel)?.take_long_header(number, body)
+            }
             HostMessage::Transfer { channel, number, has_long_header } => {
                 let receiver = link.channels.get_mut(&channel);
                 let taken = receiver.and_then(|to| to.take_transfer(number, has_long_header, Bulk { header, body }));

@@ -10,7 +10,7 @@ use blockraft_types::NodeId;
 use tokio::sync::Mutex;
 
 use crate::channel::{ChannelReceiver, ChannelSender};
-use crate::message::{ChannelId, DialRequest, PeerIdentity, HostMessage, DialVerdict};
+use crate::message::{ChannelId, DialRequest, DialVerdict, HostMessage, PeerIdentity};
 use crate::window::SendWindow;
 
 #[derive(Debug, Default)]
@@ -119,7 +119,13 @@ impl HostState {
         Some(())
     }
 
-    pub(crate) fn take_reply(&mut self, host: NodeId, channel: ChannelId, group: &str, verdict: DialVerdict) -> Option<()> {
+    pub(crate) fn take_reply(
+        &mut self,
+        host: NodeId,
+        channel: ChannelId,
+        group: &str,
+        verdict: DialVerdict,
+    ) -> Option<()> {
         let link = self.links.get_mut(&host)?;
         if let Some(member) = self.members.get_mut(group) {
             member.take_reply(link, channel, verdict);

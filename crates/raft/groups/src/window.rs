@@ -22,7 +22,7 @@ pub(crate) struct SendWindow {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) host: NodeId,
     began: Instant,
-    turn: FairMutex<()>,
+    send_lock: FairMutex<()>,
     confirmed: Notify,
     flow: Mutex<FlowState>,
 }
@@ -45,7 +45,7 @@ impl SendWindow {
             transport,
             host,
             began: Instant::now(),
-            turn: FairMutex::new(()),
+            send_lock: FairMutex::new(()),
             confirmed: Notify::new(),
             flow: Mutex::new(flow),
         }
@@ -58,7 +58,7 @@ impl SendWindow {
 
     /// Sends a piece when it is the caller's turn. The piece is lost only if the connection has ended.
     pub(crate) async fn send(&self, piece: Bytes) {
-        let _turn = self.turn.lock().await;
+        let _turn = self.send_lock.lock().await;
         while self.flow.lock().is_full() {
             self.confirmed.notified().await;
         }

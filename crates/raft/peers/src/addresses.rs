@@ -15,7 +15,7 @@ use tracing::{info, warn};
 ///
 /// The owner sets the addresses of the `fixed` nodes, and those that no configuration names.
 pub async fn keep_addresses(
-    ourselves: NodeId,
+    local_id: NodeId,
     mut memberships: watch::Receiver<ActiveMembership>,
     transport: Arc<dyn Transport>,
     fixed: BTreeSet<NodeId>,
@@ -23,10 +23,10 @@ pub async fn keep_addresses(
     let mut known = BTreeSet::new();
     let mut farewells = BTreeMap::new();
     loop {
-        let ActiveMembership { membership, standing, .. } = memberships.borrow_and_update().clone();
-        set_addresses(ourselves, &membership, transport.as_ref(), &fixed);
+        let ActiveMembership { membership, membership_status, .. } = memberships.borrow_and_update().clone();
+        set_addresses(local_id, &membership, transport.as_ref(), &fixed);
         known.extend(membership.members().map(|(node, _)| node));
-        if standing == MembershipStatus::Committed {
+        if membership_status == MembershipStatus::Committed {
             let peers = transport.peers().into_iter().map(|peer| peer.node).chain(known.iter().copied());
             let removed: BTreeSet<NodeId> = peers.filter(|node| membership.is_removed(*node)).collect();
             for node in removed {
@@ -58,9 +58,8 @@ pub async fn keep_addresses(
 }
 
 /// Gives the transport the addresses that `membership` names, except those of the `fixed` nodes.
-pub fn set_addresses(ourselves: NodeId, membership: &Membership, transport: &dyn Transport, fixed: &BTreeSet<NodeId>) {
-    for (node, address) in membership.addresses.iter().filter(|(node, _)| **node != ourselves && !fixed.contains(node))
-    {
+pub fn set_addresses(local_id: NodeId, membership: &Membership, transport: &dyn Transport, fixed: &BTreeSet<NodeId>) {
+    for (node, address) in membership.addresses.iter().filter(|(node, _)| **node != local_id && !fixed.contains(node)) {
         match address.parse::<PeerAddress>() {
             Ok(address) => transport.set_peer(*node, Some(address)),
             Err(error) => warn!(peer = node.0, error = &error as &dyn std::error::Error, "unusable_address"),

@@ -55,7 +55,9 @@ impl<K: Ord + Clone> Bootstrap<K> {
     /// Takes the usable answers of a round, which must have begun after the end of the previous round.
     pub fn decide(&mut self, round: &BTreeMap<K, BootstrapResponse>) -> BootstrapDecision<K> {
         let before = self.all_empty.take();
-        if let Some((member, _)) = round.iter().find(|(_, found)| matches!(found, BootstrapResponse::Running { names_us: true })) {
+        if let Some((member, _)) =
+            round.iter().find(|(_, found)| matches!(found, BootstrapResponse::Running { names_us: true }))
+        {
             return BootstrapDecision::Join(member.clone());
         }
         if round.values().any(|found| matches!(found, BootstrapResponse::Running { .. })) {

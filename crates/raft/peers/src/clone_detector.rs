@@ -21,7 +21,7 @@ pub struct CloneDetector {
     /// The newest first.
     starts: Mutex<BTreeMap<NodeId, VecDeque<BootNonce>>>,
     /// Processes that have asked for their marks and not yet taken part, the newest first.
-    askers: Mutex<VecDeque<Peer>>,
+    requesters: Mutex<VecDeque<Peer>>,
     /// Processes that connected beside a running process of their node, the newest first.
     copies: Mutex<VecDeque<Peer>>,
 }
@@ -41,7 +41,7 @@ impl CloneDetector {
 
     /// Records that `peer` was told its high-water mark.
     pub(crate) fn asked(&self, peer: Peer) {
-        remember(&mut self.askers.lock(), peer);
+        remember(&mut self.requesters.lock(), peer);
     }
 
     /// Records that `newcomer` connected while `running`, another process of its node, was connected and still responded.
@@ -68,12 +68,12 @@ impl CloneDetector {
         let Some(of_member) = starts.get_mut(&member.node).filter(|starts| starts.front() == Some(&member.boot)) else {
             return;
         };
-        self.askers.lock().retain(|asker| {
-            if asker.node == member.node && !of_member.contains(&asker.boot) {
-                of_member.insert(1, asker.boot);
+        self.requesters.lock().retain(|requester| {
+            if requester.node == member.node && !of_member.contains(&requester.boot) {
+                of_member.insert(1, requester.boot);
                 of_member.truncate(STARTS_REMEMBERED);
             }
-            asker.node != member.node
+            requester.node != member.node
         });
     }
 

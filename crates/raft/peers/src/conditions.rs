@@ -100,7 +100,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 
 #[cfg(test)]
 mod tests {
-    use super::{MemberCondition, GroupId, LogIndex, decode, encode};
+    use super::{GroupId, LogIndex, MemberCondition, decode, encode};
 
     #[test]
     fn a_report_has_a_fixed_format_that_later_releases_can_extend() {

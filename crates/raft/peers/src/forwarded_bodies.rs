@@ -72,7 +72,8 @@ impl ForwardedBodies {
     pub(crate) fn omit(&self, to: NodeId, message: &mut RaftMessage) {
         let Message::AppendEntries(append) = &mut message.message else { return };
         for (head, body) in append.heads.iter_mut().zip(&mut message.bodies) {
-            let is_forwarded = OMITTED_BYTES_MIN <= body.len() && self.received.lock().remove(&BodyOrigin::of(to, body));
+            let is_forwarded =
+                OMITTED_BYTES_MIN <= body.len() && self.received.lock().remove(&BodyOrigin::of(to, body));
             if is_forwarded {
                 head.body_bytes = 0;
                 body.clear();

@@ -213,7 +213,12 @@ impl GuardedTransport {
         match &incoming {
             Incoming::Connected(peer) => {
                 self.note_connection(*peer);
-                let link = GuardedConnection { peer: *peer, greeting: VersionHandshake::Awaited, notified: Instant::now(), heard: None };
+                let link = GuardedConnection {
+                    peer: *peer,
+                    greeting: VersionHandshake::Awaited,
+                    notified: Instant::now(),
+                    heard: None,
+                };
                 self.links.lock().insert(peer.node, link);
                 let version = self.inner.wire_version(peer.node);
                 // Without a policy, a greeting only tells the version, which the inner transport may know already.
@@ -227,7 +232,8 @@ impl GuardedTransport {
                 let was_shown = self.shows(*node);
                 let link = self.links.lock().remove(node);
                 // Also during its greeting, an admitted process has the earlier claim.
-                let had_claim = |link: &GuardedConnection| was_shown || !self.must_wait(link.peer) && self.admit(link.peer).is_ok();
+                let had_claim =
+                    |link: &GuardedConnection| was_shown || !self.must_wait(link.peer) && self.admit(link.peer).is_ok();
                 if let Some(link) = link.filter(|link| self.policy.is_some() && had_claim(link)) {
                     self.note_takeover(link.peer);
                 }
@@ -251,8 +257,8 @@ impl GuardedTransport {
             false
         };
         let is_admitted = match kind {
-            GREETING => self.notify(from, ANSWER),
-            ANSWER => self.admit(from).is_ok() && !self.must_wait(from),
+            GREETING => self.notify(from, RESPONSE),
+            RESPONSE => self.admit(from).is_ok() && !self.must_wait(from),
             OTHER_INCARNATION => refused(IdentityRefusal::OtherIncarnation),
             REMOVED => refused(IdentityRefusal::Removed),
             SUPERSEDED => refused(IdentityRefusal::Superseded),
@@ -367,7 +373,7 @@ const MAGIC: &[u8] = b"bS";
 
 /// A greeting that asks for an answer.
 const GREETING: u8 = 1;
-const ANSWER: u8 = 2;
+const RESPONSE: u8 = 2;
 const OTHER_INCARNATION: u8 = 3;
 const REMOVED: u8 = 4;
 const SUPERSEDED: u8 = 5;

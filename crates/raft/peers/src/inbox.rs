@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_driver::{AppendGate, StateMachine};
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::frames::node::{
-    self, RequesterState, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult,
+    self, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult, RequesterState,
 };
 use blockraft_types::frames::{FrameKind, frame, raft};
 use blockraft_types::{Message, NodeId};
@@ -75,7 +75,12 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         frame
     }
 
-    fn message(&self, from: Peer, bytes: Bytes, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<IncomingWork> {
+    fn message(
+        &self,
+        from: Peer,
+        bytes: Bytes,
+        before_raft: impl Fn(NodeId, &Message, &[Bytes]),
+    ) -> Option<IncomingWork> {
         let node = from.node;
         let read = match frame::kind(&bytes) {
             Ok(FrameKind::Raft) => self.raft(from, bytes, before_raft).map(|()| None),
@@ -135,7 +140,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 self.shared.rollback_guard.serve(from, question.ticket);
             }
             NodeMessage::RecallReply(reply) => {
-                if let Err(behind) = self.shared.rollback_guard.answered(from, reply) {
+                if let Err(behind) = self.shared.rollback_guard.on_response(from, reply) {
                     self.shared.driver.fail_member(Arc::new(behind));
                 }
             }

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-use blockraft_driver::{ActiveMembership, RoleStatus, MembershipStatus};
+use blockraft_driver::{ActiveMembership, MembershipStatus, RoleStatus};
 use blockraft_log::LogState;
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
 use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
@@ -38,7 +38,7 @@ type RefusalTimes = BTreeMap<(NodeId, IdentityRefusal), Instant>;
 
 #[derive(Debug)]
 struct KnownMemberships {
-    in_force: Membership,
+    active_membership: Membership,
     /// The newest membership that can't be rolled back.
     committed: Membership,
 }
@@ -47,7 +47,7 @@ impl KnownMembers {
     /// Starts from a committed membership. An empty one, as before formation, admits all peers.
     #[must_use]
     pub fn new(membership: Membership) -> Self {
-        let known = KnownMemberships { in_force: membership.clone(), committed: membership };
+        let known = KnownMemberships { active_membership: membership.clone(), committed: membership };
         Self {
             known: RwLock::new(known),
             starts: OnceLock::new(),
@@ -61,7 +61,7 @@ impl KnownMembers {
     /// Of two processes of one node at most one may run, so a single report of a later process is enough. A report of a
     /// removal [fences](RemovalFence) the node, and ends it only if it has no leader and the voters that don't report the
     /// removal can't elect one. A majority that a mistaken recovery has removed therefore keeps running.
-    pub async fn disowned(&self, mut roles: watch::Receiver<RoleStatus>) -> ExitReason {
+    pub async fn exit_reason(&self, mut roles: watch::Receiver<RoleStatus>) -> ExitReason {
         let mut judgements = self.judgements.subscribe();
         let mut stranded_since = None;
         loop {
@@ -72,7 +72,7 @@ impl KnownMembers {
             let undone = self.fence.get().map(|fence| fence.undone_recoveries()).unwrap_or_default();
             let removed_by = &removal_reporters(&latest) - &undone;
             let is_led = roles.borrow_and_update().leader.is_some();
-            let verdict = if is_led { None } else { self.judge_removal(&removed_by) };
+            let verdict = if is_led { None } else { self.check_removal(&removed_by) };
             stranded_since = verdict.map(|_| stranded_since.unwrap_or_else(Instant::now));
             let has_waited = stranded_since.is_some_and(|since| LEADERLESS <= since.elapsed());
             if let Some(verdict) = verdict.filter(|verdict| has_waited || matches!(verdict, ExitReason::Removed { .. }))
@@ -123,16 +123,16 @@ impl KnownMembers {
     }
 
     /// What the reports of a removal mean for a node without a leader; `None` if it could be part of a quorum without them.
-    fn judge_removal(&self, removed_by: &BTreeSet<NodeId>) -> Option<ExitReason> {
+    fn check_removal(&self, removed_by: &BTreeSet<NodeId>) -> Option<ExitReason> {
         let by = *removed_by.first()?;
         // Before the lock: a transport may call the policy while it holds its own.
         let reachable = self.fence.get().map(|fence| fence.reachable()).unwrap_or_default();
-        let in_force = &self.known.read().in_force;
-        if !in_force.voters.is_empty() && !is_quorum(in_force, |voter| !removed_by.contains(voter)) {
+        let active_membership = &self.known.read().active_membership;
+        if !active_membership.voters.is_empty() && !is_quorum(active_membership, |voter| !removed_by.contains(voter)) {
             return Some(ExitReason::Removed { by });
         }
         let is_available = |voter: &NodeId| reachable.contains(voter) && !removed_by.contains(voter);
-        (!is_quorum(in_force, is_available)).then_some(ExitReason::PerhapsRemoved { by })
+        (!is_quorum(active_membership, is_available)).then_some(ExitReason::PerhapsRemoved { by })
     }
 
     /// Passes the reports of this node's removal to its fence, including those that arrived during the start.
@@ -145,17 +145,17 @@ impl KnownMembers {
     }
 
     /// From now on, refuses a process if a later process of the same node has taken part in consensus.
-    pub fn judge_starts_by(&self, starts: Arc<CloneDetector>) {
+    pub fn set_clone_detector(&self, starts: Arc<CloneDetector>) {
         // A node is assembled once.
         let _first = self.starts.set(starts);
     }
 
     /// Adopts a configuration that came into force or was committed. Only new connections are judged by it.
-    pub fn learn(&self, in_force: &ActiveMembership) {
+    pub fn learn(&self, active_membership: &ActiveMembership) {
         let mut known = self.known.write();
-        known.in_force.clone_from(&in_force.membership);
-        if in_force.standing == MembershipStatus::Committed {
-            known.committed.clone_from(&in_force.membership);
+        known.active_membership.clone_from(&active_membership.membership);
+        if active_membership.membership_status == MembershipStatus::Committed {
+            known.committed.clone_from(&active_membership.membership);
         }
     }
 }
@@ -163,7 +163,7 @@ impl KnownMembers {
 impl IdentityPolicy for KnownMembers {
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
         let known = self.known.read();
-        match known.in_force.incarnation(peer.node) {
+        match known.active_membership.incarnation(peer.node) {
             Some(incarnation) if incarnation != peer.incarnation => Err(IdentityRefusal::OtherIncarnation),
             Some(_) if self.starts.get().is_some_and(|starts| starts.is_superseded(peer)) => {
                 Err(IdentityRefusal::Superseded)
@@ -204,7 +204,7 @@ impl IdentityPolicy for KnownMembers {
     }
 
     fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
-        self.known.read().in_force.incarnation(node).is_none_or(|known| known == incarnation)
+        self.known.read().active_membership.incarnation(node).is_none_or(|known| known == incarnation)
     }
 }
 

@@ -13,18 +13,16 @@
 //!
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
 
-pub mod fence_file;
 pub mod bootstrap;
-pub mod guarded;
 pub mod clone_detector;
+pub mod fence_file;
+pub mod guarded;
+pub mod high_water_file;
 pub mod known_members;
 pub mod lifted_fence_file;
-pub mod high_water_file;
 
 mod addresses;
-mod response_time;
 mod conditions;
-mod pending_requests;
 mod forwarded_bodies;
 mod inbox;
 mod index_rounds;
@@ -32,22 +30,24 @@ mod leader_transfer;
 mod member_changes;
 mod outages;
 mod parts;
+mod pending_requests;
 mod removal_fence;
 mod requests;
+mod response_time;
 mod rollback_guard;
 mod serving;
 mod voter_changes;
 
 pub use addresses::{keep_addresses, set_addresses};
-pub use conditions::{report_condition, report_condition_with};
-pub use pending_requests::{PendingRequests, PendingRequest};
 pub use clone_detector::CloneDetector;
+pub use conditions::{report_condition, report_condition_with};
 pub use index_rounds::{ReadIndexRequester, confirm_rounds};
 pub use leader_transfer::TransferPlan;
 pub use member_changes::{MembersError, MembersObstacle, MembersOutcome};
 pub use outages::{Outages, log_outages};
+pub use pending_requests::{PendingRequest, PendingRequests};
 pub use removal_fence::RemovalFence;
-pub use requests::{ReadIndexFailure, RetrySafety, PeerRequests};
+pub use requests::{PeerRequests, ReadIndexFailure, RetrySafety};
 pub use rollback_guard::{GuardedOutbox, RollbackGuard};
 pub use serving::{Forwarded, IncomingWork};
 pub use voter_changes::{VoterGoal, VoterLink, VotersError};

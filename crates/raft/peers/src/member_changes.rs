@@ -6,7 +6,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use blockraft_driver::{AppendGate, ActiveMembership, MembershipStatus, StateMachine};
+use blockraft_driver::{ActiveMembership, AppendGate, MembershipStatus, StateMachine};
 use blockraft_types::frames::node::ChangeMembersResult;
 use blockraft_types::{ChangeRefusal, MembershipChange, NodeId};
 use thiserror::Error;
@@ -94,11 +94,11 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 return Ok(MembersOutcome::Changed);
             }
             let fence = self.removal_fence();
-            let answer = if fence.is_up() { None } else { self.ask_for_change(question).await };
+            let response = if fence.is_up() { None } else { self.ask_for_change(question).await };
             if let Some(by) = fence.superseded_by() {
                 reason = MembersObstacle::Superseded { by };
             }
-            match answer.filter(|_| !fence.is_up()) {
+            match response.filter(|_| !fence.is_up()) {
                 Some(ChangeMembersResult::AlreadySo) => return Ok(outcome),
                 Some(ChangeMembersResult::Begun { .. }) => {
                     (outcome, reason) = (MembersOutcome::Changed, MembersObstacle::UnderWay);
@@ -133,9 +133,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// ask the leader.
     fn left_after(&self, change: &MembershipChange) -> bool {
         let memberships = self.driver().memberships();
-        let ActiveMembership { membership, standing, .. } = &*memberships.borrow();
+        let ActiveMembership { membership, membership_status, .. } = &*memberships.borrow();
         let MembershipChange::Reconfigure { promote, remove } = change else { return false };
-        *standing == MembershipStatus::Committed
+        *membership_status == MembershipStatus::Committed
             && !membership.is_joint()
             && membership.is_removed(self.shared.own.node)
             && promote.iter().all(|node| membership.is_voter(*node))

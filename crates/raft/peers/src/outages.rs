@@ -12,13 +12,17 @@ use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
 /// Logs the outages of members that have no connection, until the driver stops.
-pub async fn log_outages(ourselves: NodeId, mut memberships: watch::Receiver<ActiveMembership>, transport: Arc<dyn Transport>) {
+pub async fn log_outages(
+    local_id: NodeId,
+    mut memberships: watch::Receiver<ActiveMembership>,
+    transport: Arc<dyn Transport>,
+) {
     let mut outages = Outages::default();
     while !matches!(timeout(CHECK_INTERVAL, memberships.changed()).await, Ok(Err(_))) {
         let others: Vec<_> = memberships.borrow().membership.members().map(|(node, _)| node).collect();
         let links = transport.peers();
         let is_connected = |node| links.iter().any(|link| link.node == node && link.connected.is_some());
-        let others = others.into_iter().filter(|node| *node != ourselves);
+        let others = others.into_iter().filter(|node| *node != local_id);
         outages.update(others.map(|node| (node, is_connected(node))), transport.as_ref());
     }
 }

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 /// Waiting callers by key.
 #[derive(Debug)]
 pub struct PendingRequests<K, V> {
-    askers: Mutex<HashMap<K, Requesters<V>>>,
+    requesters: Mutex<HashMap<K, Requesters<V>>>,
 }
 
 /// The callers of one key, in order of arrival. Most keys have one, which needs no allocation.
@@ -22,19 +22,19 @@ struct Requesters<V> {
 impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
     /// Waits for an answer to `key`. Take the place before the question leaves.
     pub fn wait(&self, key: K) -> PendingRequest<'_, K, V> {
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         let mut by_key = self.lock();
-        let askers = by_key.entry(key.clone()).or_insert(Requesters { earlier: Vec::new(), latest: None });
-        askers.earlier.extend(askers.latest.replace(sender));
-        PendingRequest { desk: self, key, answer }
+        let requesters = by_key.entry(key.clone()).or_insert(Requesters { earlier: Vec::new(), latest: None });
+        requesters.earlier.extend(requesters.latest.replace(sender));
+        PendingRequest { pending_requests: self, key, response }
     }
 
     /// Answers the callers for `key`, if any still wait.
     pub fn settle(&self, key: &K, value: V) {
-        let Some(askers) = self.lock().remove(key) else { return };
-        for asker in askers.earlier.into_iter().chain(askers.latest) {
+        let Some(requesters) = self.lock().remove(key) else { return };
+        for requester in requesters.earlier.into_iter().chain(requesters.latest) {
             // The caller may have gone away.
-            drop(asker.send(value.clone()));
+            drop(requester.send(value.clone()));
         }
     }
 
@@ -52,40 +52,40 @@ impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
 
     fn lock(&self) -> MutexGuard<'_, HashMap<K, Requesters<V>>> {
         // No statement under the lock can panic.
-        self.askers.lock()
+        self.requesters.lock()
     }
 }
 
 impl<K, V> Default for PendingRequests<K, V> {
     fn default() -> Self {
-        Self { askers: Mutex::default() }
+        Self { requesters: Mutex::default() }
     }
 }
 
 /// A caller's place at a desk. Dropping the place, also by cancellation, withdraws the request.
 #[derive(Debug)]
 pub struct PendingRequest<'a, K: Eq + Hash + Clone, V: Clone> {
-    desk: &'a PendingRequests<K, V>,
+    pending_requests: &'a PendingRequests<K, V>,
     key: K,
-    answer: oneshot::Receiver<V>,
+    response: oneshot::Receiver<V>,
 }
 
 impl<K: Eq + Hash + Clone, V: Clone> PendingRequest<'_, K, V> {
     /// The answer, or `None` when the desk was closed.
-    pub async fn answer(&mut self) -> Option<V> {
-        (&mut self.answer).await.ok()
+    pub async fn response(&mut self) -> Option<V> {
+        (&mut self.response).await.ok()
     }
 }
 
 impl<K: Eq + Hash + Clone, V: Clone> Drop for PendingRequest<'_, K, V> {
     fn drop(&mut self) {
-        self.answer.close();
-        let mut askers = self.desk.lock();
-        if let Some(waiting) = askers.get_mut(&self.key) {
-            waiting.earlier.retain(|asker| !asker.is_closed());
-            waiting.latest.take_if(|asker| asker.is_closed());
+        self.response.close();
+        let mut requesters = self.pending_requests.lock();
+        if let Some(waiting) = requesters.get_mut(&self.key) {
+            waiting.earlier.retain(|requester| !requester.is_closed());
+            waiting.latest.take_if(|requester| requester.is_closed());
             if waiting.earlier.is_empty() && waiting.latest.is_none() {
-                askers.remove(&self.key);
+                requesters.remove(&self.key);
             }
         }
     }

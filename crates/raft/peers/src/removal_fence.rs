@@ -53,7 +53,7 @@ pub struct RemovalFence {
 
 #[derive(Debug)]
 struct FenceState {
-    in_force: Membership,
+    active_membership: Membership,
     /// When this node last refused each removed peer.
     refusals: BTreeMap<NodeId, Instant>,
     /// The voters whose forced recovery the operator has undone.
@@ -82,11 +82,11 @@ impl fmt::Debug for UndoneWriter {
 }
 
 impl RemovalFence {
-    pub(crate) fn new(own: NodeId, in_force: Membership, transport: &Arc<dyn Transport>) -> Self {
+    pub(crate) fn new(own: NodeId, active_membership: Membership, transport: &Arc<dyn Transport>) -> Self {
         Self {
             own,
             transport: Arc::downgrade(transport),
-            state: Mutex::new(FenceState { in_force, refusals: BTreeMap::new(), undone: BTreeSet::new() }),
+            state: Mutex::new(FenceState { active_membership, refusals: BTreeMap::new(), undone: BTreeSet::new() }),
             superseded_by: watch::Sender::new(None),
             unwritten: Mutex::default(),
             undone_writer: Mutex::default(),
@@ -124,7 +124,9 @@ impl RemovalFence {
     pub fn report(&self, by: NodeId) {
         let counts = {
             let state = self.state.lock();
-            state.in_force.is_voter(by) && self.own < state.in_force.next_id() && !state.undone.contains(&by)
+            state.active_membership.is_voter(by)
+                && self.own < state.active_membership.next_id()
+                && !state.undone.contains(&by)
         };
         let is_new = counts && self.raise(by);
         self.store();
@@ -171,8 +173,8 @@ impl RemovalFence {
             pending::<()>().await;
         });
         loop {
-            let in_force = memberships.borrow_and_update().membership.clone();
-            self.state.lock().in_force = in_force;
+            let active_membership = memberships.borrow_and_update().membership.clone();
+            self.state.lock().active_membership = active_membership;
             tokio::select! {
                 biased;
                 changed = memberships.changed() => if changed.is_err() {
@@ -186,7 +188,7 @@ impl RemovalFence {
 
     fn has_undone_member(&self) -> bool {
         let state = self.state.lock();
-        state.undone.iter().any(|node| !state.in_force.is_removed(*node))
+        state.undone.iter().any(|node| !state.active_membership.is_removed(*node))
     }
 
     /// A recovered node refuses this one, so a voter that is connected runs on a disk without the recovery.

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use blockraft_driver::change::ChangeError;
 use blockraft_driver::read::ReadError as DriverReadError;
 use blockraft_driver::status::RoleStatus;
-use blockraft_driver::{AppendGate, ChangeOutcome, DriverHandle, ActiveMembership, StateMachine};
+use blockraft_driver::{ActiveMembership, AppendGate, ChangeOutcome, DriverHandle, StateMachine};
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::frames::frame::EncodeError;
 use blockraft_types::frames::node::{
-    self, RequesterState, ChangeMembers, ChangeMembersResult, Forward, ForwardResult, NodeMessage, NotProposed, ReadIndex,
-    ReadIndexResult,
+    self, ChangeMembers, ChangeMembersResult, Forward, ForwardResult, NodeMessage, NotProposed, ReadIndex,
+    ReadIndexResult, RequesterState,
 };
 use blockraft_types::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, RemoteTicket, Role, Term};
 use bytes::Bytes;
@@ -26,10 +26,10 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
-use crate::response_time::ResponseTime;
-use crate::pending_requests::PendingRequests;
 use crate::parts::PartKind;
+use crate::pending_requests::PendingRequests;
 use crate::removal_fence::RemovalFence;
+use crate::response_time::ResponseTime;
 use crate::rollback_guard::RollbackGuard;
 
 /// Sends requests to the leader, and [answers](Self::take) those of other nodes.
@@ -55,7 +55,7 @@ pub(crate) struct RequestsShared<SM: StateMachine, G: AppendGate> {
     pub(crate) serving_forwards: Arc<Semaphore>,
     pub(crate) request_timeout: Duration,
     counter: AtomicU64,
-    answer_time: ResponseTime,
+    response_time: ResponseTime,
     /// The requests for a read index that have timed out since the last response.
     timeouts: AtomicU32,
 }
@@ -81,7 +81,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             serving_forwards: Arc::new(Semaphore::new(SERVING_MAX)),
             request_timeout,
             counter: AtomicU64::new(1),
-            answer_time: ResponseTime::default(),
+            response_time: ResponseTime::default(),
             timeouts: AtomicU32::new(0),
         };
         Self { shared: Arc::new(shared) }
@@ -101,12 +101,12 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
 
     /// Accepts no further requests from other nodes, which then try elsewhere.
     ///
-    /// Waits for the answers to accepted ones, for `patience` at most.
-    pub async fn finish(&self, patience: Duration) {
+    /// Waits for the answers to accepted ones, for `time_limit` at most.
+    pub async fn finish(&self, time_limit: Duration) {
         let all = u32::try_from(SERVING_MAX).unwrap_or(u32::MAX);
         let RequestsShared { serving, serving_forwards, .. } = &*self.shared;
-        let answered = async { tokio::join!(serving.acquire_many(all), serving_forwards.acquire_many(all)) };
-        let _answered_or_late = timeout(patience, answered).await;
+        let response = async { tokio::join!(serving.acquire_many(all), serving_forwards.acquire_many(all)) };
+        let _responded_or_late = timeout(time_limit, response).await;
         serving.close();
         serving_forwards.close();
     }
@@ -119,7 +119,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
 
     /// Sends a batch to the `leader` of `term`, once, and returns the answer.
     ///
-    /// `place` is dropped when the batch no longer stands in the way of others.
+    /// `permit` is dropped when the batch no longer stands in the way of others.
     ///
     /// # Errors
     /// Why no answer came. The batch may be committed all the same.
@@ -129,7 +129,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         term: Term,
         commands: Bytes,
         repeat: RetrySafety,
-        place: impl Send,
+        permit: impl Send,
     ) -> Result<ForwardResult, &'static str> {
         if self.removal_fence().is_up() {
             return Ok(FENCED);
@@ -145,18 +145,18 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             debug!(peer = leader.0, "node_message_dropped");
             return Ok(ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: Some(leader) });
         }
-        let answered = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answered = timeout(shared.request_timeout, asked.answer()) => answered,
+            response = timeout(shared.request_timeout, asked.response()) => response,
             () = self.superseded(term), if repeat == RetrySafety::Safe => {
                 return Err("another leader was elected");
             }
-            () = self.silenced(leader, term, place) => {
+            () = self.silenced(leader, term, permit) => {
                 return Err("another leader was elected, and this one says nothing any more");
             }
         };
-        match answered {
-            Ok(answer) => Ok(answer.unwrap_or(ForwardResult::Unknown)),
+        match response {
+            Ok(response) => Ok(response.unwrap_or(ForwardResult::Unknown)),
             Err(_) => Err("the leader did not answer in time"),
         }
     }
@@ -197,14 +197,14 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             _ => return Err(ReadIndexFailure::NoLeader),
         };
         let time = self.read_index_time_max().max(self.unmeasured_timeout());
-        let answered = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answered = self.response_within(leader, time, self.ask_for_read_index(leader)) => answered,
+            response = self.response_within(leader, time, self.ask_for_read_index(leader)) => response,
             () = self.superseded(term) => return Err(ReadIndexFailure::NotConfirmed),
         };
-        let timeouts = if answered.is_some() { 0 } else { shared.timeouts.load(Ordering::Relaxed).saturating_add(1) };
+        let timeouts = if response.is_some() { 0 } else { shared.timeouts.load(Ordering::Relaxed).saturating_add(1) };
         shared.timeouts.store(timeouts, Ordering::Relaxed);
-        match answered {
+        match response {
             Some(Some(ReadIndexResult::Index { position })) => Ok(position.index),
             Some(Some(ReadIndexResult::NotLeader { .. }) | None) => Err(ReadIndexFailure::NoLeader),
             Some(Some(ReadIndexResult::NoQuorum | ReadIndexResult::Overloaded)) | None => {
@@ -227,7 +227,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             return Duration::ZERO;
         }
         let factor = 2_u32.saturating_pow(shared.timeouts.load(Ordering::Relaxed));
-        shared.answer_time.patience().max(READ_INDEX_TIMEOUT.saturating_mul(factor)).min(shared.request_timeout)
+        shared.response_time.timeout().max(READ_INDEX_TIMEOUT.saturating_mul(factor)).min(shared.request_timeout)
     }
 
     /// A timeout for work that takes `base` between nearby members, and needs up to `round_trips` between them.
@@ -236,7 +236,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     #[must_use]
     pub fn adaptive_timeout(&self, base: Duration, round_trips: u32) -> Duration {
         let measured = Some(self.longest_round_trip()).filter(|time| !time.is_zero());
-        let round_trip = measured.unwrap_or_else(|| self.shared.answer_time.patience() / 2);
+        let round_trip = measured.unwrap_or_else(|| self.shared.response_time.timeout() / 2);
         (base + round_trips * round_trip).min(self.shared.request_timeout).max(base)
     }
 
@@ -262,13 +262,13 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
         let leader = leader.filter(|leader| *leader != shared.own.node)?;
         let ticket = self.ticket();
-        let mut place = shared.changes.wait((ticket.counter, leader));
+        let mut permit = shared.changes.wait((ticket.counter, leader));
         let question = ChangeMembers { group: shared.group, ticket, change: change.clone() };
         if !self.send(leader, &NodeMessage::ChangeMembers(question)) {
             return None;
         }
         let time = (CHANGE_TIMEOUT + 2 * self.round_trip(leader)).max(self.unmeasured_timeout());
-        self.response_within(leader, time, place.answer()).await.flatten()
+        self.response_within(leader, time, permit.response()).await.flatten()
     }
 
     /// The answer of `leader`, whether or not it leads; `None` if the node can't be asked.
@@ -279,7 +279,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
         let shared = &self.shared;
         let ticket = self.ticket();
-        let mut place = shared.read_indexes.wait((ticket.counter, leader));
+        let mut permit = shared.read_indexes.wait((ticket.counter, leader));
         let question = ReadIndex { group: shared.group, ticket };
         // Only a node that would answer the leader's heartbeat may state its term. A stopped driver answers none. The
         // rollback guard has passed already, or this node would know no leader.
@@ -294,11 +294,11 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             return None;
         }
         let begun = Instant::now();
-        let answer = place.answer().await;
-        if answer.is_some() {
-            shared.answer_time.observe(begun.elapsed());
+        let response = permit.response().await;
+        if response.is_some() {
+            shared.response_time.observe(begun.elapsed());
         }
-        answer
+        response
     }
 
     /// Waits until this node follows a leader of a later term than `asked`.
@@ -313,18 +313,18 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Waits until another leader has followed the one of the term `asked`, and the old leader no longer answers.
     ///
     /// A leader that was merely deposed learns the fate of its entries, sooner or later, and reports it. So the batch
-    /// waits as long as the old leader answers any request, but gives up its `place` to batches for the new leader. A
+    /// waits as long as the old leader answers any request, but gives up its `permit` to batches for the new leader. A
     /// dead leader doesn't answer, and its connection ends only seconds later.
-    async fn silenced(&self, leader: NodeId, asked: Term, place: impl Send) {
+    async fn silenced(&self, leader: NodeId, asked: Term, permit: impl Send) {
         self.superseded(asked).await;
-        drop(place);
+        drop(permit);
         // Any answer is a sign of life.
         let time_max = self.read_index_time_max();
-        let measured = self.shared.answer_time.patience().max(2 * self.round_trip(leader));
-        let mut patience = measured.clamp(SILENCE_MAX, time_max);
-        while let Ok(Some(_)) = timeout(patience, self.ask_for_read_index(leader)).await {
+        let measured = self.shared.response_time.timeout().max(2 * self.round_trip(leader));
+        let mut time_limit = measured.clamp(SILENCE_MAX, time_max);
+        while let Ok(Some(_)) = timeout(time_limit, self.ask_for_read_index(leader)).await {
             // The old leader survived the election, so further answers get more time.
-            patience = time_max;
+            time_limit = time_max;
             sleep(SIGN_OF_LIFE_PAUSE).await;
         }
         debug!(peer = leader.0, term = asked.0, "gave_up_on_silent_leader");

@@ -19,7 +19,7 @@ impl ResponseTime {
     }
 
     /// The time after which an answer is late.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn timeout(&self) -> Duration {
         2 * Duration::from_micros(self.micros.load(Ordering::Relaxed))
     }
 }
@@ -33,14 +33,14 @@ mod tests {
     use super::ResponseTime;
 
     #[test]
-    fn patience_follows_slow_answers_at_once_and_fast_ones_slowly() {
+    fn the_timeout_follows_slow_responses_at_once_and_fast_ones_slowly() {
         let times = ResponseTime::default();
-        assert_eq!(times.patience(), Duration::ZERO);
+        assert_eq!(times.timeout(), Duration::ZERO);
         times.observe(Duration::from_millis(300));
-        assert_eq!(times.patience(), Duration::from_millis(600));
+        assert_eq!(times.timeout(), Duration::from_millis(600));
         times.observe(Duration::from_millis(1));
-        assert_eq!(times.patience(), Duration::from_millis(525));
+        assert_eq!(times.timeout(), Duration::from_millis(525));
         (0..100).for_each(|_| times.observe(Duration::from_millis(1)));
-        assert_eq!(times.patience(), Duration::from_millis(2));
+        assert_eq!(times.timeout(), Duration::from_millis(2));
     }
 }

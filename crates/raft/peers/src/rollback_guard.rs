@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
-use blockraft_driver::{SendOutcome, Outbox, TransportOutbox};
+use blockraft_driver::{Outbox, SendOutcome, TransportOutbox};
 use blockraft_log::LogState;
 use blockraft_transport::{Incoming, Peer, Transport};
-use blockraft_types::frames::node::{self, NodeMessage, HighWaterQuery, HighWaterReply};
+use blockraft_types::frames::node::{self, HighWaterQuery, HighWaterReply, NodeMessage};
 use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::frames::{FrameKind, frame};
 use blockraft_types::message::{Ballot, RequestVote, RequestVoteReply};
@@ -24,8 +24,8 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
-use crate::forwarded_bodies::ForwardedBodies;
 use crate::clone_detector::CloneDetector;
+use crate::forwarded_bodies::ForwardedBodies;
 use crate::parts::{PART_BYTES, PartKind, PartTransfers};
 use crate::removal_fence::RemovalFence;
 
@@ -47,20 +47,20 @@ pub struct RollbackGuard {
 impl RollbackGuard {
     /// The guard of a node that starts with `log`, and with the `marks` of its last run.
     ///
-    /// `in_force` is the newest configuration in the log, or else the applied one.
+    /// `active_membership` is the newest configuration in the log, or else the applied one.
     #[must_use]
     pub fn new(
         own: Peer,
         group: GroupId,
         transport: Arc<dyn Transport>,
         log: &LogState,
-        in_force: &Membership,
+        active_membership: &Membership,
         marks: HighWaterMarks,
     ) -> Self {
-        let others = in_force.members().map(|(node, _)| node).filter(|node| *node != own.node).collect();
+        let others = active_membership.members().map(|(node, _)| node).filter(|node| *node != own.node).collect();
         let check = Mutex::new(RollbackCheck::new(own.node, HighWaterMark::of_log(log), others));
         let parts = PartTransfers::new(Arc::clone(&transport), group);
-        let fence = Arc::new(RemovalFence::new(own.node, in_force.clone(), &transport));
+        let fence = Arc::new(RemovalFence::new(own.node, active_membership.clone(), &transport));
         let marks = Mutex::new(marks);
         Self { transport, own, group, parts, forwarded: None, fence, check, marks, starts: Arc::default() }
     }
@@ -72,15 +72,15 @@ impl RollbackGuard {
         self
     }
 
-    /// Asks all awaited members, for `patience` at most, and then lets the node take part.
+    /// Asks all awaited members, for `timeout` at most, and then lets the node take part.
     ///
     /// Returns the peers connected by then: their connections are not reported again.
     ///
     /// # Errors
     /// This node must not take part.
-    pub async fn ask_all(&self, patience: Duration) -> Result<BTreeSet<NodeId>, RolledBack> {
+    pub async fn ask_all(&self, timeout: Duration) -> Result<BTreeSet<NodeId>, RolledBack> {
         let mut connected = BTreeSet::new();
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         let mut next_question = Instant::now();
         while !self.check().is_complete() {
             tokio::select! {
@@ -113,7 +113,7 @@ impl RollbackGuard {
         }
         match node::decode(frame) {
             Ok(NodeMessage::Recall(question)) if question.group == self.group => self.serve(from, question.ticket),
-            Ok(NodeMessage::RecallReply(reply)) => return self.answered(from, reply),
+            Ok(NodeMessage::RecallReply(reply)) => return self.on_response(from, reply),
             Ok(_) => {}
             Err(error) => debug!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_frame"),
         }
@@ -128,23 +128,23 @@ impl RollbackGuard {
     /// Whether consensus messages may pass between this node and `peer`: it has answered, and this node isn't fenced.
     /// Asks the peer if its answer is missing.
     pub(crate) fn may_talk(&self, peer: NodeId) -> bool {
-        let has_answered = self.check().has_answered(peer);
-        if !has_answered {
+        let has_responded = self.check().has_responded(peer);
+        if !has_responded {
             self.ask(peer);
         }
-        has_answered && !self.fence.is_up()
+        has_responded && !self.fence.is_up()
     }
 
     /// Takes an answer, and ignores answers to other questions.
     ///
     /// # Errors
     /// This node must no longer take part.
-    pub(crate) fn answered(&self, by: Peer, reply: HighWaterReply) -> Result<(), RolledBack> {
+    pub(crate) fn on_response(&self, by: Peer, reply: HighWaterReply) -> Result<(), RolledBack> {
         if reply.group != self.group || reply.ticket != self.ticket() {
             return Ok(());
         }
         let HighWaterReply { term, voted_for, index, .. } = reply;
-        self.check().answer(by.node, HighWaterMark { term, voted_for, index })
+        self.check().respond(by.node, HighWaterMark { term, voted_for, index })
     }
 
     /// Sends a node its high-water mark.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use blockraft_driver::{AppendGate, FollowerReadState, ReadError, StateMachine};
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::frames::node::{
-    self, RequesterState, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult,
-    NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
+    self, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
+    NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, RequesterState,
 };
 use blockraft_types::{ChangeRefusal, GroupId, NodeId, Position, RemoteTicket, Term};
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::forwarded_bodies::ReceivedBodyGuard;
 use crate::removal_fence::RemovalFence;
-use crate::requests::{FENCED, READ_INDEX_TIMEOUT, PeerRequests, begin_change, send_frame};
+use crate::requests::{FENCED, PeerRequests, READ_INDEX_TIMEOUT, begin_change, send_frame};
 
 /// What a peer's message leaves to the caller of [`PeerRequests::take`].
 pub enum IncomingWork {
@@ -62,7 +62,7 @@ pub struct Forwarded {
 
 impl Forwarded {
     /// Sends the answer, which may be lost. A node that was fenced meanwhile doesn't confirm a commit.
-    pub fn answer(self, result: ForwardResult) {
+    pub fn respond(self, result: ForwardResult) {
         // The sender holds the batch only until the answer arrives.
         drop(self.received);
         let is_withheld = matches!(result, ForwardResult::Committed { .. }) && self.fence.is_up();
@@ -141,8 +141,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     }
 
     /// Takes a place for a request, or sends the `refusal`.
-    fn admit(&self, places: &Arc<Semaphore>, from: NodeId, refusal: &NodeMessage) -> Option<OwnedSemaphorePermit> {
-        let permit = Arc::clone(places).try_acquire_owned().ok();
+    fn admit(&self, permits: &Arc<Semaphore>, from: NodeId, refusal: &NodeMessage) -> Option<OwnedSemaphorePermit> {
+        let permit = Arc::clone(permits).try_acquire_owned().ok();
         if permit.is_none() {
             self.send(from, refusal);
         }

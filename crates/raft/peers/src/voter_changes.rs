@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_driver::change::ChangeError;
-use blockraft_driver::{AppendGate, ActiveMembership, MembershipStatus, StateMachine};
+use blockraft_driver::{ActiveMembership, AppendGate, MembershipStatus, StateMachine};
 use blockraft_types::{ChangeRefusal, LogIndex, Membership, NodeId};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
@@ -91,9 +91,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         // The configuration from which the leader may have begun the change.
         let mut begun_from = None;
         loop {
-            let ActiveMembership { membership, index, standing } = memberships.borrow_and_update().clone();
+            let ActiveMembership { membership, index, membership_status } = memberships.borrow_and_update().clone();
             let mut reason = MembersObstacle::UnderWay;
-            if standing == MembershipStatus::Committed && !membership.is_joint() {
+            if membership_status == MembershipStatus::Committed && !membership.is_joint() {
                 let voters = goal.voters(&membership)?;
                 if membership.voters.keys().eq(&voters) {
                     return Ok(());
@@ -163,9 +163,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             {
                 // The boot nonce is random, so a response to an earlier process matches no request.
                 let token = shared.own.boot.0.wrapping_add(self.ticket().counter);
-                let mut place = shared.voter_changes.wait((token, leader));
+                let mut pending_request = shared.voter_changes.wait((token, leader));
                 link.send(leader, token, voters, based_on);
-                self.response_within(leader, RESPONSE_TIMEOUT, place.answer()).await.flatten()
+                self.response_within(leader, RESPONSE_TIMEOUT, pending_request.response()).await.flatten()
             }
             Some(_) | None => return AttemptOutcome::NoLeader,
         };

@@ -130,8 +130,8 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     /// Lists one entry's blocks, and repeats that for those whose adoption was void.
     async fn list(&self, cids: Vec<Cid>, start: u64) -> Result<usize, BlockError> {
         let (_, new) = self.unsettled(cids, start).await?;
-        let check = |(cid, standing)| async move {
-            if standing == ListStatus::HeldAsRaw { Ok(cid) } else { self.check_block(cid).await }
+        let check = |(cid, list_status)| async move {
+            if list_status == ListStatus::HeldAsRaw { Ok(cid) } else { self.check_block(cid).await }
         };
         let checks = stream::iter(new).map(check);
         let results: Vec<io::Result<Cid>> = checks.buffered(READS_MAX).collect().await;
@@ -142,7 +142,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
             let (mark, new) = self.unsettled(cids, start).await?;
             let present = self.present(new).await?;
             if present.iter().any(|(_, scope)| *scope == AdoptionScope::Multihash) {
-                check_multihash_support(self.replica()?.copies.read().list().rules())?;
+                check_multihash_support(self.replica()?.tracker.read().list().rules())?;
             }
             let commands = present.iter().map(|(cid, scope)| match scope {
                 AdoptionScope::Cid => CidCommand::adopt(*cid, Some(mark)),
@@ -166,9 +166,9 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, ListStatus)>), BlockError> {
         let select = move |app: &A| {
             let blocks = app.cid_blocks();
-            let standings = cids.into_iter().map(|cid| Ok((cid, standing(blocks, &cid, start)?)));
+            let standings = cids.into_iter().map(|cid| Ok((cid, list_status(blocks, &cid, start)?)));
             let mut standings = standings.collect::<io::Result<Vec<_>>>()?;
-            standings.retain(|(_, standing)| *standing != ListStatus::Settled);
+            standings.retain(|(_, list_status)| *list_status != ListStatus::Settled);
             Ok::<_, io::Error>((mark(blocks), standings))
         };
         Ok(self.node.read_blocking(select).await??)
@@ -198,7 +198,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         let check = move |replica: &Replica<CidBackend<A::Store>>| {
             let found: Vec<_> = replica.wait(replica.store.has_each(blocks.iter().map(|(cid, _)| *cid)).collect());
             let each = blocks.into_iter().zip(found);
-            Ok(Vec::from_iter(each.map(|((cid, standing), found)| check_present(replica, cid, standing, found))))
+            Ok(Vec::from_iter(each.map(|((cid, list_status), found)| check_present(replica, cid, list_status, found))))
         };
         let results = self.spawn(check).await?;
         Ok(results.into_iter().filter_map(|result| result.map_err(|why| self.skipped.add(why)).ok()?).collect())
@@ -221,7 +221,7 @@ pub(crate) fn check_durable<S: CidStore>(blocks: &CidBlocks<S>) -> io::Result<()
 
 /// The number of the next delete; 0 until the group records its deletes.
 fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> u64 {
-    blocks.0.copies.read().list().rules().recent_deletes.as_ref().map_or(0, RecentDeletes::mark)
+    blocks.0.tracker.read().list().rules().recent_deletes.as_ref().map_or(0, RecentDeletes::mark)
 }
 
 /// Members of release 0.7.0 can't decode an adoption by multihash, and with any other, only the raw CID would find the block.
@@ -231,13 +231,13 @@ pub(crate) fn check_multihash_support(rules: &ListRules) -> io::Result<()> {
     rules.holds.map(drop).ok_or_else(|| io::Error::new(io::ErrorKind::Unsupported, text))
 }
 
-fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<ListStatus> {
+fn list_status<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<ListStatus> {
     if blocks.is_inline(cid) {
         return Ok(ListStatus::Settled);
     }
     let key = key(cid);
-    let copies = blocks.0.copies.read();
-    let list = copies.list();
+    let tracker = blocks.0.tracker.read();
+    let list = tracker.list();
     let rules = list.rules();
     let related = list.related(&key)?;
     // A store that is keyed by multihash lists all its files under raw CIDs. Any other CID is a name that the caller wants.
@@ -262,25 +262,25 @@ fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Re
 fn check_present<S: CidStore>(
     replica: &Replica<CidBackend<S>>,
     cid: Cid,
-    standing: ListStatus,
+    list_status: ListStatus,
     found: io::Result<bool>,
 ) -> io::Result<Option<(Cid, AdoptionScope)>> {
     if !found.map_err(|error| about(&cid, &error))? {
         // The file of a deleted block may have gone since it was listed.
-        let copies = replica.copies.read();
-        let deletes = copies.list().rules().recent_deletes.as_ref();
-        if standing == ListStatus::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
+        let tracker = replica.tracker.read();
+        let deletes = tracker.list().rules().recent_deletes.as_ref();
+        if list_status == ListStatus::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
             return Ok(None);
         }
         return Err(invalid(format!("this member's store lacks block {cid}: adopt it at the member that has it")));
     }
-    let may_lack_codec = cid.codec() == RAW && !replica.copies.read().list().rules().ignores_codecs;
-    if standing == ListStatus::New && !may_lack_codec {
+    let may_lack_codec = cid.codec() == RAW && !replica.tracker.read().list().rules().ignores_codecs;
+    if list_status == ListStatus::New && !may_lack_codec {
         return Ok(Some((cid, AdoptionScope::Cid)));
     }
     let probe = replica.store.has_each([Cid::new_v1(UNUSED_CODEC, *cid.hash())].into_iter());
     let is_shared = replica.wait(core::pin::pin!(probe).next()).transpose().map_err(|error| about(&cid, &error))?;
-    let scope = match (standing, is_shared == Some(true)) {
+    let scope = match (list_status, is_shared == Some(true)) {
         (ListStatus::New | ListStatus::HeldAsRaw, true) => Some(AdoptionScope::Multihash),
         (ListStatus::New | ListStatus::Aliased, false) => Some(AdoptionScope::Cid),
         (ListStatus::Aliased, true) | (ListStatus::HeldAsRaw, false) | (ListStatus::Settled, _) => None,
@@ -290,18 +290,18 @@ fn check_present<S: CidStore>(
 
 /// The number of blocks that no member has, once this member has all others. An error if its store keeps it from getting there.
 fn completion<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Result<usize>> {
-    let health = blocks.0.copies.read().report().health;
+    let health = blocks.0.tracker.read().report().health;
     if health.is_complete() {
         return Some(Ok(health.lost as usize));
     }
     // A repair may still overcome any other read error.
-    let is_stuck = blocks.0.copies.read().is_unrepairable();
+    let is_stuck = blocks.0.tracker.read().is_unrepairable();
     read_error(blocks).filter(|_| is_stuck).map(Err)
 }
 
 /// The failed read that keeps this member incomplete, if there is one.
 fn read_error<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Error> {
-    let error = blocks.0.copies.read().store_error().filter(|error| !is_refusal(error))?;
+    let error = blocks.0.tracker.read().store_error().filter(|error| !is_refusal(error))?;
     let text = format!("this member can't read a replicated block, so fix its store and repeat the call: {error}");
     Some(io::Error::new(error.kind(), text))
 }

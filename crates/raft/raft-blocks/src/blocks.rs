@@ -118,9 +118,11 @@ impl Blocks {
     pub fn untracked(&self, after: Option<Multihash>) -> io::Result<Page> {
         let list = async { self.0.store.list(after, LIST_LIMIT_MAX).await };
         let mut page = self.0.wait(list).map_err(|error| store_failed(&error))?;
-        let copies = self.0.copies.read();
+        let copies = self.0.tracker.read();
         let is_tracked = |key: &Key| {
-            [KeySet::Listed, KeySet::Deleted].into_iter().any(|set| copies.list().rows.contains(set, key).unwrap_or(true))
+            [KeySet::Listed, KeySet::Deleted]
+                .into_iter()
+                .any(|set| copies.list().rows.contains(set, key).unwrap_or(true))
         };
         page.entries.retain(|listed| !is_tracked(&key(&listed.multihash)));
         copies.list().rows.check().map(|()| page)
@@ -277,7 +279,7 @@ impl Backend for Arc<dyn BlockStore> {
         let outcomes = (**self).put_many(blocks).await.map_err(|error| store_failed(&error))?;
         let mut damaged = Vec::new();
         let mut unreadable = UnreadableBlocks::new();
-        for (place, (block, outcome)) in blocks.iter().zip(outcomes).enumerate() {
+        for (index, (block, outcome)) in blocks.iter().zip(outcomes).enumerate() {
             if outcome == PutOutcome::Created {
                 continue;
             }
@@ -285,7 +287,7 @@ impl Backend for Arc<dyn BlockStore> {
                 Ok(Some(_)) => {}
                 Ok(None) => damaged.push(block.clone()),
                 Err(error) => {
-                    unreadable.insert(place, error);
+                    unreadable.insert(index, error);
                 }
             }
         }

@@ -86,12 +86,12 @@ impl<S: CidStore> CidBlocks<S> {
     /// Whether the group [ignores codecs](crate::BlockNode::ignore_codecs).
     #[must_use]
     pub fn ignores_codecs(&self) -> bool {
-        self.0.copies.read().list().rules().ignores_codecs
+        self.0.tracker.read().list().rules().ignores_codecs
     }
 
     /// Whether the block is read from the CID itself.
     pub(crate) fn is_inline(&self, cid: &Cid) -> bool {
-        cid.hash().code() == IDENTITY && self.0.copies.read().list().rules().looks_up_multihashes()
+        cid.hash().code() == IDENTITY && self.0.tracker.read().list().rules().looks_up_multihashes()
     }
 
     /// The number of replicated blocks.
@@ -237,12 +237,12 @@ impl<S: CidStore> CidBackend<S> {
         let checks = stream::iter(blocks).map(|(cid, _)| is_damaged(*cid));
         let results: Vec<io::Result<bool>> = checks.buffered(CALLS_MAX).collect().await;
         let mut inspection = CopyInspection::default();
-        for (place, result) in results.into_iter().enumerate() {
+        for (index, result) in results.into_iter().enumerate() {
             match result {
                 Ok(false) => {}
-                Ok(true) => inspection.damaged.push(place),
+                Ok(true) => inspection.damaged.push(index),
                 Err(error) => {
-                    inspection.unreadable.insert(place, error);
+                    inspection.unreadable.insert(index, error);
                 }
             }
         }
@@ -251,7 +251,7 @@ impl<S: CidStore> CidBackend<S> {
 
     /// Deletes the copies at the `doubtful` places of `blocks`, and then puts all blocks.
     async fn replace(&self, blocks: &[(Cid, Bytes)], doubtful: impl Iterator<Item = usize>) -> io::Result<()> {
-        let doubtful = Vec::from_iter(doubtful.filter_map(|place| Some(blocks.get(place)?.0)));
+        let doubtful = Vec::from_iter(doubtful.filter_map(|index| Some(blocks.get(index)?.0)));
         if !doubtful.is_empty() {
             self.delete_many(&doubtful).await?;
         }
@@ -360,7 +360,7 @@ impl<S: CidStore> Backend for CidBackend<S> {
         }
         // The put may have replaced the unreadable copies, or the errors may be over. The next attempt deletes wrong bytes.
         let CopyInspection { damaged, mut unreadable } = self.inspect(blocks).await;
-        unreadable.extend(damaged.into_iter().map(|place| (place, io::Error::other("the store kept a damaged copy"))));
+        unreadable.extend(damaged.into_iter().map(|index| (index, io::Error::other("the store kept a damaged copy"))));
         Ok(unreadable)
     }
 

@@ -16,7 +16,7 @@ pub(crate) struct DatabaseHandle<B: Backend>(pub(crate) Arc<Replica<B>>);
 impl<B: Backend> DatabaseHandle<B> {
     pub(crate) fn database(&mut self) -> Option<&mut dyn Database> {
         self.is_database.store(true, Ordering::Relaxed);
-        let has_table = self.copies.read().list().rows.has_table();
+        let has_table = self.tracker.read().list().rows.has_table();
         if has_table { Some(self) } else { None }
     }
 }
@@ -37,28 +37,28 @@ impl<B: Backend> Drop for DatabaseHandle<B> {
 
 impl<B: Backend> Database for DatabaseHandle<B> {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
-        let copies = self.copies.read();
-        let position = copies.list().rows.position();
-        let has_entries = !copies.list().rows.pairs(RowRange::Entries, &[], 1)?.pairs.is_empty();
-        if position.is_none() && (0 < copies.list().count() || has_entries) {
+        let tracker = self.tracker.read();
+        let position = tracker.list().rows.position();
+        let has_entries = !tracker.list().rows.pairs(RowRange::Entries, &[], 1)?.pairs.is_empty();
+        if position.is_none() && (0 < tracker.list().count() || has_entries) {
             return Err(io::Error::other("the block list is left from another member: delete it, and keep the store"));
         }
         Ok(position.map(<[u8]>::to_vec))
     }
 
     fn commit(&mut self, position: &[u8]) -> io::Result<()> {
-        self.copies.read().list().rows.check().map_err(needs_restart)?;
-        self.copies.write().rows_mut().commit(position);
+        self.tracker.read().list().rows.check().map_err(needs_restart)?;
+        self.tracker.write().rows_mut().commit(position);
         self.flush_if_due(false).map_err(needs_restart)
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.copies.write().seal()?;
+        self.tracker.write().seal()?;
         self.offload(Replica::flush)
     }
 
     fn background_sync(&mut self) -> Option<BackgroundSync> {
-        let sealed = self.copies.write().seal();
+        let sealed = self.tracker.write().seal();
         let replica = Arc::clone(&self.0);
         Some(Box::new(move || {
             sealed.and_then(|()| replica.offload(Replica::flush)).map(|()| true).map_err(needs_restart)
@@ -76,14 +76,14 @@ impl<B: Backend> Database for DatabaseHandle<B> {
 
 impl<B: Backend> RequestTable for DatabaseHandle<B> {
     fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        let records = self.copies.read().list().rows.all_pairs(RowRange::Requests)?;
+        let records = self.tracker.read().list().rows.all_pairs(RowRange::Requests)?;
         let numbered = |(number, record): (Vec<u8>, _)| Some((u64::from_be_bytes(number.try_into().ok()?), record));
         Ok(records.into_iter().filter_map(numbered).collect())
     }
 
     fn store(&mut self, key: u64, record: Option<&[u8]>) -> io::Result<()> {
-        let mut copies = self.copies.write();
-        let rows = copies.rows_mut();
+        let mut tracker = self.tracker.write();
+        let rows = tracker.rows_mut();
         rows.begin_change();
         let Some(record) = record else { return rows.remove(RowRange::Requests, &key.to_be_bytes()) };
         rows.insert(RowRange::Requests, &key.to_be_bytes(), record.to_vec());

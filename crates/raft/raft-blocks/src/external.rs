@@ -24,8 +24,8 @@ pub(crate) struct ExternalBlocks<B: Backend> {
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn external(self: &Arc<Self>) -> Arc<ExternalBlocks<B>> {
-        let list_failure = Arc::clone(&self.copies.read().list().rows.failure);
-        let gauge = Arc::clone(&self.copies.read().list().rows.gauge);
+        let list_failure = Arc::clone(&self.tracker.read().list().rows.failure);
+        let gauge = Arc::clone(&self.tracker.read().list().rows.gauge);
         Arc::new(ExternalBlocks { replica: Arc::downgrade(self), list_failure, gauge })
     }
 
@@ -52,7 +52,7 @@ impl<B: Backend> ExternalStore for ExternalBlocks<B> {
 
     fn run(&self, peers: Arc<Peers>) -> StoreFuture<io::Error> {
         let task = self.replica().and_then(|replica| {
-            if replica.copies.read().list().rows.has_table() && !replica.is_database.load(Ordering::Relaxed) {
+            if replica.tracker.read().list().rows.has_table() && !replica.is_database.load(Ordering::Relaxed) {
                 return Err(io::Error::other(
                     "an `App` can't keep state of its own beside `CidBlocks::on_disk`: use `CidBlocks::with_state`, or \
                      forward `database` if the wrapper has no state",
@@ -78,7 +78,7 @@ impl<B: Backend> ExternalStore for ExternalBlocks<B> {
     }
 
     fn report(&self) -> StoreReport {
-        let mut report = self.replica().map(|replica| replica.copies.read().report()).unwrap_or_default();
+        let mut report = self.replica().map(|replica| replica.tracker.read().report()).unwrap_or_default();
         if self.gauge.is_full() {
             report.health.is_full = true;
             report.error.get_or_insert_with(|| "the volume of the block list is nearly full".to_owned());
@@ -92,7 +92,7 @@ impl<B: Backend> ExternalStore for ExternalBlocks<B> {
 
     fn recheck_lost(&self) {
         if let Ok(replica) = self.replica() {
-            replica.copies.write().begin_inquiry();
+            replica.tracker.write().begin_inquiry();
             replica.wake.notify_one();
         }
     }

@@ -13,9 +13,9 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::backend::{Backend, is_refusal};
-use crate::tracker::{AbsenceVerdict, REPAIR_KEYS_MAX};
 use crate::key::{Key, Raw};
 use crate::replica::Replica;
+use crate::tracker::{AbsenceVerdict, REPAIR_KEYS_MAX};
 
 /// The result of a read of this member's own copy.
 pub(crate) enum LocalRead<Block> {
@@ -89,11 +89,11 @@ impl<B: Backend> Replica<B> {
 
     /// Reads and verifies this member's copy.
     pub(crate) fn find(&self, key: &Key) -> LocalRead<B::Block> {
-        let mark = self.copies.read().read_mark();
+        let mark = self.tracker.read().read_mark();
         match self.wait_for_read(self.lookup(key)) {
             Some(Ok(Some(block))) => LocalRead::Block(block),
             Some(Ok(None)) => {
-                let absence = self.copies.read().absence(key, mark);
+                let absence = self.tracker.read().absence(key, mark);
                 let is_doubtful = absence == AbsenceVerdict::Confirmed && !self.still_has_label();
                 LocalRead::Nothing(if is_doubtful { AbsenceVerdict::Unknown } else { absence })
             }
@@ -110,10 +110,10 @@ impl<B: Backend> Replica<B> {
         let (denied, rest) = postcard::take_from_bytes::<Vec<usize>>(rest).unwrap_or_default();
         let unconfirmed = postcard::from_bytes::<Vec<usize>>(rest).unwrap_or_default();
         let mut absences = Vec::new();
-        for (place, key) in keys.iter().enumerate() {
-            if unconfirmed.contains(&place) {
+        for (index, key) in keys.iter().enumerate() {
+            if unconfirmed.contains(&index) {
                 absences.push((key.clone(), AbsenceVerdict::Unconfirmed));
-            } else if denied.contains(&place) {
+            } else if denied.contains(&index) {
                 absences.push((key.clone(), AbsenceVerdict::Confirmed));
             }
         }
@@ -135,10 +135,10 @@ impl<B: Backend> Replica<B> {
         }
         let _writing = self.writes.lock();
         // A put would bring back a block that was deleted in the meantime.
-        blocks.retain(|(key, _)| self.copies.read().is_missing(key).unwrap_or(false));
-        if !self.copies.read().may_store_fetched() {
+        blocks.retain(|(key, _)| self.tracker.read().is_missing(key).unwrap_or(false));
+        if !self.tracker.read().may_store_fetched() {
             for (key, block) in blocks {
-                let waiters = self.copies.write().fetched_early(&key);
+                let waiters = self.tracker.write().fetched_early(&key);
                 waiters.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
                 outcome.unstored.push(key);
             }
@@ -152,23 +152,23 @@ impl<B: Backend> Replica<B> {
             Err(error) if !is_refusal(&error) => return Err(error),
             stored => stored,
         };
-        let mut copies = self.copies.write();
+        let mut tracker = self.tracker.write();
         if let Err(error) = &stored {
             outcome.is_store_full = true;
-            if !copies.report().health.is_full {
+            if !tracker.report().health.is_full {
                 warn!(%error, "block_store_full");
             }
         }
-        for (place, (key, block)) in keys.into_iter().zip(blocks).enumerate() {
-            let Some(error) = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&place)) else {
-                copies.fetched(&key, &block)?;
+        for (index, (key, block)) in keys.into_iter().zip(blocks).enumerate() {
+            let Some(error) = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&index)) else {
+                tracker.fetched(&key, &block)?;
                 outcome.stored += 1;
                 continue;
             };
-            copies.fetched_in_vain(&key, error)?.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
+            tracker.fetched_in_vain(&key, error)?.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
             outcome.unstored.extend(stored.is_ok().then_some(key));
         }
-        copies.limit_rows(false).map(|()| outcome)
+        tracker.limit_rows(false).map(|()| outcome)
     }
 }
 

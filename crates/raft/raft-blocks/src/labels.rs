@@ -7,10 +7,10 @@ use blockraft_raft::{Attachment, NewMember};
 use tracing::{info, warn};
 
 use crate::backend::{Backend, is_refusal, parse_all};
-use crate::tracker::{OwnershipRecord, group_of, is_taken_over};
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::rows::KeySet;
+use crate::tracker::{OwnershipRecord, group_of, is_taken_over};
 
 impl<B: Backend> Replica<B> {
     /// Why a member on an empty storage must not have this store. It writes nothing.
@@ -45,21 +45,21 @@ impl<B: Backend> Replica<B> {
         }
         let is_new = saved.is_none();
         let record = saved.unwrap_or_else(|| OwnershipRecord {
-            is_joining: self.is_durable && !member.saves_blocks && !member.is_founder,
+            is_joining: self.is_durable && !member.saves_blocks && !member.is_initial_member,
             may_delete_untracked: self.wait(self.store.has_any()) == Some(false),
             ..OwnershipRecord::default()
         });
         let has_own_label = record.label == label && !record.has_run_unrecognised && foreign.is_none();
         let has_outdated_mark = label.as_deref().is_some_and(|label| is_taken_over(label) != member.takes_over_store);
-        self.copies.write().attach(&member, record, label.as_deref());
+        self.tracker.write().attach(&member, record, label.as_deref());
         self.member.set(member).map_err(|_| io::Error::other("the block store has a member already"))?;
         if is_new || has_own_label && has_outdated_mark {
             return self.claim();
         }
-        if self.copies.read().is_unrecognised() {
+        if self.tracker.read().is_unrecognised() {
             warn!("block_store_not_recognised");
             self.change_record(OwnershipRecord::note_unrecognised_store)?;
-        } else if self.copies.read().record().label != label {
+        } else if self.tracker.read().record().label != label {
             // The saved states contain the blocks, so the member needs nothing from this store. Somebody else may.
             self.change_record(|record| record.may_delete_untracked = false)?;
         }
@@ -77,19 +77,19 @@ impl<B: Backend> Replica<B> {
 
     /// For calls that depend on the verdict, and may come before the task has reached one.
     pub(crate) fn identify_if_undecided(&self) -> io::Result<()> {
-        let is_undecided = self.copies.read().is_undecided();
+        let is_undecided = self.tracker.read().is_undecided();
         if is_undecided { self.identify() } else { Ok(()) }
     }
 
     /// Recognises a store without a label if it has any of the first blocks that it should have. If it should have none, the
     /// missing blocks count instead: they may have been fetched or adopted since the state was saved.
     pub(crate) fn identify(&self) -> io::Result<()> {
-        let is_expected = |key: &Key| self.copies.read().expects_file(key).unwrap_or(true);
+        let is_expected = |key: &Key| self.tracker.read().expects_file(key).unwrap_or(true);
         // An empty store may find inline blocks, since it can read them from their CIDs.
         let keys = |set| self.keys(set, None).filter(|key| !key.as_ref().is_ok_and(Key::is_inline));
         let expected = keys(KeySet::Listed).filter(|key| key.as_ref().map_or(true, is_expected));
         let mut sample = expected.take(SAMPLE_BLOCKS).collect::<io::Result<Vec<Key>>>()?;
-        if sample.is_empty() && !self.copies.read().record().is_joining {
+        if sample.is_empty() && !self.tracker.read().record().is_joining {
             sample = keys(KeySet::Missing).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
         }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
@@ -107,7 +107,7 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn still_has_label(&self) -> bool {
         // A claim is under way otherwise.
         let Some(recording) = self.recording.try_read() else { return false };
-        let Some(expected) = self.copies.read().expected_label() else { return true };
+        let Some(expected) = self.tracker.read().expected_label() else { return true };
         let Some(Ok(label)) = self.wait_for_read(self.store.owner()) else { return false };
         drop(recording);
         if label == Some(expected) {
@@ -120,7 +120,7 @@ impl<B: Backend> Replica<B> {
     fn disown(&self) -> io::Result<()> {
         warn!("block_store_not_recognised");
         self.change_record(OwnershipRecord::note_unrecognised_store)?;
-        self.copies.write().found_replaced();
+        self.tracker.write().found_replaced();
         self.wake.notify_one();
         Ok(())
     }
@@ -130,7 +130,7 @@ impl<B: Backend> Replica<B> {
         let _writing = self.writes.lock();
         let _recording = self.recording.write();
         let Some(member) = self.member.get() else { return Ok(()) };
-        let mut record = self.copies.read().record().clone();
+        let mut record = self.tracker.read().record().clone();
         if self.is_durable {
             // Like any write, it may receive the error of a failed sync.
             match self.write(self.store.set_owner(&record.next_label(member)), true) {
@@ -142,17 +142,17 @@ impl<B: Backend> Replica<B> {
         record.claims += u64::from(record.label.is_some());
         record.has_run_unrecognised = false;
         self.save_record(record)?;
-        if self.copies.read().is_unrecognised() {
+        if self.tracker.read().is_unrecognised() {
             info!("block_store_accepted");
         }
-        self.copies.write().claimed();
+        self.tracker.write().claimed();
         self.wake.notify_one();
         Ok(())
     }
 
     pub(crate) fn change_record(&self, change: impl FnOnce(&mut OwnershipRecord)) -> io::Result<()> {
         let _recording = self.recording.write();
-        let mut record = self.copies.read().record().clone();
+        let mut record = self.tracker.read().record().clone();
         change(&mut record);
         self.save_record(record)
     }
@@ -160,11 +160,11 @@ impl<B: Backend> Replica<B> {
     fn save_record(&self, record: OwnershipRecord) -> io::Result<()> {
         if let Some(member) = self.member.get() {
             let is_first = member.saved_record.as_ref().is_some_and(Vec::is_empty);
-            if is_first || *self.copies.read().record() != record {
+            if is_first || *self.tracker.read().record() != record {
                 member.record.save(&record.encode()?)?;
             }
         }
-        self.copies.write().recorded(record);
+        self.tracker.write().recorded(record);
         Ok(())
     }
 }

@@ -14,7 +14,7 @@ use crate::holds::HoldRules;
 use crate::key::Key;
 use crate::recent_deletes::RecentDeletes;
 use crate::rows::map::RowRange;
-use crate::rows::{BEYOND, KeyPage, Rows, KeySet};
+use crate::rows::{BEYOND, KeyPage, KeySet, Rows};
 
 pub(crate) struct BlockList {
     /// Also has the sets that describe this member's copies, since they must be saved together with the list.

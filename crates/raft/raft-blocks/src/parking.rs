@@ -22,21 +22,21 @@ impl ParkedValues {
     /// Keeps `value` until the ticket is redeemed or dropped, or until [`close`](Self::close).
     pub(crate) fn park<T: Send + 'static>(self: &Arc<Self>, value: T) -> ParkingTicket<T> {
         let value = Box::new(value);
-        let mut places = self.0.lock();
-        places.last_number += 1;
-        let number = places.last_number;
-        let refused = if places.is_closed { Some(value as _) } else { places.values.insert(number, value) };
-        drop(places);
+        let mut slots = self.0.lock();
+        slots.last_number += 1;
+        let number = slots.last_number;
+        let refused = if slots.is_closed { Some(value as _) } else { slots.values.insert(number, value) };
+        drop(slots);
         drop(refused);
         ParkingTicket { parking: Arc::clone(self), number, value: PhantomData }
     }
 
     /// Drops all present and future values.
     pub(crate) fn close(&self) {
-        let mut places = self.0.lock();
-        places.is_closed = true;
-        let values = core::mem::take(&mut places.values);
-        drop(places);
+        let mut slots = self.0.lock();
+        slots.is_closed = true;
+        let values = core::mem::take(&mut slots.values);
+        drop(slots);
         drop(values);
     }
 

@@ -11,19 +11,19 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::backend::{Backend, block_of, damaged, parse_all};
-use crate::tracker::{BlockTracker, REPAIR_KEYS_MAX, RepairWaiter};
 use crate::key::Key;
 use crate::replica::Replica;
+use crate::tracker::{BlockTracker, REPAIR_KEYS_MAX, RepairWaiter};
 
 impl<B: Backend> Replica<B> {
     /// Reads and verifies this member's copy. A listed block without an intact copy is queued for repair.
     pub(crate) async fn lookup(&self, key: &Key) -> io::Result<Option<B::Block>> {
-        if let Some(block) = self.copies.read().held_block(key) {
+        if let Some(block) = self.tracker.read().pending_block(key) {
             return Ok(Some(block));
         }
         let found = self.store.get(B::parse(key)?).await;
         if !matches!(found, Ok(Some(_))) {
-            self.copies.write().not_read(key, found.as_ref().err())?;
+            self.tracker.write().not_read(key, found.as_ref().err())?;
             self.wake.notify_one();
         }
         found
@@ -42,7 +42,7 @@ impl<B: Backend> Replica<B> {
     /// A copy that can't be read in time doesn't count.
     pub(crate) fn note_hanging_read(&self, key: &Key) -> io::Error {
         let error = io::Error::new(io::ErrorKind::TimedOut, "the block store doesn't respond");
-        let _the_list_reports_its_own_failure = self.copies.write().not_read(key, Some(&error));
+        let _the_list_reports_its_own_failure = self.tracker.write().not_read(key, Some(&error));
         self.wake.notify_one();
         error
     }
@@ -50,22 +50,22 @@ impl<B: Backend> Replica<B> {
     /// Queues the blocks for repair that the store lacks. Reads none.
     pub(crate) fn find_missing(&self, keys: &[Key]) -> io::Result<()> {
         // These leave the held blocks only after the store has them.
-        let keys = Vec::from_iter(keys.iter().filter(|key| self.copies.read().held_block(key).is_none()).cloned());
+        let keys = Vec::from_iter(keys.iter().filter(|key| self.tracker.read().pending_block(key).is_none()).cloned());
         let ids = parse_all::<B>(&keys)?;
         // If the store can't tell, the repair reads each block.
         let stored = self.wait_for_read(self.store.has_many(&ids)).and_then(Result::ok);
         let stored = stored.unwrap_or_else(|| vec![false; keys.len()]);
         let mut absent = keys.iter().zip(stored).filter(|(_, is_stored)| !is_stored);
         // One lock for all, so that the task takes them as one batch.
-        let mut copies = self.copies.write();
+        let mut tracker = self.tracker.write();
         self.wake.notify_one();
-        absent.try_for_each(|(key, _)| copies.not_read(key, None))
+        absent.try_for_each(|(key, _)| tracker.not_read(key, None))
     }
 
     /// Reads a block if it is listed now. If necessary, it waits for a peer's copy. A read of the store that hangs holds it up
     /// for the request timeout at most.
     pub(crate) fn fetch(self: &Arc<Self>, key: &Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
-        let listed = self.copies.read().list().find(key);
+        let listed = self.tracker.read().list().find(key);
         let read = listed.map(|listed| listed.map(|key| self.read_until_closed(|replica| replica.fetch_listed(key))));
         async move {
             let Some(read) = read? else { return Ok(None) };
@@ -127,13 +127,13 @@ impl<B: Backend> Replica<B> {
     async fn recover(&self, key: &Key, mut result: io::Result<B::Block>) -> io::Result<Option<B::Block>> {
         for _ in 0..REPAIRS_MAX {
             let Err(error) = result else { break };
-            if !self.copies.read().list().has(key)? {
+            if !self.tracker.read().list().has(key)? {
                 return Ok(None);
             }
             if let Ok(bytes) = self.enqueue(key, BlockTracker::await_repair).await {
                 return block_of::<B>(key, bytes).map(Some);
             }
-            if self.copies.read().is_missing(key)? {
+            if self.tracker.read().is_missing(key)? {
                 return Err(self.explain(key, error));
             }
             result = self.read(key).await;
@@ -143,14 +143,14 @@ impl<B: Backend> Replica<B> {
 
     fn enqueue(&self, key: &Key, wait: fn(&mut BlockTracker<B>, &Key, RepairWaiter)) -> oneshot::Receiver<Bytes> {
         let (sender, ended) = oneshot::channel();
-        wait(&mut self.copies.write(), key, Box::new(|block| drop(sender.send(block))));
+        wait(&mut self.tracker.write(), key, Box::new(|block| drop(sender.send(block))));
         self.wake.notify_one();
         ended
     }
 
     fn late(&self, key: &Key) -> io::Error {
         let id = B::parse(key).map(|id| id.to_string()).unwrap_or_default();
-        let cause = self.copies.read().store_error().map(|error| format!(" ({error})")).unwrap_or_default();
+        let cause = self.tracker.read().store_error().map(|error| format!(" ({error})")).unwrap_or_default();
         let text =
             format!("neither this member's store nor a peer has supplied block {id} in time{cause}: repeat the read");
         io::Error::new(io::ErrorKind::TimedOut, text)
@@ -158,12 +158,12 @@ impl<B: Backend> Replica<B> {
 
     /// Replaces the advice to give a block up, if a volume may only be unmounted.
     fn explain(&self, key: &Key, error: io::Error) -> io::Error {
-        let copies = self.copies.read();
-        if !copies.is_unrecognised() && !copies.is_unconfirmed_loss(key).unwrap_or(false) {
+        let tracker = self.tracker.read();
+        if !tracker.is_unrecognised() && !tracker.is_unconfirmed_loss(key).unwrap_or(false) {
             return error;
         }
         let id = B::parse(key).map(|id| id.to_string()).unwrap_or_default();
-        let owner = if copies.is_unrecognised() { "this member" } else { "another member" };
+        let owner = if tracker.is_unrecognised() { "this member" } else { "another member" };
         let text = format!(
             "no connected member has block {id}, and the block store of {owner} isn't the one that it had before: is its \
              volume mounted? If that store is gone for good, call `accept_store` on that member"
@@ -175,12 +175,12 @@ impl<B: Backend> Replica<B> {
     /// `later` ones are repaired meanwhile.
     pub(crate) fn read_for_snapshot(&self, key: &Key, later: &[Key]) -> io::Result<B::Block> {
         let read = self.read_blocking(key).or_else(|error| {
-            if self.thread_timeout().is_none() || !self.copies.read().has_task() {
+            if self.thread_timeout().is_none() || !self.tracker.read().has_task() {
                 return Err(error);
             }
             self.find_missing(later.chunks(REPAIR_KEYS_MAX - 1).next().unwrap_or_default())?;
             let (sender, ended) = mpsc::channel();
-            self.copies.write().await_repair(key, Box::new(move |block| drop(sender.send(block))));
+            self.tracker.write().await_repair(key, Box::new(move |block| drop(sender.send(block))));
             self.wake.notify_one();
             let unstored = ended.recv_timeout(REPAIR_TIMEOUT);
             unstored.map_or_else(|_dropped_or_late| self.read_blocking(key), |bytes| block_of::<B>(key, bytes))

@@ -18,20 +18,20 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::backend::{Backend, PAGE_KEYS, damaged, parse_all};
-use crate::tracker::AbsenceVerdict;
 use crate::fetch_protocol::{LocalRead, request};
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::rows::KeySet;
+use crate::tracker::AbsenceVerdict;
 
 impl<B: Backend> Replica<B> {
     /// Looks for a page of blocks in the store without reading them.
     pub(crate) fn check_page(&self) -> io::Result<()> {
-        let page = self.copies.write().begin_check()?;
+        let page = self.tracker.write().begin_check()?;
         page.keys.chunks(PAGE_KEYS).try_for_each(|keys| self.find_missing(keys))?;
-        let mut copies = self.copies.write();
-        copies.checked(page.next);
-        copies.limit_rows(false)
+        let mut tracker = self.tracker.write();
+        tracker.checked(page.next);
+        tracker.limit_rows(false)
     }
 
     /// As [`verify_own`](Self::verify_own), but leaves out the read of a block that the store says it lacks.
@@ -45,9 +45,10 @@ impl<B: Backend> Replica<B> {
         };
         let mut stored = stored.unwrap_or_default().into_iter();
         let (present, absent): (Vec<Key>, Vec<Key>) = keys.into_iter().partition(|_| stored.next().unwrap_or(true));
-        let mut missing = MissingBlocks::from_iter(self.verify_own(present)?.into_iter().map(|(key, own)| (key, Some(own))));
+        let mut missing =
+            MissingBlocks::from_iter(self.verify_own(present)?.into_iter().map(|(key, own)| (key, Some(own))));
         for key in absent {
-            if self.copies.read().is_missing(&key)? {
+            if self.tracker.read().is_missing(&key)? {
                 missing.insert(key, None);
             }
         }
@@ -59,7 +60,7 @@ impl<B: Backend> Replica<B> {
         let mut missing = BTreeMap::new();
         let mut is_hanging = false;
         for key in keys {
-            if !self.copies.read().is_missing(&key)? {
+            if !self.tracker.read().is_missing(&key)? {
                 continue;
             }
             let found = if is_hanging { LocalRead::Hanging } else { self.verify_copy(&key)? };
@@ -70,16 +71,16 @@ impl<B: Backend> Replica<B> {
                 LocalRead::Hanging => drop(missing.insert(key, AbsenceVerdict::Unknown)),
             }
         }
-        self.copies.write().limit_rows(false).map(|()| missing)
+        self.tracker.write().limit_rows(false).map(|()| missing)
     }
 
     fn verify_copy(&self, key: &Key) -> io::Result<LocalRead<B::Block>> {
         // The second read excludes the deletes that have spoilt the first one.
         let mut writing = None;
         loop {
-            let mark = self.copies.read().read_mark();
+            let mark = self.tracker.read().read_mark();
             let found = self.find(key);
-            if !matches!(found, LocalRead::Block(_)) || self.copies.write().verified(key, mark)? {
+            if !matches!(found, LocalRead::Block(_)) || self.tracker.write().verified(key, mark)? {
                 return Ok(found);
             }
             if writing.is_some() {
@@ -108,15 +109,15 @@ impl<B: Backend> RepairBatch<B> {
 
     /// Each batch must be passed to [`run`](Self::run).
     pub(crate) fn due_batches(&self) -> io::Result<Vec<Vec<Key>>> {
-        if !self.replica.copies.read().has_queued_repairs() {
+        if !self.replica.tracker.read().has_queued_repairs() {
             return Ok(Vec::new());
         }
         let peers = self.peers.connected().len();
-        core::iter::from_fn(|| self.replica.copies.write().begin_repair(peers).transpose()).collect()
+        core::iter::from_fn(|| self.replica.tracker.write().begin_repair(peers).transpose()).collect()
     }
 
     pub(crate) async fn run(&self, keys: Vec<Key>) -> io::Result<()> {
-        let inquiry = self.replica.copies.read().inquiry();
+        let inquiry = self.replica.tracker.read().inquiry();
         let own = keys.clone();
         let missing = self.replica.spawn(|replica| replica.verify_present(own)).await?;
         let mut stored = 0;
@@ -124,20 +125,20 @@ impl<B: Backend> RepairBatch<B> {
             self.log_start(key);
             stored = self.fetch(missing, inquiry).await?;
         }
-        if 0 < stored || self.replica.copies.read().must_flush() {
+        if 0 < stored || self.replica.tracker.read().must_flush() {
             self.replica.spawn(Replica::flush).await?;
         }
         if keys.iter().any(|key| self.is_unserved(key)) {
             // The peers may have applied a delete of the block already.
             let _caught_up_or_late = timeout(CATCH_UP_TIMEOUT, self.peers.caught_up()).await;
         }
-        self.replica.copies.write().end_repair(&keys, inquiry)
+        self.replica.tracker.write().end_repair(&keys, inquiry)
     }
 
     /// Whether a read is about to fail for a block that may not be lost.
     fn is_unserved(&self, key: &Key) -> bool {
-        let copies = self.replica.copies.read();
-        copies.is_awaited(key) && copies.is_missing(key).unwrap_or(false) && !copies.is_lost(key).unwrap_or(false)
+        let tracker = self.replica.tracker.read();
+        tracker.is_awaited(key) && tracker.is_missing(key).unwrap_or(false) && !tracker.is_lost(key).unwrap_or(false)
     }
 
     /// Asks the peers for the blocks, and records what all members say about the rest. Returns the number of stored blocks.
@@ -149,7 +150,7 @@ impl<B: Backend> RepairBatch<B> {
         while let Some(peer) = self.least_busy(&mut unasked) {
             let mut keys = Vec::from_iter(missing.keys().filter(|key| !unstored.contains(*key)).cloned());
             loop {
-                keys.retain(|key| self.replica.copies.read().is_missing(key).unwrap_or(false));
+                keys.retain(|key| self.replica.tracker.read().is_missing(key).unwrap_or(false));
                 let Some(response) = self.ask(peer, &keys).await? else { break };
                 let asked = keys.clone();
                 let outcome = self.replica.spawn(move |replica| replica.store_response(&asked, &response)).await?;
@@ -159,7 +160,7 @@ impl<B: Backend> RepairBatch<B> {
                 unstored.extend(outcome.unstored);
                 keys.drain(..if outcome.covered == 0 { keys.len() } else { outcome.covered });
                 if outcome.is_store_full {
-                    keys.retain(|key| self.replica.copies.read().is_awaited(key));
+                    keys.retain(|key| self.replica.tracker.read().is_awaited(key));
                     unasked.retain(|_| !keys.is_empty());
                 }
             }
@@ -169,16 +170,17 @@ impl<B: Backend> RepairBatch<B> {
         let others = self.peers.others();
         for (key, own) in missing {
             let own = own.or_else(|| read_late.get(&key).copied()).unwrap_or(AbsenceVerdict::Unknown);
-            let said_by = |peer: &NodeId| absences.get(&(key.clone(), *peer)).copied().unwrap_or(AbsenceVerdict::Unknown);
+            let said_by =
+                |peer: &NodeId| absences.get(&(key.clone(), *peer)).copied().unwrap_or(AbsenceVerdict::Unknown);
             let absence = others.iter().map(said_by).fold(own, AbsenceVerdict::min);
-            self.replica.copies.write().conclude(&key, absence, inquiry)?;
+            self.replica.tracker.write().conclude(&key, absence, inquiry)?;
         }
         Ok(total)
     }
 
     /// Serves waiting reads from the peers, without any call of the store.
     pub(crate) async fn relay(&self) -> io::Result<()> {
-        let mut waiting = BTreeMap::from_iter(self.replica.copies.write().take_relays());
+        let mut waiting = BTreeMap::from_iter(self.replica.tracker.write().take_relays());
         let mut unasked = self.peers.connected();
         while let Some(peer) = self.least_busy(&mut unasked) {
             let mut keys = Vec::from_iter(waiting.keys().cloned());
@@ -217,12 +219,12 @@ impl<B: Backend> RepairBatch<B> {
 
     fn log_start(&self, key: &Key) {
         let mut fetched = self.fetched.lock();
-        let mut copies = self.replica.copies.write();
-        let has_found_damage = copies.take_found_damage();
+        let mut tracker = self.replica.tracker.write();
+        let has_found_damage = tracker.take_found_damage();
         if fetched.is_none() && has_found_damage {
-            warn!(error = %copies.store_error().unwrap_or_else(|| damaged::<B>(key)), "repairing_block_store");
+            warn!(error = %tracker.store_error().unwrap_or_else(|| damaged::<B>(key)), "repairing_block_store");
         } else if fetched.is_none() {
-            info!(blocks = copies.list().rows.count(KeySet::Missing), "fetching_blocks");
+            info!(blocks = tracker.list().rows.count(KeySet::Missing), "fetching_blocks");
         }
         fetched.get_or_insert(0);
     }

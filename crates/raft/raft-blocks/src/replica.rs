@@ -18,17 +18,17 @@ use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
 use crate::backend::{Backend, PAGE_KEYS, is_refusal};
-use crate::tracker::BlockTracker;
 use crate::key::Key;
-use crate::rows::{KeyPage, Rows, KeySet};
+use crate::rows::{KeyPage, KeySet, Rows};
 use crate::thread_pool::StoreThreads;
+use crate::tracker::BlockTracker;
 
 pub(crate) struct Replica<B: Backend> {
     pub(crate) store: B,
     /// Whether the store outlasts the process, so that snapshots can omit the blocks.
     pub(crate) is_durable: bool,
     /// Never locked during a call of the store.
-    pub(crate) copies: RwLock<BlockTracker<B>>,
+    pub(crate) tracker: RwLock<BlockTracker<B>>,
     /// Tells the task that a job may be due.
     pub(crate) wake: Notify,
     /// Locked before `tracker`, from the decision on a write to its result, so that no write overtakes another.
@@ -54,18 +54,18 @@ pub(crate) struct Replica<B: Backend> {
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn new(store: B, is_durable: bool) -> Arc<Self> {
-        Self::with_copies(store, is_durable, BlockTracker::new(is_durable))
+        Self::with_tracker(store, is_durable, BlockTracker::new(is_durable))
     }
 
     pub(crate) fn open(store: B, table: Arc<dyn Table>) -> io::Result<Arc<Self>> {
-        Ok(Self::with_copies(store, true, BlockTracker::load(Rows::open(table, B::SNAPSHOT_FORMAT)?)?))
+        Ok(Self::with_tracker(store, true, BlockTracker::load(Rows::open(table, B::SNAPSHOT_FORMAT)?)?))
     }
 
-    fn with_copies(store: B, is_durable: bool, copies: BlockTracker<B>) -> Arc<Self> {
+    fn with_tracker(store: B, is_durable: bool, tracker: BlockTracker<B>) -> Arc<Self> {
         Arc::new(Self {
             store,
             is_durable,
-            copies: RwLock::new(copies),
+            tracker: RwLock::new(tracker),
             wake: Notify::new(),
             writes: FairMutex::new(()),
             flushing: FairMutex::new(()),
@@ -82,11 +82,11 @@ impl<B: Backend> Replica<B> {
 
     /// If the list can't be read, the member discards the result of this call and of [`list`](Self::list), and stops.
     pub(crate) fn has(&self, key: &Key) -> bool {
-        self.copies.read().list().find(key).is_ok_and(|listed| listed.is_some())
+        self.tracker.read().list().find(key).is_ok_and(|listed| listed.is_some())
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.copies.read().list().count() as usize
+        self.tracker.read().list().count() as usize
     }
 
     pub(crate) fn list(&self, set: KeySet, after: Option<Key>) -> impl Iterator<Item = B::Id> {
@@ -94,11 +94,11 @@ impl<B: Backend> Replica<B> {
     }
 
     pub(crate) fn missing_blocks(&self) -> Option<usize> {
-        self.copies.read().missing_blocks().map(|count| count as usize)
+        self.tracker.read().missing_blocks().map(|count| count as usize)
     }
 
     pub(crate) fn keys(&self, set: KeySet, after: Option<Key>) -> impl Iterator<Item = io::Result<Key>> {
-        paged(after, move |after| self.copies.read().list().rows.page(set, after, PAGE_KEYS))
+        paged(after, move |after| self.tracker.read().list().rows.page(set, after, PAGE_KEYS))
     }
 
     /// Makes a write or a flush of the store. A lack of space is final too, unless the call `may_be_refused`.
@@ -115,7 +115,7 @@ impl<B: Backend> Replica<B> {
         if let Some(failure) = self.failure.get() {
             return Err(io::Error::other(failure.clone()));
         }
-        self.copies.read().list().rows.check()
+        self.tracker.read().list().rows.check()
     }
 }
 

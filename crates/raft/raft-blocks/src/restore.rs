@@ -8,7 +8,6 @@ use std::sync::Arc;
 use blockraft_raft::SnapshotReader;
 
 use crate::backend::{Backend, BlockEffect, PAGE_KEYS};
-use crate::tracker::BlockTracker;
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::rows::KeySet;
@@ -16,6 +15,7 @@ use crate::rows::map::RowRange;
 use crate::rows::records::{KeyValue, scan};
 use crate::snapshot::sections::SnapshotSections;
 use crate::snapshot::{SnapshotFormat, entries, holds};
+use crate::tracker::BlockTracker;
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn restore(self: &Arc<Self>, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
@@ -45,23 +45,23 @@ impl<B: Backend> Replica<B> {
             ));
         }
         let is_own = matches!(format, SnapshotFormat::Local | SnapshotFormat::LocalWithMissing);
-        if format == SnapshotFormat::Full && self.copies.read().is_undecided() {
+        if format == SnapshotFormat::Full && self.tracker.read().is_undecided() {
             self.offload(Self::identify)?;
         }
-        self.copies.write().begin_restore(sections.rules);
+        self.tracker.write().begin_restore(sections.rules);
         self.replace_list(read_keys::<B>(&mut snapshot, count), is_own)?;
         if is_own {
             self.restore_sets(&mut snapshot, format)?;
         }
-        self.copies.write().list_restored(is_own);
-        self.restore_puts(sections.held)?;
+        self.tracker.write().list_restored(is_own);
+        self.restore_puts(sections.pending_writes)?;
         if format == SnapshotFormat::Full {
             // Deletes come first, so that the store never needs space for both states.
             self.offload(Self::remove_all)?;
             self.restore_blocks(&mut snapshot)?;
         }
         if format != SnapshotFormat::List {
-            self.copies.write().finish_restore();
+            self.tracker.write().finish_restore();
         }
         self.keep_up(0)
     }
@@ -74,10 +74,10 @@ impl<B: Backend> Replica<B> {
         new: impl Iterator<Item = io::Result<KeyValue>>,
     ) -> io::Result<()> {
         let set = |key: &[u8], value| {
-            change(&mut self.copies.write(), key, value)?;
+            change(&mut self.tracker.write(), key, value)?;
             self.limit_rows()
         };
-        let page = |first: &[u8], limit| self.copies.read().list().rows.pairs(map, first, limit);
+        let page = |first: &[u8], limit| self.tracker.read().list().rows.pairs(map, first, limit);
         // This reads ahead of the changes, so it never meets a new key.
         let mut old = scan(Vec::new(), page).fuse().peekable();
         for entry in new {
@@ -96,7 +96,7 @@ impl<B: Backend> Replica<B> {
     /// Changes only the keys that differ.
     fn replace_list(self: &Arc<Self>, new: impl Iterator<Item = io::Result<Key>>, is_own: bool) -> io::Result<()> {
         let drop_key = |key: io::Result<Key>| {
-            self.copies.write().drop_key(&key?)?;
+            self.tracker.write().drop_key(&key?)?;
             self.limit_rows()
         };
         // This reads ahead of the changes, so it never meets a new key.
@@ -107,7 +107,7 @@ impl<B: Backend> Replica<B> {
                 drop_key(deleted)?;
             }
             if old.next_if(|old| old.as_ref().is_ok_and(|old| *old == key)).is_none() {
-                self.copies.write().restore_key(&key, is_own)?;
+                self.tracker.write().restore_key(&key, is_own)?;
                 self.limit_rows()?;
             }
         }
@@ -116,9 +116,9 @@ impl<B: Backend> Replica<B> {
 
     fn restore_sets(&self, snapshot: &mut SnapshotReader<'_>, format: SnapshotFormat) -> io::Result<()> {
         let count = snapshot.item()?;
-        read_keys::<B>(snapshot, count).try_for_each(|key| self.copies.write().restore_deleted(&key?))?;
+        read_keys::<B>(snapshot, count).try_for_each(|key| self.tracker.write().restore_deleted(&key?))?;
         let count = if format == SnapshotFormat::LocalWithMissing { snapshot.item()? } else { 0 };
-        read_keys::<B>(snapshot, count).try_for_each(|key| self.copies.write().set_missing(&key?))
+        read_keys::<B>(snapshot, count).try_for_each(|key| self.tracker.write().set_missing(&key?))
     }
 
     fn restore_blocks(self: &Arc<Self>, snapshot: &mut SnapshotReader<'_>) -> io::Result<()> {
@@ -133,7 +133,7 @@ impl<B: Backend> Replica<B> {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
             let BlockEffect::Put(block) = effect else { continue };
-            let is_missing = self.copies.read().is_missing(&key)?;
+            let is_missing = self.tracker.read().is_missing(&key)?;
             if is_missing || self.read_blocking(&key).is_err() {
                 bytes += B::bytes(&block).len();
                 puts.push(command);
@@ -152,7 +152,7 @@ impl<B: Backend> Replica<B> {
         B::verify_all(&commands)?;
         for (key, effect) in commands.into_iter().map(B::split) {
             if let BlockEffect::Put(block) = effect {
-                self.copies.write().restore_block(&key, block)?;
+                self.tracker.write().restore_block(&key, block)?;
             }
         }
         Ok(())
@@ -161,7 +161,7 @@ impl<B: Backend> Replica<B> {
     /// Keeps the copy that only the discarded log has, or deletes what its put has left in the store.
     pub(crate) fn salvage(self: &Arc<Self>, command: &B::Command) -> io::Result<()> {
         self.restore_puts(vec![command.clone()])?;
-        if self.copies.read().has_backlog() {
+        if self.tracker.read().has_backlog() {
             self.keep_up(0)?;
         }
         self.limit_rows()
@@ -170,16 +170,16 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn finish_salvage(self: &Arc<Self>) -> io::Result<()> {
         self.offload(|replica| {
             replica.remove_all()?;
-            replica.store_held(u64::MAX)?;
+            replica.store_pending(u64::MAX)?;
             replica.flush()
         })?;
-        self.copies.write().finish_restore();
+        self.tracker.write().finish_restore();
         self.wake.notify_one();
-        self.copies.read().check_held_limit()
+        self.tracker.read().check_pending_limit()
     }
 
     fn limit_rows(self: &Arc<Self>) -> io::Result<()> {
-        let is_layer_full = self.copies.read().list().rows.is_layer_full();
+        let is_layer_full = self.tracker.read().list().rows.is_layer_full();
         if is_layer_full { self.flush_if_due(true) } else { Ok(()) }
     }
 }

@@ -143,15 +143,15 @@ impl Default for Rows {
 /// The layers that a flush writes. It doesn't keep the table open, since the flush of the store before it may hang.
 pub(crate) struct SealedRows {
     layers: Vec<Arc<WriteBuffer>>,
-    held: Vec<(Key, Option<Bytes>)>,
+    pending_writes: Vec<(Key, Option<Bytes>)>,
     /// Whether the table gets the header of version 2.
     pub(crate) is_extended: bool,
 }
 
 impl SealedRows {
     /// Adds a held block to the table, or removes it.
-    pub(crate) fn set_held(&mut self, key: &Key, block: Option<Bytes>) {
-        self.held.push((key.clone(), block));
+    pub(crate) fn set_pending(&mut self, key: &Key, block: Option<Bytes>) {
+        self.pending_writes.push((key.clone(), block));
     }
 
     /// One batch in key order, so that the table rewrites each page once for all layers.
@@ -168,8 +168,8 @@ impl SealedRows {
             }
             changes.extend(layer.records.iter().map(|(row, record)| change(row.clone(), record.clone())));
         }
-        for (key, block) in &self.held {
-            changes.push(change(RowRange::Held.row(key.as_bytes()), block.as_deref().map(<[u8]>::to_vec)));
+        for (key, block) in &self.pending_writes {
+            changes.push(change(RowRange::PendingWrites.row(key.as_bytes()), block.as_deref().map(<[u8]>::to_vec)));
         }
         if let Some(layer) = self.layers.last() {
             let version = if self.is_extended { EXTENDED_VERSION } else { VERSION };
@@ -219,7 +219,7 @@ impl Rows {
         // The log may be compacted up to the position that was just read.
         rows.checked(table.flush())?;
         rows.gauge.measure_thoroughly(table.as_ref());
-        rows.judge_space();
+        rows.check_space();
         Ok(Self { table: Some(table), has_table: true, ..rows })
     }
 
@@ -306,7 +306,10 @@ impl Rows {
         if let Some((last_removed, _)) = removed {
             self.gaps.add(start, behind(&set.row(last_removed.as_bytes())));
         }
-        Ok(KeyPage { keys: merged.into_iter().filter_map(|(key, is_present)| is_present.then_some(key)).collect(), next })
+        Ok(KeyPage {
+            keys: merged.into_iter().filter_map(|(key, is_present)| is_present.then_some(key)).collect(),
+            next,
+        })
     }
 
     /// Begins a transaction, unless one is open.
@@ -326,18 +329,20 @@ impl Rows {
         {
             self.unmeasured_bytes = 0;
             self.gauge.measure(table.as_ref());
-            self.judge_space();
+            self.check_space();
         }
     }
 
     /// Decides whether the state may grow, from the last measurement.
-    pub(crate) fn judge_space(&self) {
-        let add =
-            |sum: UnsavedSize, layer: UnsavedSize| UnsavedSize { rows: sum.rows + layer.rows, bytes: sum.bytes + layer.bytes };
-        self.gauge.judge(self.layers().map(WriteBuffer::size).fold(UnsavedSize::default(), add));
+    pub(crate) fn check_space(&self) {
+        let add = |sum: UnsavedSize, layer: UnsavedSize| UnsavedSize {
+            rows: sum.rows + layer.rows,
+            bytes: sum.bytes + layer.bytes,
+        };
+        self.gauge.update_verdict(self.layers().map(WriteBuffer::size).fold(UnsavedSize::default(), add));
     }
 
-    /// The work of measuring the volume, which needs no lock. Call [`judge_space`](Self::judge_space) afterwards.
+    /// The work of measuring the volume, which needs no lock. Call [`check_space`](Self::check_space) afterwards.
     pub(crate) fn measurer(&self) -> impl FnOnce() + use<> {
         let table = self.table.clone();
         let gauge = Arc::clone(&self.gauge);
@@ -377,7 +382,7 @@ impl Rows {
     /// `None` if no layer is sealed.
     pub(crate) fn sealed_rows(&self) -> Option<SealedRows> {
         let is_extended = self.sealed.last()?.header.version == EXTENDED_VERSION;
-        Some(SealedRows { layers: self.sealed.clone(), held: Vec::new(), is_extended })
+        Some(SealedRows { layers: self.sealed.clone(), pending_writes: Vec::new(), is_extended })
     }
 
     /// The work of making sealed rows durable, which needs no lock. Call [`forget`](Self::forget) afterwards.
@@ -405,7 +410,7 @@ impl Rows {
         self.sealed.drain(..written.layers.len().min(self.sealed.len()));
         // There are no more gaps than unsaved rows.
         self.gaps = RowGaps::default();
-        self.judge_space();
+        self.check_space();
     }
 
     /// Releases the table, although a call of the store that hangs may keep these rows alive.

@@ -58,7 +58,7 @@ impl<B: Backend> Replica<B> {
         self.snapshot_until_closed(move |out| {
             let written = frozen.write_blocks(lost.as_deref(), out);
             drop(frozen);
-            let has_task = replica.copies.read().has_task();
+            let has_task = replica.tracker.read().has_task();
             written.and(if has_task { Ok(()) } else { replica.remove_all() })
         })
         .of_block_list()
@@ -79,10 +79,10 @@ impl<B: Backend> Replica<B> {
     /// The list, once a copy of the store would complete it. It contains the blocks that a full store hasn't taken.
     fn backup_without_blocks(self: &Arc<Self>) -> Snapshot {
         let frozen = FrozenList::new(self, false);
-        let copies = self.copies.read();
-        let mark = copies.held_mark();
-        let health = copies.report().health;
-        let is_complete = health.missing.is_some() && copies.list().rows.count(KeySet::Missing) <= health.lost;
+        let tracker = self.tracker.read();
+        let mark = tracker.pending_mark();
+        let health = tracker.report().health;
+        let is_complete = health.missing.is_some() && tracker.list().rows.count(KeySet::Missing) <= health.lost;
         Snapshot::of_bytes(move |out| {
             if !is_complete {
                 return Err(io::Error::other(
@@ -90,32 +90,32 @@ impl<B: Backend> Replica<B> {
                      later, or at another member",
                 ));
             }
-            frozen.write_keys(SnapshotFormat::List, frozen.replica.flush_held(mark)?, out)
+            frozen.write_keys(SnapshotFormat::List, frozen.replica.flush_pending(mark)?, out)
         })
     }
 
     /// Makes the blocks that were held at `mark` durable, and returns those for which the store has no space.
-    fn flush_held(self: &Arc<Self>, mark: u64) -> io::Result<Vec<B::Block>> {
+    fn flush_pending(self: &Arc<Self>, mark: u64) -> io::Result<Vec<B::Block>> {
         self.offload(move |replica| {
-            replica.store_held(mark)?;
-            let held = replica.copies.read().held_before(mark);
-            replica.flush().map(|()| held)
+            replica.store_pending(mark)?;
+            let pending = replica.tracker.read().pending_before(mark);
+            replica.flush().map(|()| pending)
         })
     }
 
     pub(crate) fn local_snapshot(self: &Arc<Self>) -> Option<Snapshot> {
-        let is_in_memory = !self.copies.read().list().rows.has_table();
+        let is_in_memory = !self.tracker.read().list().rows.has_table();
         let frozen = (self.is_durable && is_in_memory).then(|| FrozenList::new(self, false))?;
-        let mark = self.copies.read().held_mark();
+        let mark = self.tracker.read().pending_mark();
         // A removal or a repair may run beside this call. What it takes out of these sets is flushed below.
         let deleted = self.keys(KeySet::Deleted, None).collect::<io::Result<Vec<Key>>>();
         let missing = self.keys(KeySet::Missing, None).collect::<io::Result<Vec<Key>>>();
         Some(Snapshot::of_bytes(move |out| {
             // The log is compacted after this snapshot, and can then no longer replace a lost write.
-            let held = frozen.replica.flush_held(mark)?;
+            let pending = frozen.replica.flush_pending(mark)?;
             let missing = missing?;
             let format = if missing.is_empty() { SnapshotFormat::Local } else { SnapshotFormat::LocalWithMissing };
-            frozen.write_keys(format, held, out)?;
+            frozen.write_keys(format, pending, out)?;
             write_set(deleted?, out)?;
             if format == SnapshotFormat::LocalWithMissing { write_set(missing, out) } else { Ok(()) }
         }))
@@ -137,22 +137,31 @@ struct FrozenList<B: Backend> {
 
 impl<B: Backend> FrozenList<B> {
     fn new(replica: &Arc<Replica<B>>, needs_blocks: bool) -> Self {
-        let mut copies = replica.copies.write();
-        let view = copies.freeze(needs_blocks);
-        Self { replica: Arc::clone(replica), view, count: copies.list().count(), rules: copies.list().rules().clone() }
+        let mut tracker = replica.tracker.write();
+        let view = tracker.freeze(needs_blocks);
+        Self {
+            replica: Arc::clone(replica),
+            view,
+            count: tracker.list().count(),
+            rules: tracker.list().rules().clone(),
+        }
     }
 
     fn pages(&self) -> impl Iterator<Item = io::Result<Vec<Key>>> {
-        let mut keys = paged(None, |after| self.replica.copies.read().list().frozen_page(self.view, after, PAGE_KEYS));
+        let mut keys = paged(None, |after| self.replica.tracker.read().list().frozen_page(self.view, after, PAGE_KEYS));
         let page = move || keys.by_ref().take(PAGE_KEYS).collect::<io::Result<Vec<Key>>>();
         core::iter::repeat_with(page).take_while(|page| !page.as_ref().is_ok_and(Vec::is_empty))
     }
 
-    fn write_keys(&self, format: SnapshotFormat, held: Vec<B::Block>, out: &mut dyn Write) -> io::Result<()> {
-        SnapshotSections::<B> { rules: self.rules.clone(), held: held.into_iter().map(B::put_command).collect() }.write(out)?;
-        let page = |first: &[u8], limit| self.replica.copies.read().list().frozen_entries(self.view, first, limit);
+    fn write_keys(&self, format: SnapshotFormat, pending: Vec<B::Block>, out: &mut dyn Write) -> io::Result<()> {
+        SnapshotSections::<B> {
+            rules: self.rules.clone(),
+            pending_writes: pending.into_iter().map(B::put_command).collect(),
+        }
+        .write(out)?;
+        let page = |first: &[u8], limit| self.replica.tracker.read().list().frozen_entries(self.view, first, limit);
         entries::write(scan(Vec::new(), page), out)?;
-        let page = |first: &[u8], limit| self.replica.copies.read().list().frozen_holds(self.view, first, limit);
+        let page = |first: &[u8], limit| self.replica.tracker.read().list().frozen_holds(self.view, first, limit);
         holds::write(scan(Vec::new(), page), out)?;
         Snapshot::of_items([(format.number::<B>(), self.count)]).write_to(out)?;
         let mut written = 0;
@@ -162,7 +171,7 @@ impl<B: Backend> FrozenList<B> {
             Snapshot::of_items(keys).write_to(out)?;
         }
         // The entries have no count, but only a failure can have cut them short.
-        self.replica.copies.read().list().rows.check()?;
+        self.replica.tracker.read().list().rows.check()?;
         self.check_count(written)
     }
 
@@ -181,13 +190,13 @@ impl<B: Backend> FrozenList<B> {
             while let Some(key) = unread.next() {
                 let command = match (replica.read_for_snapshot(key, unread.as_slice()), lost) {
                     (Ok(block), _) => B::put_command(block),
-                    (Err(_), Some(lost)) if replica.copies.read().is_lost(key)? => {
+                    (Err(_), Some(lost)) if replica.tracker.read().is_lost(key)? => {
                         lost.fetch_add(1, Ordering::Relaxed);
                         B::delete_command(B::parse(key)?)
                     }
                     (Err(error), _) => {
                         // Without threads nothing waits for a repair, so all damage is queued for the next attempt.
-                        if replica.thread_timeout().is_none() && replica.copies.read().has_task() {
+                        if replica.thread_timeout().is_none() && replica.tracker.read().has_task() {
                             let later = unread.cloned().chain(pages.map_while(Result::ok).flatten());
                             later.for_each(|key| drop(replica.read_blocking(&key)));
                         }
@@ -204,7 +213,7 @@ impl<B: Backend> FrozenList<B> {
 
 impl<B: Backend> Drop for FrozenList<B> {
     fn drop(&mut self) {
-        self.replica.copies.write().release(self.view);
+        self.replica.tracker.write().release(self.view);
         self.replica.wake.notify_one();
     }
 }

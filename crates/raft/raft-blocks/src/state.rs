@@ -132,8 +132,8 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
     /// `None` until the group records holders, which it does from the first write after no member can be running release 0.7.0.
     #[must_use]
     pub fn holders(&self, cid: &Cid) -> Option<Holders> {
-        let copies = self.blocks.0.copies.read();
-        let list = copies.list();
+        let tracker = self.blocks.0.tracker.read();
+        let list = tracker.list();
         // If the list can't be read, the member discards this result, and stops.
         let is_held = |holder| list.is_held(&key(cid), holder).ok();
         list.rules().holds?;
@@ -155,7 +155,7 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
         match command.0 {
             Content::Block(command) => {
                 let (key, effect) = CidBackend::split(command);
-                self.blocks.0.copies.write().apply(&key, effect).map(StateReply::of_block_call)
+                self.blocks.0.tracker.write().apply(&key, effect).map(StateReply::of_block_call)
             }
             Content::Own(own) => {
                 let blocks = own.blocks.iter().filter_map(AttachedBlock::of).collect();

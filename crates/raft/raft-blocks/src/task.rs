@@ -11,10 +11,10 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{error, warn};
 
 use crate::backend::{Backend, is_refusal};
-use crate::tracker::StoreJob;
 use crate::repair::RepairBatch;
 use crate::replica::{Replica, needs_restart};
 use crate::rows::KeySet;
+use crate::tracker::StoreJob;
 
 pub(crate) struct StoreTask<B: Backend> {
     replica: Arc<Replica<B>>,
@@ -24,7 +24,7 @@ pub(crate) struct StoreTask<B: Backend> {
 
 impl<B: Backend> StoreTask<B> {
     pub(crate) fn new(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> Self {
-        replica.copies.write().set_has_task(true);
+        replica.tracker.write().set_has_task(true);
         Self { repairs: RepairBatch::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
     }
 
@@ -33,9 +33,9 @@ impl<B: Backend> StoreTask<B> {
         let mut running = FuturesUnordered::new();
         let mut announced = None;
         let error = loop {
-            if !self.replica.copies.read().is_recognised() {
+            if !self.replica.tracker.read().is_recognised() {
                 let has_recognised_peer = self.peers.has_recognised_peer();
-                self.replica.copies.write().set_has_recognised_peer(has_recognised_peer);
+                self.replica.tracker.write().set_has_recognised_peer(has_recognised_peer);
             }
             let now = Instant::now();
             running.extend(self.due_jobs(now).into_iter().map(|job| self.run_job(job).left_future()));
@@ -43,12 +43,12 @@ impl<B: Backend> StoreTask<B> {
                 Ok(batches) => running.extend(batches.into_iter().map(|keys| self.repairs.run(keys).right_future())),
                 Err(error) => break error,
             }
-            let report = self.replica.copies.read().report();
+            let report = self.replica.tracker.read().report();
             let news = Some((report.health.is_complete(), report.health.is_full, report.is_recognised));
             self.peers.announce(core::mem::replace(&mut announced, news) != news);
             self.repairs.log_end(&report);
 
-            let deadline = self.replica.copies.read().next_deadline(now).unwrap_or(now + TICK).min(now + TICK);
+            let deadline = self.replica.tracker.read().next_deadline(now).unwrap_or(now + TICK).min(now + TICK);
             let result = tokio::select! {
                 biased;
                 Some(result) = running.next() => result,
@@ -64,13 +64,13 @@ impl<B: Backend> StoreTask<B> {
     }
 
     fn due_jobs(&self, now: Instant) -> Vec<StoreJob> {
-        let mut copies = self.replica.copies.write();
-        core::iter::from_fn(|| copies.begin_job(now)).collect()
+        let mut tracker = self.replica.tracker.write();
+        core::iter::from_fn(|| tracker.begin_job(now)).collect()
     }
 
     async fn run_job(&self, job: StoreJob) -> io::Result<()> {
         let has_succeeded = self.attempt(job).await?;
-        self.replica.copies.write().end_job(job, !has_succeeded, Instant::now());
+        self.replica.tracker.write().end_job(job, !has_succeeded, Instant::now());
         Ok(())
     }
 
@@ -82,8 +82,8 @@ impl<B: Backend> StoreTask<B> {
         }
         match job {
             StoreJob::Store => {
-                let mark = replica.copies.read().held_mark();
-                return replica.spawn(move |replica| replica.store_held(mark)).await;
+                let mark = replica.tracker.read().pending_mark();
+                return replica.spawn(move |replica| replica.store_pending(mark)).await;
             }
             StoreJob::Remove => replica.spawn(Replica::remove_some).await?,
             StoreJob::Flush => replica.spawn(Replica::flush).await?,
@@ -91,7 +91,7 @@ impl<B: Backend> StoreTask<B> {
             StoreJob::Identify => return Ok(is_recorded(replica.spawn(Replica::identify).await)),
             StoreJob::CatchUp => {
                 self.peers.caught_up().await;
-                replica.copies.write().caught_up();
+                replica.tracker.write().caught_up();
             }
             StoreJob::Check => replica.spawn(Replica::check_page).await?,
             StoreJob::Join => {
@@ -110,10 +110,10 @@ impl<B: Backend> StoreTask<B> {
 
     fn warn_of_missing_blocks(&self) {
         let Some(example) = self.replica.list(KeySet::Missing, None).next() else { return };
-        let copies = self.replica.copies.read();
-        let blocks = copies.list().rows.count(KeySet::Missing);
-        let report = copies.report();
-        drop(copies);
+        let tracker = self.replica.tracker.read();
+        let blocks = tracker.list().rows.count(KeySet::Missing);
+        let report = tracker.report();
+        drop(tracker);
         warn!(blocks, lost = report.health.lost, %example, error = report.error.map(display), "block_store_incomplete");
         if !report.is_recognised && 0 < report.unconfirmed_losses {
             warn!(blocks = report.unconfirmed_losses, "block_store_not_recognised");
@@ -123,40 +123,40 @@ impl<B: Backend> StoreTask<B> {
 
 impl<B: Backend> Drop for StoreTask<B> {
     fn drop(&mut self) {
-        self.replica.copies.write().set_has_task(false);
+        self.replica.tracker.write().set_has_task(false);
         self.replica.requests.lock().clear();
     }
 }
 
 /// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the held blocks.
 pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) {
-    if 0 < replica.copies.read().list().rows.count(KeySet::Deleted) {
-        if !replica.copies.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
-            replica.copies.write().caught_up();
+    if 0 < replica.tracker.read().list().rows.count(KeySet::Deleted) {
+        if !replica.tracker.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
+            replica.tracker.write().caught_up();
         }
-        if replica.copies.read().has_unsaved_deletes() {
+        if replica.tracker.read().has_unsaved_deletes() {
             save(&replica, &peers).await;
         }
         // The first call also waits for a removal that the task has left running.
-        while replica.spawn(Replica::remove_some).await.is_ok() && replica.copies.read().is_removal_due() {}
+        while replica.spawn(Replica::remove_some).await.is_ok() && replica.tracker.read().is_removal_due() {}
     }
-    if replica.copies.read().has_stale_rows() {
+    if replica.tracker.read().has_stale_rows() {
         save(&replica, &peers).await;
     }
 }
 
 async fn save<B: Backend>(replica: &Replica<B>, peers: &Peers) -> bool {
-    let save = replica.copies.write().begin_save();
+    let save = replica.tracker.write().begin_save();
     match peers.save_state().await {
         Ok(true) => {
-            replica.copies.write().saved(&save);
+            replica.tracker.write().saved(&save);
             return true;
         }
         Ok(false) => {}
         Err(error) => {
             warn!(%error, "snapshot_not_written");
             if is_refusal(&error) {
-                replica.copies.write().save_refused();
+                replica.tracker.write().save_refused();
             }
         }
     }

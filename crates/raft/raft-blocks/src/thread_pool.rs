@@ -44,10 +44,10 @@ impl StoreThreads {
     }
 
     fn start_thread(self: &Arc<Self>) -> io::Result<mpsc::Sender<ThreadJob>> {
-        let (sender, orders) = mpsc::channel();
+        let (sender, jobs) = mpsc::channel();
         let threads = Arc::downgrade(self);
         let serve = move || {
-            for ThreadJob { work, sender } in orders {
+            for ThreadJob { work, sender } in jobs {
                 work();
                 let Some(threads) = threads.upgrade() else { return };
                 let mut idle = threads.idle.lock();

@@ -178,7 +178,7 @@ impl<B: Backend> Replica<B> {
             warn!("block_store_hangs");
         }
         self.failure.get_or_init(|| blockraft_raft::ErrorKind::Failed.saying(GIVEN_UP));
-        self.copies.write().rows_mut().close();
+        self.tracker.write().rows_mut().close();
     }
 }
 

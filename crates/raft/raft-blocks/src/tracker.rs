@@ -15,9 +15,9 @@
 //! | [`jobs`] | when each kind of work is due |
 
 mod commands;
-mod pending_writes;
 mod jobs;
 mod ownership;
+mod pending_writes;
 mod queue;
 mod removals;
 mod repairs;
@@ -37,14 +37,14 @@ pub(crate) use self::state::ownership::{OwnershipRecord, group_of, is_taken_over
 pub(crate) use self::state::schedule::StoreJob;
 
 use self::queue::RepairQueue;
-use self::state::pending_writes::PendingWrites;
 use self::state::ownership::StoreOwnership;
+use self::state::pending_writes::PendingWrites;
 use self::state::removals::Removals;
 use self::state::{RestorePhase, StartupPhase, StoreError, UnflushedWrites};
 use crate::backend::Backend;
 use crate::key::Key;
 use crate::list::BlockList;
-use crate::rows::{Rows, KeySet};
+use crate::rows::{KeySet, Rows};
 
 impl<B: Backend> BlockTracker<B> {
     /// For the parts of the saved state that say nothing about copies.
@@ -61,9 +61,9 @@ impl<B: Backend> BlockTracker<B> {
     pub(crate) fn load(rows: Rows) -> io::Result<Self> {
         let mut list = BlockList::new(rows);
         list.load()?;
-        let mut copies = Self::with_list(list, true);
-        copies.load_held()?;
-        Ok(copies)
+        let mut tracker = Self::with_list(list, true);
+        tracker.load_pending()?;
+        Ok(tracker)
     }
 
     fn with_list(list: BlockList, is_durable: bool) -> Self {
@@ -74,7 +74,7 @@ impl<B: Backend> BlockTracker<B> {
             has_saved_lists: false,
             install: RestorePhase::Finished,
             ownership: StoreOwnership::default(),
-            held: PendingWrites::new(),
+            pending_writes: PendingWrites::new(),
             unflushed: UnflushedWrites::default(),
             removals: Removals::new(),
             queue: RepairQueue::new(),
@@ -113,11 +113,11 @@ impl<B: Backend> BlockTracker<B> {
         let lost = self.list.rows.count(self.lost());
         let can_be_fetched = lost < self.list.rows.count(KeySet::Missing);
         // A held block is a durable copy, but a member that has no space for it shouldn't take on more.
-        let refused = if self.held.is_refused() { self.held.count() } else { 0 };
+        let refused = if self.pending_writes.is_refused() { self.pending_writes.count() } else { 0 };
         let mut report = StoreReport::default();
         report.health.missing = self.without_durable_copy().map(|count| count + refused);
         report.health.lost = lost;
-        report.health.is_full = self.held.is_refused() || self.has_refused_fetched && can_be_fetched;
+        report.health.is_full = self.pending_writes.is_refused() || self.has_refused_fetched && can_be_fetched;
         report.progress = self.progress;
         report.blocks = self.list.count();
         report.repaired = self.repaired;
@@ -129,7 +129,7 @@ impl<B: Backend> BlockTracker<B> {
 
     /// The listed blocks that a direct reader of the store may not find; `None` until that is known.
     pub(crate) fn missing_blocks(&self) -> Option<u64> {
-        self.without_durable_copy().map(|count| count + self.held.count())
+        self.without_durable_copy().map(|count| count + self.pending_writes.count())
     }
 
     /// `None` while the store may lack blocks that nobody has looked for.
@@ -140,7 +140,8 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Whether every block that the store lacked at the start is among the missing ones, also in the saved state.
     fn is_checked(&self) -> bool {
-        matches!(self.stage, StartupPhase::Replaying { needs_check: false } | StartupPhase::Ready) && !self.ownership.is_joining()
+        matches!(self.stage, StartupPhase::Replaying { needs_check: false } | StartupPhase::Ready)
+            && !self.ownership.is_joining()
     }
 
     pub(crate) const fn has_caught_up(&self) -> bool {
@@ -160,7 +161,7 @@ impl<B: Backend> BlockTracker<B> {
     /// The store's last error, unless its block has been stored or deleted since.
     pub(crate) fn store_error(&self) -> Option<io::Error> {
         let StoreError { key, error, .. } = self.last_error.as_ref()?;
-        let is_current = self.held.get(key).is_some() || self.is_missing(key).unwrap_or(false);
+        let is_current = self.pending_writes.get(key).is_some() || self.is_missing(key).unwrap_or(false);
         let id = B::parse(key).ok().filter(|_| is_current)?;
         Some(io::Error::new(error.kind(), format!("block {id}: {error}")))
     }

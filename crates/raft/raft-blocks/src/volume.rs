@@ -13,7 +13,7 @@ use crate::replica::{Replica, needs_restart};
 
 /// Returns only if the state can't be saved.
 pub(crate) async fn watch<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> io::Error {
-    let gauge = Arc::clone(&replica.copies.read().list().rows.gauge);
+    let gauge = Arc::clone(&replica.tracker.read().list().rows.gauge);
     if !gauge.is_known() {
         return core::future::pending().await;
     }
@@ -45,11 +45,11 @@ pub(crate) async fn watch<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers
 
 /// Returns whether there are unsaved rows.
 fn measure<B: Backend>(replica: &Replica<B>) -> bool {
-    let measure = replica.copies.read().list().rows.measurer();
+    let measure = replica.tracker.read().list().rows.measurer();
     measure();
-    let copies = replica.copies.read();
-    copies.list().rows.judge_space();
-    copies.list().rows.recent_rows() > 0
+    let tracker = replica.tracker.read();
+    tracker.list().rows.check_space();
+    tracker.list().rows.recent_rows() > 0
 }
 
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -19,14 +19,14 @@ impl<B: Backend> Replica<B> {
         self.follow_protocol(commands.len())?;
         let changes = commands.into_iter().map(B::split);
         let replies =
-            changes.map(|(key, effect)| self.copies.write().apply(&key, effect)).collect::<io::Result<Vec<_>>>()?;
+            changes.map(|(key, effect)| self.tracker.write().apply(&key, effect)).collect::<io::Result<Vec<_>>>()?;
         self.keep_up(replies.len()).map(|()| replies)
     }
 
     /// Precedes a change by `commands`. Holds are recorded from the first command of protocol 2 that reaches the blocks.
     pub(crate) fn follow_protocol(&self, commands: usize) -> io::Result<()> {
         let has_holds = commands > 0 && blockraft_raft::internal::applied_protocol() >= 2;
-        if has_holds { self.copies.write().record_holds() } else { Ok(()) }
+        if has_holds { self.tracker.write().record_holds() } else { Ok(()) }
     }
 
     /// For [`App::apply`](blockraft_raft::App::apply), which can't return an error.
@@ -38,17 +38,17 @@ impl<B: Backend> Replica<B> {
     /// Follows a change by `commands`. It leaves the store to the task, as far as there is one and it doesn't fall behind.
     pub(crate) fn keep_up(self: &Arc<Self>, commands: usize) -> io::Result<()> {
         self.check_failure()?;
-        if self.copies.read().writes_at_once() {
+        if self.tracker.read().writes_at_once() {
             // Deletes come first, since they may make space.
-            self.offload(|replica| replica.remove_all().and_then(|()| replica.store_held(u64::MAX)))?;
-        } else if self.copies.read().has_backlog() {
+            self.offload(|replica| replica.remove_all().and_then(|()| replica.store_pending(u64::MAX)))?;
+        } else if self.tracker.read().has_backlog() {
             self.offload(|replica| {
-                while replica.copies.read().has_backlog() && replica.store_batch(u64::MAX)? == StoreOutcome::Batch {}
+                while replica.tracker.read().has_backlog() && replica.store_batch(u64::MAX)? == StoreOutcome::Batch {}
                 Ok(())
             })?;
         }
-        self.copies.read().check_held_limit()?;
-        let pause = self.copies.read().pause_for(commands);
+        self.tracker.read().check_pending_limit()?;
+        let pause = self.tracker.read().pause_for(commands);
         if !pause.is_zero() {
             drop(self.flushing.try_lock_for(pause));
         }
@@ -57,18 +57,18 @@ impl<B: Backend> Replica<B> {
 
     /// Has the task do what is due, and flushes here if that can't wait.
     pub(crate) fn flush_if_due(self: &Arc<Self>, is_restoring: bool) -> io::Result<()> {
-        let mut copies = self.copies.write();
-        copies.limit_rows(is_restoring)?;
-        let must_flush = copies.must_flush();
-        if copies.has_waiting_work() {
+        let mut tracker = self.tracker.write();
+        tracker.limit_rows(is_restoring)?;
+        let must_flush = tracker.must_flush();
+        if tracker.has_waiting_work() {
             self.wake.notify_one();
         }
-        drop(copies);
+        drop(tracker);
         if must_flush { self.offload(Self::flush) } else { Ok(()) }
     }
 
     /// Stores the blocks that were held before `mark`. Returns false if the store had no space for them.
-    pub(crate) fn store_held(&self, mark: u64) -> io::Result<bool> {
+    pub(crate) fn store_pending(&self, mark: u64) -> io::Result<bool> {
         loop {
             match self.store_batch(mark)? {
                 StoreOutcome::Batch => {}
@@ -80,20 +80,20 @@ impl<B: Backend> Replica<B> {
 
     fn store_batch(&self, mark: u64) -> io::Result<StoreOutcome> {
         let _writing = self.writes.lock();
-        let Some(batch) = self.copies.read().next_batch(mark) else { return Ok(StoreOutcome::Nothing) };
+        let Some(batch) = self.tracker.read().next_batch(mark) else { return Ok(StoreOutcome::Nothing) };
         match self.write(self.store.put_logged(&batch.blocks), true) {
             Ok(()) => {
-                let mut copies = self.copies.write();
-                if copies.stored(&batch) {
+                let mut tracker = self.tracker.write();
+                if tracker.stored(&batch) {
                     info!("block_store_has_room");
                 }
-                if copies.is_flush_due() {
+                if tracker.is_flush_due() {
                     self.wake.notify_one();
                 }
                 Ok(StoreOutcome::Batch)
             }
             Err(error) if is_refusal(&error) => {
-                if self.copies.write().refused(&batch, &error) {
+                if self.tracker.write().refused(&batch, &error) {
                     warn!(%error, "block_store_full");
                     self.wake.notify_one();
                 }
@@ -104,7 +104,7 @@ impl<B: Backend> Replica<B> {
     }
 
     pub(crate) fn remove_all(&self) -> io::Result<()> {
-        while self.copies.read().is_removal_due() {
+        while self.tracker.read().is_removal_due() {
             self.remove_some()?;
         }
         Ok(())
@@ -112,7 +112,7 @@ impl<B: Backend> Replica<B> {
 
     pub(crate) fn remove_some(&self) -> io::Result<()> {
         let _writing = self.writes.lock();
-        let keys = self.copies.write().begin_removal()?;
+        let keys = self.tracker.write().begin_removal()?;
         self.remove(&keys)
     }
 
@@ -121,7 +121,7 @@ impl<B: Backend> Replica<B> {
         // The keys may come from a listing that holds a lock of the store.
         for part in Vec::from_iter(keys).chunks(PAGE_KEYS) {
             let _writing = self.writes.lock();
-            let keys = self.copies.write().begin_removal_of(part)?;
+            let keys = self.tracker.write().begin_removal_of(part)?;
             self.remove(&keys)?;
         }
         Ok(())
@@ -130,7 +130,7 @@ impl<B: Backend> Replica<B> {
     fn remove(&self, keys: &[Key]) -> io::Result<()> {
         let delete = |ids: Vec<B::Id>| self.write(self.store.delete_many(&ids), false);
         let deleted = if keys.is_empty() { Ok(()) } else { parse_all::<B>(keys).and_then(delete) };
-        self.copies.write().removed(if deleted.is_ok() { keys } else { &[] })?;
+        self.tracker.write().removed(if deleted.is_ok() { keys } else { &[] })?;
         deleted
     }
 
@@ -139,13 +139,13 @@ impl<B: Backend> Replica<B> {
         let _one_at_a_time = self.flushing.lock();
         let mut tried = 0;
         let flush = loop {
-            let mut copies = self.copies.write();
-            if copies.sealed_mark() <= tried || copies.list().rows.sealed_layers() == 0 {
-                break copies.begin_flush();
+            let mut tracker = self.tracker.write();
+            if tracker.sealed_mark() <= tried || tracker.list().rows.sealed_layers() == 0 {
+                break tracker.begin_flush();
             }
-            tried = copies.sealed_mark();
-            drop(copies);
-            self.store_held(tried)?;
+            tried = tracker.sealed_mark();
+            drop(tracker);
+            self.store_pending(tried)?;
         };
         if self.is_durable {
             self.write(self.store.flush(), false)?;
@@ -154,10 +154,10 @@ impl<B: Backend> Replica<B> {
         drop(self.writes.lock());
         self.check_failure()?;
         if let Some(rows) = &flush.rows {
-            let write = self.copies.read().list().rows.writer();
+            let write = self.tracker.read().list().rows.writer();
             write(rows)?;
         }
-        self.copies.write().flushed(&flush);
+        self.tracker.write().flushed(&flush);
         Ok(())
     }
 }

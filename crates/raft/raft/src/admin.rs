@@ -93,7 +93,11 @@ impl<A: App> RaftNode<A> {
     }
 
     pub(crate) fn if_running(&self) -> Option<Arc<RunningMember<A>>> {
-        if let MemberPhase::Running(running) = &*self.shared().phase.borrow() { Some(Arc::clone(running)) } else { None }
+        if let MemberPhase::Running(running) = &*self.shared().phase.borrow() {
+            Some(Arc::clone(running))
+        } else {
+            None
+        }
     }
 }
 

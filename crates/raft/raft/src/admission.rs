@@ -19,19 +19,19 @@ use blockraft_types::{LogIndex, NodeId};
 use tokio::time::Instant;
 
 use crate::admission::backlog::{Backlog, BacklogReport, BacklogSample, sample_interval};
-use crate::admission::cost::{ApplySample, ApplyCost, ApplyCostEstimator};
+use crate::admission::cost::{ApplyCost, ApplyCostEstimator, ApplySample};
 
 #[derive(Debug)]
 pub(crate) struct Admission {
     request_timeout: Duration,
-    meter: ApplyCostEstimator,
+    estimator: ApplyCostEstimator,
     backlog: Backlog,
     /// The commands that this member has sent and applied, but a majority hasn't applied, by their entries.
     ahead: VecDeque<(LogIndex, usize)>,
     ahead_commands: usize,
     /// How long the newest batches took. A single writer expects the median, so that one pause or election refuses nothing.
     latencies: [Duration; 3],
-    answered: Option<Instant>,
+    last_response: Option<Instant>,
     began: Option<Instant>,
     /// Set from the start of a long batch until the next sample or answer.
     is_staggering: bool,
@@ -77,12 +77,12 @@ impl Admission {
         Self {
             request_timeout,
             // Two windows. With one, a member would overrate its share just after its own batch, when it sends the next.
-            meter: ApplyCostEstimator::new(request_timeout),
+            estimator: ApplyCostEstimator::new(request_timeout),
             backlog: Backlog::new(request_timeout),
             ahead: VecDeque::new(),
             ahead_commands: 0,
             latencies: Default::default(),
-            answered: None,
+            last_response: None,
             began: None,
             is_staggering: false,
             began_alone: None,
@@ -96,7 +96,7 @@ impl Admission {
         let queued = pending.queued;
         let is_behind = self.request_timeout.mul_f64(OWN_BACKLOG_MAX) < self.backlog.own_work();
         let tried = self.tried(now);
-        let Some(own_cost) = self.meter.cost() else {
+        let Some(own_cost) = self.estimator.cost() else {
             let (commands, per_command) = (BATCHES * tried, Duration::ZERO);
             let is_closed = is_behind || BATCHES <= pending.batches;
             return AdmissionWindow {
@@ -113,7 +113,7 @@ impl Admission {
         };
         let ApplyCost { fixed, per_command } = own_cost.max(self.backlog.majority_cost());
         let equal_share = 1.0 / self.backlog.members() as f64;
-        let share = self.meter.own_share(equal_share, per_command, now);
+        let share = self.estimator.own_share(equal_share, per_command, now);
         let time = self.request_timeout.mul_f64(WINDOW * (EQUAL_PART * equal_share + (1.0 - EQUAL_PART) * share));
         // A member that is clearly faster than the majority learns from reports what the majority has applied.
         let is_ahead = own_cost.per_command.mul_f64(1.0 + COST_NOISE) < per_command;
@@ -122,13 +122,13 @@ impl Admission {
         // of its time if other members' batches fill the trip, or leave a gap that is shorter than that cost. The gap is compared
         // with the majority's cost, since one pause of this member can look like a fixed cost while its batches are alike.
         let has_others = share < 0.5;
-        let others_work = self.request_timeout.mul_f64(WINDOW * self.meter.others_share(per_command, now));
+        let others_work = self.request_timeout.mul_f64(WINDOW * self.estimator.others_share(per_command, now));
         let is_gap_short = self.travel + report_delay < others_work + self.backlog.majority_cost().fixed;
         let batches = if (has_others || is_gap_short) && time / 16 < fixed { 1 } else { BATCHES };
         let time = if is_ahead { time + self.time_in_transit().mul_f64(share) } else { time };
         let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
         let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;
-        let has_place = pending.batches < batches || 1 < batches && self.has_further_place(pending, now);
+        let has_slot = pending.batches < batches || 1 < batches && self.has_further_slot(pending, now);
         AdmissionWindow {
             commands,
             used,
@@ -136,8 +136,8 @@ impl Admission {
             batches,
             batch: commands.div_ceil(batches).min(tried),
             // Only batches of different sizes reveal a fixed cost.
-            calls_min: if self.meter.knows_fixed_cost() { 1 } else { 2 },
-            is_closed: is_behind || self.is_staggering || !has_place,
+            calls_min: if self.estimator.knows_fixed_cost() { 1 } else { 2 },
+            is_closed: is_behind || self.is_staggering || !has_slot,
             has_others,
             per_command,
         }
@@ -152,19 +152,19 @@ impl Admission {
 
     /// The most commands in a batch. Commands that nobody has measured lately may cost much more than the earlier ones.
     fn tried(&self, now: Instant) -> usize {
-        FIRST_COMMANDS_MAX.max((GROWTH_MAX * self.meter.recent_commands(now)) as usize)
+        FIRST_COMMANDS_MAX.max((GROWTH_MAX * self.estimator.recent_commands(now)) as usize)
     }
 
     /// Waiting commits are applied together, up to so many commands, to share the fixed cost. They take no longer than
     /// the batch of a single writer, so that replies, reads and a shutdown wait no longer either.
     pub(crate) fn joined_commands_max(&self, now: Instant) -> usize {
         let time = self.request_timeout.mul_f64(WINDOW / BATCHES as f64);
-        self.meter.cost().map_or(0, |cost| (time.div_duration_f64(cost.per_command) as usize).min(self.tried(now)))
+        self.estimator.cost().map_or(0, |cost| (time.div_duration_f64(cost.per_command) as usize).min(self.tried(now)))
     }
 
     /// If batches take long, as at a distant member, more of them start at even intervals. Commands would otherwise wait
     /// for most of a round trip.
-    fn has_further_place(&self, pending: PendingCommands, now: Instant) -> bool {
+    fn has_further_slot(&self, pending: PendingCommands, now: Instant) -> bool {
         let interval = self.latency(now) / BATCHES_MAX as u32;
         let is_due = self.began.is_none_or(|began| interval <= now.saturating_duration_since(began));
         let is_distant = sample_interval(self.request_timeout) <= interval;
@@ -184,7 +184,7 @@ impl Admission {
         // in full from one half. More than double is taken for a pause.
         let median = self.latency(now);
         let longest = self.latencies.into_iter().max().unwrap_or_default().min(2 * median);
-        let weight = if window.has_others { 1.0 } else { 2.0 * self.meter.others_share(window.per_command, now) };
+        let weight = if window.has_others { 1.0 } else { 2.0 * self.estimator.others_share(window.per_command, now) };
         let latency = median + longest.saturating_sub(median).mul_f64(weight.min(1.0));
         let commands = window.used.max(window.commands.min(window.used + window.queued.min(window.batch)));
         let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
@@ -202,7 +202,8 @@ impl Admission {
 
     /// Whether a batch of this member was answered within the request timeout.
     pub(crate) fn is_moving(&self, now: Instant) -> bool {
-        self.answered.is_some_and(|answered| now.saturating_duration_since(answered) < self.request_timeout)
+        self.last_response
+            .is_some_and(|last_response| now.saturating_duration_since(last_response) < self.request_timeout)
     }
 
     /// For how long the oldest committed command has waited to be applied, here or at a majority.
@@ -228,7 +229,7 @@ impl Admission {
 
     /// Records a call of this member's state machine.
     pub(crate) fn applied(&mut self, apply: ApplySample, now: Instant) {
-        self.meter.record(apply, now);
+        self.estimator.record(apply, now);
         self.last_apply = apply.time;
         if apply.own_commands == 0 || self.backlog.majority_applied().is_none_or(|applied| apply.last <= applied) {
             return;
@@ -240,7 +241,7 @@ impl Admission {
     }
 
     /// Records the replies to a batch of this member.
-    pub(crate) fn answered(&mut self, began: Instant, now: Instant) {
+    pub(crate) fn on_response(&mut self, began: Instant, now: Instant) {
         if !self.is_moving(now) {
             self.latencies = Default::default();
         }
@@ -249,13 +250,13 @@ impl Admission {
         if self.began_alone.take_if(|alone| *alone == began).is_some() {
             self.travel = self.latencies[0].saturating_sub(self.last_apply);
         }
-        self.answered = Some(now);
+        self.last_response = Some(now);
         self.is_staggering = false;
     }
 
     /// Measures this member's backlog. Returns what to tell the others, unless the member is idle.
     pub(crate) fn sample(&mut self, progress: BacklogSample<'_>, now: Instant) -> Option<BacklogReport> {
-        let cost = self.meter.cost().unwrap_or_default();
+        let cost = self.estimator.cost().unwrap_or_default();
         self.is_staggering = false;
         let is_busy = self.backlog.sample(progress, cost, now);
         self.release();

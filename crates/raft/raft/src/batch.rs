@@ -42,9 +42,12 @@ impl BatchHeader {
 }
 
 /// Writes the format, the id and any horizon in postcard's encoding, then each command after four bytes of length.
-pub(crate) fn encode<'a>(BatchHeader { id, horizon }: BatchHeader, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
-    let room = HEADER_BYTES_MAX + commands.clone().map(|command| 4 + command.len()).sum::<usize>();
-    let mut body = Vec::with_capacity(room);
+pub(crate) fn encode<'a>(
+    BatchHeader { id, horizon }: BatchHeader,
+    commands: impl Iterator<Item = &'a [u8]> + Clone,
+) -> Bytes {
+    let max_bytes = HEADER_BYTES_MAX + commands.clone().map(|command| 4 + command.len()).sum::<usize>();
+    let mut body = Vec::with_capacity(max_bytes);
     let written = match horizon {
         None => postcard::to_extend(&(FORMAT_1, id.node, id.boot, id.sequence), &mut body),
         Some(horizon) => postcard::to_extend(&(FORMAT_2, id.node, id.boot, id.sequence, horizon), &mut body),
@@ -73,8 +76,8 @@ pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchHeader, impl Iterator<Item
 }
 
 /// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero.
-pub(crate) fn marker(asker: NodeId, token: u64) -> Bytes {
-    let id = BatchId { node: asker, boot: BootNonce(token), sequence: Sequence(0) };
+pub(crate) fn marker(requester: NodeId, token: u64) -> Bytes {
+    let id = BatchId { node: requester, boot: BootNonce(token), sequence: Sequence(0) };
     encode(BatchHeader { id, horizon: None }, core::iter::empty())
 }
 
@@ -178,10 +181,10 @@ const _: () = assert!(PREFIX_BYTES_MAX + COMMAND_BYTES_MAX <= 4 << 20);
 
 #[cfg(test)]
 mod tests {
-    use super::{BatchId, BootNonce, EncodedCall, BatchHeader, LogIndex, NodeId, Sequence, encode};
+    use super::{BatchHeader, BatchId, BootNonce, EncodedCall, LogIndex, NodeId, Sequence, encode};
 
     #[test]
-    fn a_lone_command_shares_its_memory_with_its_first_batch_only() {
+    fn a_single_command_shares_its_memory_with_its_first_batch_only() {
         for (number, horizon) in [(1, None), (u64::MAX, None), (u64::MAX, Some(LogIndex(u64::MAX)))] {
             let id = BatchId { node: NodeId(number), boot: BootNonce(number), sequence: Sequence(number) };
             let header = BatchHeader { id, horizon };

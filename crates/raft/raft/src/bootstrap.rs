@@ -10,7 +10,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_driver::{ActiveMembership, MembershipStatus};
-use blockraft_peers::bootstrap::{BootstrapResponse, Bootstrap, BootstrapDecision};
+use blockraft_peers::bootstrap::{Bootstrap, BootstrapDecision, BootstrapResponse};
 use blockraft_transport::{Incoming, Peer, PeerAddress, Transport};
 use blockraft_types::{Incarnation, Membership, NodeId};
 use tokio::time::{Instant, timeout_at};
@@ -42,7 +42,7 @@ impl BootstrapTask<'_> {
             info!(?delay, "waiting_for_former_peers_before_founding_a_group");
         }
         let earliest = Instant::now() + delay;
-        let mut founding = Bootstrap::new(self.own.node, self.own.incarnation, self.listed.keys().copied().collect());
+        let mut bootstrap = Bootstrap::new(self.own.node, self.own.incarnation, self.listed.keys().copied().collect());
         let (mut number, mut reminder) = (self.own.boot.0, earliest + FIRST_REMINDER);
         loop {
             number = number.wrapping_add(1);
@@ -51,11 +51,14 @@ impl BootstrapTask<'_> {
                 continue;
             }
             self.check_veto(&round)?;
-            let found = round.iter().filter_map(|(node, answer)| Some((*node, self.found(answer)?))).collect();
-            let obstacles = match founding.decide(&found) {
+            let found = round.iter().filter_map(|(node, response)| Some((*node, self.found(response)?))).collect();
+            let obstacles = match bootstrap.decide(&found) {
                 BootstrapDecision::Found(voters) => {
                     let addresses = self.listed.iter().map(|(node, address)| (*node, address.to_string())).collect();
-                    return Ok((Membership { voters, addresses, ..Membership::default() }, self.of_founders(&round)));
+                    return Ok((
+                        Membership { voters, addresses, ..Membership::default() },
+                        self.bootstrap_version(&round),
+                    ));
                 }
                 BootstrapDecision::Join(node) if self.schema.awaits_types(node) => {
                     format!("the types of member {node} haven't arrived")
@@ -68,7 +71,9 @@ impl BootstrapTask<'_> {
                     }
                     format!("the answer of member {node} can't be read")
                 }
-                BootstrapDecision::AwaitAdmission => "the group exists: call `add_member` at one of its members".to_owned(),
+                BootstrapDecision::AwaitAdmission => {
+                    "the group exists: call `add_member` at one of its members".to_owned()
+                }
                 BootstrapDecision::AwaitMembers { .. } => self.obstacles(&round),
             };
             if reminder <= Instant::now() {
@@ -79,9 +84,9 @@ impl BootstrapTask<'_> {
     }
 
     /// Notes the command types of the listed members, and returns the versions that all of them run.
-    fn of_founders(&self, round: &BootstrapRound) -> Version {
-        let founders = round.iter().filter(|(node, _)| self.listed.contains_key(node));
-        let announcements = founders.map(|(_, (.., announced))| announced.as_ref());
+    fn bootstrap_version(&self, round: &BootstrapRound) -> Version {
+        let initial_members = round.iter().filter(|(node, _)| self.listed.contains_key(node));
+        let announcements = initial_members.map(|(_, (.., announced))| announced.as_ref());
         self.schema.members.presume(announcements.clone().flatten().flat_map(|announced| announced.commands.clone()));
         let versions = announcements.map(|announced| announced.map_or(Version::FIRST, |announced| announced.own));
         versions.fold(self.version, Version::lowest)
@@ -100,11 +105,11 @@ impl BootstrapTask<'_> {
         let peers = self.transport.peers().into_iter();
         let mut awaited: BTreeSet<NodeId> = peers.filter_map(|peer| Some(peer.connected?.node)).collect();
         awaited.iter().for_each(|node| self.ask(*node, number));
-        let (began, mut answers) = (Instant::now(), BootstrapRound::new());
+        let (began, mut responses) = (Instant::now(), BootstrapRound::new());
         loop {
             let elapsed = began.elapsed();
             if ROUND_TIME_MAX <= elapsed || awaited.is_empty() && ROUND_TIME_MIN <= elapsed {
-                return Ok(answers);
+                return Ok(responses);
             }
             let Ok(incoming) = timeout_at(next_look(began, elapsed), self.transport.receive()).await else {
                 awaited.iter().for_each(|node| self.ask(*node, number));
@@ -115,23 +120,25 @@ impl BootstrapTask<'_> {
             let announced = announced.flatten().filter(|_| self.version.announces());
             match message {
                 Some(Message::Inquiry { round }) => {
-                    let answer =
-                        InquiryResponse::Empty { listed: self.listed.keys().copied().filter(|_| self.veto.is_none()).collect() };
-                    let announcement = VersionAnnouncement { commands: self.schema.command_shapes(), ..self.announcement() };
-                    Message::Answer { round, answer }.send_with(&announcement, from.node, self.transport);
+                    let response = InquiryResponse::Empty {
+                        listed: self.listed.keys().copied().filter(|_| self.veto.is_none()).collect(),
+                    };
+                    let announcement =
+                        VersionAnnouncement { commands: self.schema.command_shapes(), ..self.announcement() };
+                    Message::Answer { round, answer: response }.send_with(&announcement, from.node, self.transport);
                 }
                 Some(Message::Types(types)) => self.schema.check_peer(&types, from.node)?,
                 Some(Message::Answer { answer: InquiryResponse::IdUsed { next }, .. }) => {
                     let advice = format!("ids only rise: start this member on an empty storage as {next} or higher");
                     return Err(ErrorKind::Invalid.saying(advice));
                 }
-                Some(Message::Answer { round, answer }) if round == number => {
+                Some(Message::Answer { round, answer: response }) if round == number => {
                     awaited.remove(&from.node);
                     // A member's types are a message of their own, which may be lost.
-                    if matches!(answer, InquiryResponse::Member { .. }) && !self.schema.awaits_types(from.node) {
-                        return Ok([(from.node, (from.incarnation, answer, announced))].into());
+                    if matches!(response, InquiryResponse::Member { .. }) && !self.schema.awaits_types(from.node) {
+                        return Ok([(from.node, (from.incarnation, response, announced))].into());
                     }
-                    answers.insert(from.node, (from.incarnation, answer, announced));
+                    responses.insert(from.node, (from.incarnation, response, announced));
                 }
                 _ => {}
             }
@@ -153,7 +160,9 @@ impl BootstrapTask<'_> {
     fn check_veto(&self, round: &BootstrapRound) -> Result<(), Error> {
         let Some(veto) = self.veto else { return Ok(()) };
         let is_empty = |node| match round.get(node) {
-            Some((_, InquiryResponse::Empty { listed }, ..)) => listed.is_empty() || listed.iter().eq(self.listed.keys()),
+            Some((_, InquiryResponse::Empty { listed }, ..)) => {
+                listed.is_empty() || listed.iter().eq(self.listed.keys())
+            }
             _ => *node == self.own.node,
         };
         if self.listed.keys().all(is_empty) {
@@ -164,11 +173,18 @@ impl BootstrapTask<'_> {
         Ok(())
     }
 
-    fn found(&self, (incarnation, answer, _): &(Incarnation, InquiryResponse, Option<VersionAnnouncement>)) -> Option<BootstrapResponse> {
-        match answer {
-            InquiryResponse::Empty { listed } => listed.iter().eq(self.listed.keys()).then_some(BootstrapResponse::Empty(*incarnation)),
+    fn found(
+        &self,
+        (incarnation, response, _): &(Incarnation, InquiryResponse, Option<VersionAnnouncement>),
+    ) -> Option<BootstrapResponse> {
+        match response {
+            InquiryResponse::Empty { listed } => {
+                listed.iter().eq(self.listed.keys()).then_some(BootstrapResponse::Empty(*incarnation))
+            }
             InquiryResponse::Member { .. } => Some(BootstrapResponse::Running { names_us: true }),
-            InquiryResponse::Stranger | InquiryResponse::IdUsed { .. } => Some(BootstrapResponse::Running { names_us: false }),
+            InquiryResponse::Stranger | InquiryResponse::IdUsed { .. } => {
+                Some(BootstrapResponse::Running { names_us: false })
+            }
         }
     }
 
@@ -180,7 +196,7 @@ impl BootstrapTask<'_> {
             Some((_, InquiryResponse::Empty { listed }, ..)) if listed.is_empty() => {
                 Some(format!("member {node} may not bootstrap"))
             }
-            Some(answer) => self.found(answer).is_none().then(|| format!("member {node} lists other ids")),
+            Some(response) => self.found(response).is_none().then(|| format!("member {node} lists other ids")),
         };
         self.listed.iter().filter_map(obstacle).collect::<Vec<_>>().join("; ")
     }
@@ -192,15 +208,21 @@ fn next_look(began: Instant, elapsed: Duration) -> Instant {
 }
 
 /// The answer of a running member to an inquiry. Only a configuration that can't be undone decides.
-pub(crate) fn answer_of_member(asker: Peer, genesis: &Membership, in_force: &ActiveMembership) -> InquiryResponse {
-    let committed = (in_force.standing == MembershipStatus::Committed).then_some(&in_force.membership);
-    let names_asker = |membership: &Membership| membership.incarnation(asker.node) == Some(asker.incarnation);
-    if names_asker(genesis) || committed.is_some_and(names_asker) {
+pub(crate) fn member_response(
+    requester: Peer,
+    genesis: &Membership,
+    active_membership: &ActiveMembership,
+) -> InquiryResponse {
+    let committed =
+        (active_membership.membership_status == MembershipStatus::Committed).then_some(&active_membership.membership);
+    let names_requester =
+        |membership: &Membership| membership.incarnation(requester.node) == Some(requester.incarnation);
+    if names_requester(genesis) || committed.is_some_and(names_requester) {
         return InquiryResponse::Member { genesis: genesis.encode() };
     }
     committed
         .map(Membership::next_id)
-        .filter(|next| asker.node < *next)
+        .filter(|next| requester.node < *next)
         .map_or(InquiryResponse::Stranger, |next| InquiryResponse::IdUsed { next })
 }
 

@@ -23,7 +23,7 @@ use crate::external::lookup::StoreLimits;
 use crate::member::{Member, WIRE_VERSIONS};
 use crate::member_list;
 use crate::node::RaftNode;
-use crate::opened_storage::{OpenedStorage, GroupOrigin};
+use crate::opened_storage::{GroupOrigin, OpenedStorage};
 use crate::policy::{LatePolicy, MembershipPolicy};
 use crate::schema::{Schema, TypeCheck};
 use crate::shared::{MemberShared, StopNotice};
@@ -266,9 +266,9 @@ impl<A: App> Builder<A> {
         self.start_with(rand::make_rng(), |member| drop(tokio::spawn(member))).await
     }
 
-    /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.
+    /// For simulations: `rng` is the only randomness, and dropping the future that `spawn` gets is a crash.
     #[doc(hidden)]
-    pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(BoxFuture<()>)) -> Result<RaftNode<A>, Error> {
+    pub async fn start_with(self, mut rng: StdRng, spawn: impl FnOnce(BoxFuture<()>)) -> Result<RaftNode<A>, Error> {
         let Self {
             protocol,
             id,
@@ -291,19 +291,20 @@ impl<A: App> Builder<A> {
         let limits = StoreLimits { request_timeout, max_log_bytes: config.max_log_bytes };
         let config = config.driver_config().map_err(|error| ErrorKind::Invalid.saying(error))?;
 
-        let new = Identity { node: id, incarnation: Incarnation::from_bytes(chance.random()), genesis: None };
+        let new = Identity { node: id, incarnation: Incarnation::from_bytes(rng.random()), genesis: None };
         let (in_use, directory_is_free) = oneshot::channel();
         origin.lists_only_itself = listed.len() == 1;
         let has_backup = origin.backup.is_some();
         let schema = Arc::new(Schema::new(&app, type_check, accepted_changes));
         let opened = storage.open(app, new, origin, Arc::clone(&schema), limits, in_use).await?;
-        let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(chance.random()) };
+        let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(rng.random()) };
         let known = Arc::new(KnownMembers::new(opened.membership.clone()));
         let policy = Arc::new(MembershipPolicy::new(Arc::clone(&known)));
         let late_policy = Arc::new(LatePolicy::new(Arc::clone(&policy)));
         let transport = open_transport(Binding::new(own, address.clone(), late_policy)).await;
         let transport = transport.map_err(failed("opening the transport"))?;
-        let transport = Arc::new(GuardedTransport::new(transport, Arc::<MembershipPolicy>::clone(&policy), WIRE_VERSIONS));
+        let transport =
+            Arc::new(GuardedTransport::new(transport, Arc::<MembershipPolicy>::clone(&policy), WIRE_VERSIONS));
 
         let shared = Arc::new(MemberShared::new(own, request_timeout, schema, opened.app.external_data()));
         let node = RaftNode::new(Arc::clone(&shared));

@@ -10,7 +10,11 @@ use crate::message::Message;
 use crate::transfer::import::SnapshotChunk;
 
 /// Runs until the transport is closed. A transfer that finds its queue full is dropped, and requested again.
-pub(crate) async fn dispatch(transport: Arc<dyn Transport>, chunks: mpsc::Sender<SnapshotChunk>, repairs: Arc<PendingResponses>) {
+pub(crate) async fn dispatch(
+    transport: Arc<dyn Transport>,
+    chunks: mpsc::Sender<SnapshotChunk>,
+    repairs: Arc<PendingResponses>,
+) {
     while let Some((from, Bulk { header, body })) = transport.receive_bulk().await {
         let from = from.node;
         match Message::decode(header) {

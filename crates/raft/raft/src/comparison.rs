@@ -147,18 +147,24 @@ impl<'a, A: App> ComparisonPoll<'a, A> {
         let node = self.running.driver.node();
         let (index, own) = match self.members.get(&node).cloned().flatten() {
             Some(DigestProgress::Done(index, own)) => (index, own),
-            Some(DigestProgress::Failed(why)) => return Err(ErrorKind::Failed.saying(format!("the snapshot failed: {why}"))),
+            Some(DigestProgress::Failed(why)) => {
+                return Err(ErrorKind::Failed.saying(format!("the snapshot failed: {why}")));
+            }
             _ => return Err(unavailable()),
         };
         let agreement = |peer: NodeId, progress| match progress {
             Some(DigestProgress::Done(at, digest)) if at == index && digest == own => Agreement::Equal,
-            Some(DigestProgress::Done(at, digest)) if at == index && digest.items == own.items => Agreement::DifferentOrder,
+            Some(DigestProgress::Done(at, digest)) if at == index && digest.items == own.items => {
+                Agreement::DifferentOrder
+            }
             Some(DigestProgress::Done(at, _)) if at == index => {
                 error!(node = node.0, peer = peer.0, index = index.0, "replicas_differ");
                 Agreement::Different
             }
             Some(DigestProgress::Failed(why)) => Agreement::Unknown(format!("its snapshot failed: {why}")),
-            Some(DigestProgress::Ready | DigestProgress::Done(..)) => Agreement::Unknown("it lags behind, or has restarted".into()),
+            Some(DigestProgress::Ready | DigestProgress::Done(..)) => {
+                Agreement::Unknown("it lags behind, or has restarted".into())
+            }
             Some(DigestProgress::Hashing) | None => Agreement::Unknown("it is down".into()),
         };
         let members = self.members.into_iter().map(|(peer, progress)| (peer, agreement(peer, progress))).collect();

@@ -58,7 +58,9 @@ impl<A: App> RunningMember<A> {
             // A learner that receives a snapshot applies nothing meanwhile.
             let is_progress = |(id, now): (&NodeId, &IncompleteReason)| match (earlier.get(id), now) {
                 (_, IncompleteReason::Behind(_)) if holders.promoted.contains(id) => true,
-                (Some(IncompleteReason::Incomplete(before)), IncompleteReason::Incomplete(now)) => before.progress != now.progress,
+                (Some(IncompleteReason::Incomplete(before)), IncompleteReason::Incomplete(now)) => {
+                    before.progress != now.progress
+                }
                 (Some(IncompleteReason::Behind(_)), IncompleteReason::Behind(_) | IncompleteReason::Incomplete(_)) => {
                     earlier.get(id) != Some(now)
                 }
@@ -85,8 +87,10 @@ impl<A: App> RunningMember<A> {
         } else {
             let process =
                 self.transport.peers().into_iter().find(|link| link.node == id).and_then(|link| link.connected);
-            let Some(process) = process.filter(|_| self.is_connected(id)) else { return Some(IncompleteReason::Unreachable) };
-            match self.health.table.lock().block_answers.get(&id) {
+            let Some(process) = process.filter(|_| self.is_connected(id)) else {
+                return Some(IncompleteReason::Unreachable);
+            };
+            match self.health.table.lock().block_responses.get(&id) {
                 Some((from, token, status)) if *from == process && first_token <= *token => *status,
                 _ => return Some(IncompleteReason::Silent),
             }
@@ -105,22 +109,22 @@ impl<A: App> RunningMember<A> {
     }
 
     /// This member's regular report, or its response to the question of a process.
-    pub(crate) fn store_messages(&self, answers: Option<(BootNonce, u64)>) -> Vec<Message> {
+    pub(crate) fn store_messages(&self, responses: Option<(BootNonce, u64)>) -> Vec<Message> {
         let (status, report) = self.store_status();
         let full_store = self.store.as_ref().filter(|_| report.as_ref().is_some_and(|report| report.health.is_full));
         let volume = full_store.map(|store| Message::Volume { is_full: store.is_volume_full() });
         let condition = report.map(|report| Message::Store(report.condition()));
-        condition.into_iter().chain(volume).chain([Message::Blocks { status, answers }]).collect()
+        condition.into_iter().chain(volume).chain([Message::Blocks { status, answers: responses }]).collect()
     }
 
     /// A block that was lost may have been found since, so a new question makes this member ask for it again.
-    pub(crate) fn answer_block_question(&self, asker: Peer, token: u64) {
-        let earlier = self.health.table.lock().block_askers.insert(asker.node, (asker, token));
-        if let Some(store) = self.store.as_ref().filter(|_| earlier != Some((asker, token))) {
+    pub(crate) fn respond_to_block_query(&self, requester: Peer, token: u64) {
+        let earlier = self.health.table.lock().block_requesters.insert(requester.node, (requester, token));
+        if let Some(store) = self.store.as_ref().filter(|_| earlier != Some((requester, token))) {
             store.recheck_lost();
         }
-        for message in self.store_messages(Some((asker.boot, token))) {
-            message.send(asker.node, self.transport.as_ref());
+        for message in self.store_messages(Some((requester.boot, token))) {
+            message.send(requester.node, self.transport.as_ref());
         }
     }
 
@@ -136,15 +140,15 @@ impl<A: App> RunningMember<A> {
     }
 
     /// Keeps a peer's regular report, or its answer to a question of this process.
-    pub(crate) fn take_block_status(&self, from: Peer, status: BlockStatus, answers: Option<(BootNonce, u64)>) {
+    pub(crate) fn take_block_status(&self, from: Peer, status: BlockStatus, responses: Option<(BootNonce, u64)>) {
         let mut table = self.health.table.lock();
-        let Some((asker, token)) = answers else {
+        let Some((requester, token)) = responses else {
             table.blocks.extend(status.report.map(|report| (from.node, (from, report.health))));
             return;
         };
-        let is_newest = table.block_answers.get(&from.node).is_none_or(|(_, earlier, _)| *earlier <= token);
-        if is_newest && asker == self.boot {
-            table.block_answers.insert(from.node, (from, token, status));
+        let is_newest = table.block_responses.get(&from.node).is_none_or(|(_, earlier, _)| *earlier <= token);
+        if is_newest && requester == self.boot {
+            table.block_responses.insert(from.node, (from, token, status));
         }
     }
 

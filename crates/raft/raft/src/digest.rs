@@ -49,15 +49,19 @@ struct DigestRequest {
 type FrozenState = (LogIndex, Arc<dyn FileStore>, io::Result<Snapshot>);
 
 impl DigestService {
-    /// The progress of the comparison `token` of `asker`. A new one replaces the last, and comes with the work to run.
-    pub(crate) fn request(&self, asker: NodeId, token: u64) -> (DigestProgress, Option<impl Future<Output = ()> + use<>>) {
+    /// The progress of the comparison `token` of `requester`. A new one replaces the last, and comes with the work to run.
+    pub(crate) fn request(
+        &self,
+        requester: NodeId,
+        token: u64,
+    ) -> (DigestProgress, Option<impl Future<Output = ()> + use<>>) {
         let mut requests = self.requests.lock();
-        if let Some(request) = requests.get(&asker).filter(|request| request.token == token) {
+        if let Some(request) = requests.get(&requester).filter(|request| request.token == token) {
             return (request.progress.lock().clone(), None);
         }
         let (progress, (sender, frozen)) = (Arc::new(Mutex::new(DigestProgress::Ready)), oneshot::channel());
         let wanted = Arc::downgrade(&progress);
-        requests.insert(asker, DigestRequest { token, progress, frozen: Some(sender) });
+        requests.insert(requester, DigestRequest { token, progress, frozen: Some(sender) });
         let work = async move {
             let Ok((index, files, snapshot)): Result<FrozenState, _> = frozen.await else { return };
             let report = move |now| wanted.upgrade().map(|progress| *progress.lock() = now).is_some();
@@ -73,9 +77,9 @@ impl DigestService {
     }
 
     /// The state machine has applied a marker. A marker that nobody announced, as in a replay, costs nothing.
-    pub(crate) fn marked(&self, asker: NodeId, token: u64, freeze: impl FnOnce() -> FrozenState) {
+    pub(crate) fn marked(&self, requester: NodeId, token: u64, freeze: impl FnOnce() -> FrozenState) {
         let take = |request: &mut DigestRequest| request.frozen.take_if(|_| request.token == token);
-        let wanted = self.requests.lock().get_mut(&asker).and_then(take);
+        let wanted = self.requests.lock().get_mut(&requester).and_then(take);
         if let Some(sender) = wanted {
             let _cancelled = sender.send(freeze());
         }
@@ -84,7 +88,8 @@ impl DigestService {
 
 impl Digest {
     fn of(snapshot: Snapshot, is_wanted: &dyn Fn() -> bool) -> io::Result<Self> {
-        let mut hasher = SnapshotHasher { is_wanted, all: Xxh3::new(), item: Xxh3::new(), sum: 0, length: Vec::new(), rest: 0 };
+        let mut hasher =
+            SnapshotHasher { is_wanted, all: Xxh3::new(), item: Xxh3::new(), sum: 0, length: Vec::new(), rest: 0 };
         snapshot.write_to(&mut hasher)?;
         Ok(Self { bytes: hasher.all.digest128(), items: hasher.sum.wrapping_add(hasher.item.digest128()) })
     }

@@ -163,23 +163,23 @@ pub(crate) fn removed() -> Error {
     ErrorKind::Removed.saying("this member was removed from its group")
 }
 
-/// An error of the kind [`ErrorKind::DataLost`] about the storage at `place`, with advice.
-pub(crate) fn lost(place: impl fmt::Display, what: impl fmt::Display) -> Error {
-    ErrorKind::DataLost.saying(format_args!("{place}: {what}; {REPLACE}"))
+/// An error of the kind [`ErrorKind::DataLost`] about the storage at `location`, with advice.
+pub(crate) fn lost(location: impl fmt::Display, what: impl fmt::Display) -> Error {
+    ErrorKind::DataLost.saying(format_args!("{location}: {what}; {REPLACE}"))
 }
 
 /// The error of a start from a log that is unreadable, or doesn't match the stored state.
-pub(crate) fn unrestorable(place: impl fmt::Display, failure: &RestoreFailure) -> Error {
+pub(crate) fn unrestorable(location: impl fmt::Display, failure: &RestoreFailure) -> Error {
     match failure {
         RestoreFailure::Gap { applied, .. }
         | RestoreFailure::AppliedBeyondLog { applied, .. }
         | RestoreFailure::Conflict { applied } => {
-            lost(place, format_args!("the stored state, at entry {}, doesn't fit the log", applied.index))
+            lost(location, format_args!("the stored state, at entry {}, doesn't fit the log", applied.index))
         }
         RestoreFailure::Inconsistent { .. } | RestoreFailure::Unreadable { source: ReadError::Damaged { .. }, .. } => {
-            lost(place, failure)
+            lost(location, failure)
         }
-        _ => ErrorKind::Failed.because(place, failure),
+        _ => ErrorKind::Failed.because(location, failure),
     }
 }
 

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::external::report::{BlockHealth, StoreCondition};
-use crate::message::{BlockStatus, TransferFailure, StatusMessage};
+use crate::message::{BlockStatus, StatusMessage, TransferFailure};
 use crate::storage::files::FileStore;
 use crate::versions::{Version, Versions};
 
@@ -85,9 +85,9 @@ pub(crate) struct HealthTable {
     /// The members whose last report of a full store was about the volume of their state.
     pub(crate) full_volumes: BTreeSet<NodeId>,
     /// The block reports that are answers to questions, with their tokens.
-    pub(crate) block_answers: BTreeMap<NodeId, (Peer, u64, BlockStatus)>,
+    pub(crate) block_responses: BTreeMap<NodeId, (Peer, u64, BlockStatus)>,
     /// The last question of each member.
-    pub(crate) block_askers: BTreeMap<NodeId, (Peer, u64)>,
+    pub(crate) block_requesters: BTreeMap<NodeId, (Peer, u64)>,
 }
 
 #[derive(Default)]

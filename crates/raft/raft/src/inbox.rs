@@ -11,9 +11,9 @@ use tokio::sync::watch;
 
 use crate::announcement::VersionAnnouncement;
 use crate::app::App;
+use crate::bootstrap::member_response;
 use crate::external::peers::PendingResponses;
 use crate::external::responder::PeerResponder;
-use crate::bootstrap::answer_of_member;
 use crate::message::{ChunkRequest, Message, StatusMessage};
 use crate::proposer::propose_forwarded;
 use crate::running_member::RunningMember;
@@ -56,7 +56,7 @@ impl<A: App> Inbox<A> {
                     let running = Arc::clone(&self.running);
                     self.tasks.spawn(async move {
                         let result = propose_forwarded(&running, forwarded.term, forwarded.commands.clone()).await;
-                        forwarded.answer(result);
+                        forwarded.respond(result);
                     });
                 }
                 Some(IncomingWork::Other { from, frame }) => {
@@ -78,7 +78,7 @@ impl<A: App> Inbox<A> {
     fn take(&mut self, from: Peer, message: Message, announced: Option<&VersionAnnouncement>) {
         let protocol = VersionAnnouncement::protocol_of(announced);
         match message {
-            Message::Inquiry { round } => self.answer(from, round, protocol),
+            Message::Inquiry { round } => self.respond(from, round, protocol),
             Message::Waiting { app_version } => self.note_newcomer(from, Version { app: app_version, protocol }),
             // The snapshot would take a downgraded member past the entries that it can't read.
             Message::Fetch(_) | Message::FetchList(_) if self.running.health.versions.has_passed(protocol) => {}
@@ -91,8 +91,8 @@ impl<A: App> Inbox<A> {
             Message::Backlog(report) => self.writes.take_report(from.node, report),
             Message::Store(condition) => self.running.take_store_condition(from, condition),
             Message::Volume { is_full } => self.running.take_volume_report(from.node, is_full),
-            Message::AskBlocks { token } => self.running.answer_block_question(from, token),
-            Message::Blocks { status, answers } => self.running.take_block_status(from, status, answers),
+            Message::AskBlocks { token } => self.running.respond_to_block_query(from, token),
+            Message::Blocks { status, answers: responses } => self.running.take_block_status(from, status, responses),
             Message::HandOver { to, .. } if self.running.driver.is_unfit_to_lead(to) => {}
             Message::HandOver { term, to } => self.running.requests.hand_over(term, to),
             Message::CompareFingerprints { token } => self.compare(from.node, token),
@@ -125,24 +125,29 @@ impl<A: App> Inbox<A> {
         }
     }
 
-    fn answer(&self, asker: Peer, round: u64, protocol: u32) {
-        let answer = answer_of_member(asker, &self.genesis, &self.running.driver.memberships().borrow());
-        Message::Types(self.schema.types()).send(asker.node, self.running.transport.as_ref());
-        let announcement = VersionAnnouncement { commands: self.schema.command_shapes(), ..self.running.announcement() };
-        Message::Answer { round, answer }.send_with(&announcement, asker.node, self.running.transport.as_ref());
-        self.note_newcomer(asker, Version { app: 0, protocol });
+    fn respond(&self, requester: Peer, round: u64, protocol: u32) {
+        let response = member_response(requester, &self.genesis, &self.running.driver.memberships().borrow());
+        Message::Types(self.schema.types()).send(requester.node, self.running.transport.as_ref());
+        let announcement =
+            VersionAnnouncement { commands: self.schema.command_shapes(), ..self.running.announcement() };
+        Message::Answer { round, answer: response }.send_with(
+            &announcement,
+            requester.node,
+            self.running.transport.as_ref(),
+        );
+        self.note_newcomer(requester, Version { app: 0, protocol });
     }
 
     fn note_newcomer(&self, newcomer: Peer, version: Version) {
         let _nobody_is_adding = self.running.newcomers.send((newcomer, version));
     }
 
-    fn compare(&self, asker: NodeId, token: u64) {
-        let (progress, work) = self.running.machine.digests.request(asker, token);
+    fn compare(&self, requester: NodeId, token: u64) {
+        let (progress, work) = self.running.machine.digests.request(requester, token);
         if let Some(work) = work {
             self.tasks.spawn(work);
         }
-        Message::Compared { token, progress }.send(asker, self.running.transport.as_ref());
+        Message::Compared { token, progress }.send(requester, self.running.transport.as_ref());
     }
 
     fn export(&mut self, peer: NodeId, fetch: ChunkRequest, accepts_list: bool) {
@@ -152,7 +157,8 @@ impl<A: App> Inbox<A> {
         } else if self.running.membership().incarnation(peer).is_some() {
             let (sender, requests) = watch::channel(fetch);
             let (running, files) = (Arc::clone(&self.running), Arc::clone(&self.files));
-            let export = SnapshotExport { schema: Arc::clone(&self.schema), running, files, peer, accepts_list, requests };
+            let export =
+                SnapshotExport { schema: Arc::clone(&self.schema), running, files, peer, accepts_list, requests };
             self.exports.insert(peer, sender);
             self.tasks.spawn(export.run());
         }

@@ -74,6 +74,7 @@ mod applied;
 mod applied_protocol;
 mod backup;
 mod batch;
+mod bootstrap;
 mod builder;
 mod bulk_lane;
 mod cancellable;
@@ -85,7 +86,6 @@ mod digest;
 mod error;
 mod external;
 mod flusher;
-mod bootstrap;
 mod health;
 mod inbox;
 #[doc(hidden)]

@@ -161,15 +161,15 @@ impl<A: App> AppMachine<A> {
                 if is_own {
                     own.push((batch, commands.len() - before));
                     self.writes
-                        .take_originals(batch, |place, original| drop(originals.insert(before + place, original)));
+                        .take_originals(batch, |index, original| drop(originals.insert(before + index, original)));
                 }
             }
             let mut apply = |commands: &[EntryCommand<'_>], start: usize, index: &mut LogIndex| {
                 let firsts = (start..).step_by(APPLIED_COMMANDS_MAX);
                 for (part, first) in commands.chunks(APPLIED_COMMANDS_MAX).zip(firsts) {
-                    let encoded = part.iter().zip(first..).map(|(command, place)| EncodedCommand {
+                    let encoded = part.iter().zip(first..).map(|(command, index)| EncodedCommand {
                         bytes: command.body.slice_ref(command.bytes),
-                        original: originals.remove(&place),
+                        original: originals.remove(&index),
                     });
                     let decoded = self.external.as_ref().and_then(|data| data.decode(encoded));
                     let all = apply_commands(app, part, decoded.unwrap_or_default(), index)?.into_iter().zip(part);
@@ -231,10 +231,10 @@ impl<A: App> StateMachine for AppMachine<A> {
         for part in entries.split_inclusive(|entry| batch::as_marker(entry).is_some()) {
             self.execute(part)?;
             if let Some(last) = part.last()
-                && let Some((asker, token)) = batch::as_marker(last)
+                && let Some((requester, token)) = batch::as_marker(last)
             {
                 let Flusher { state, files, .. } = self.flusher.as_ref();
-                self.digests.marked(asker, token, || {
+                self.digests.marked(requester, token, || {
                     let frozen = state.freeze_as(A::fingerprint).map(|(_, snapshot)| snapshot);
                     (last.head.position.index, Arc::clone(files), frozen)
                 });

@@ -16,8 +16,8 @@ use blockraft_driver::{
     StopReason,
 };
 use blockraft_peers::guarded::GuardedTransport;
-use blockraft_peers::known_members::{ExitReason, KnownMembers};
 use blockraft_peers::high_water_file::keep_marks;
+use blockraft_peers::known_members::{ExitReason, KnownMembers};
 use blockraft_peers::{
     GuardedOutbox, PeerRequests, RollbackGuard, confirm_rounds, keep_addresses, report_condition_with, set_addresses,
 };
@@ -29,6 +29,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::warn;
 
 use crate::app::App;
+use crate::bootstrap::{BootstrapTask, closed};
 use crate::candidacy::declines_leadership;
 use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
 use crate::external::lookup::snapshot_for;
@@ -36,7 +37,6 @@ use crate::external::peers::{Peers, PendingResponses};
 use crate::external::responder::PeerResponder;
 use crate::external::store::SnapshotPurpose;
 use crate::flusher::Flusher;
-use crate::bootstrap::{BootstrapTask, closed};
 use crate::health::Health;
 use crate::inbox::Inbox;
 use crate::lag::LagRule;
@@ -105,15 +105,15 @@ impl<A: App> Member<A> {
         let (first, observer, fenced_by) = (genesis.clone(), Arc::clone(&self.shared.observer), opened.fenced_by);
         let store = opened.store.clone();
         let undone = opened.undone.clone();
-        let JoinedStorage { replica, log, log_state, in_force, marks } =
+        let JoinedStorage { replica, log, log_state, active_membership, marks } =
             self.blocking(move || opened.join(first, version, observer)).await??;
-        if self.listed.len() == 1 && 1 < in_force.members().count() {
+        if self.listed.len() == 1 && 1 < active_membership.members().count() {
             warn!(node = self.own.node.0, "list_names_no_other_member");
         }
-        set_addresses(self.own.node, &in_force, self.transport.as_ref(), &self.listed_ids());
-        let guard = RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &in_force, marks);
+        set_addresses(self.own.node, &active_membership, self.transport.as_ref(), &self.listed_ids());
+        let guard = RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &active_membership, marks);
         let guard = Arc::new(guard.with_omitted_bodies());
-        self.known.judge_starts_by(guard.starts());
+        self.known.set_clone_detector(guard.starts());
         // Weak, because the fence outlives this task, and the files hold the directory's lock.
         let writer = |name: &'static str| {
             let files = Arc::downgrade(&self.files);
@@ -131,7 +131,7 @@ impl<A: App> Member<A> {
     }
 
     async fn find_group(&self, veto: Option<&str>, app_version: u32) -> Result<(Membership, Version), Error> {
-        let formation = BootstrapTask {
+        let bootstrap = BootstrapTask {
             own: self.own,
             listed: &self.listed,
             veto,
@@ -145,9 +145,9 @@ impl<A: App> Member<A> {
             biased;
             () = self.shared.shutdown.notified() => Err(shut_down()),
             by = self.known.taken_for_another() => Err(self.wiped(by, self.listed.len() == 1).await),
-            by = self.known.refused_as(IdentityRefusal::Removed) => Err(of_disowned(ExitReason::Removed { by })),
-            by = self.known.refused_as(IdentityRefusal::Superseded) => Err(of_disowned(ExitReason::Superseded { by })),
-            genesis = formation.genesis(delay) => genesis,
+            by = self.known.refused_as(IdentityRefusal::Removed) => Err(of_exit_reason(ExitReason::Removed { by })),
+            by = self.known.refused_as(IdentityRefusal::Superseded) => Err(of_exit_reason(ExitReason::Superseded { by })),
+            genesis = bootstrap.genesis(delay) => genesis,
         }
     }
 
@@ -165,7 +165,7 @@ impl<A: App> Member<A> {
         let asked = tokio::select! {
             biased;
             // A copy must not take part, not even with a member that hasn't refused it.
-            by = self.known.refused_as(IdentityRefusal::Superseded) => return Err(of_disowned(ExitReason::Superseded { by })),
+            by = self.known.refused_as(IdentityRefusal::Superseded) => return Err(of_exit_reason(ExitReason::Superseded { by })),
             asked = guard.ask_all(election) => asked,
         };
         if let Err(found) = asked {
@@ -194,7 +194,8 @@ impl<A: App> Member<A> {
         };
         let machine = parts.state_machine.handle();
         let driver = self.start_driver(parts, Arc::clone(state)).await?;
-        let (request_timeout, (read_indexes, askers)) = (self.shared.request_timeout, mpsc::channel(READ_ASKERS_MAX));
+        let (request_timeout, (read_indexes, requesters)) =
+            (self.shared.request_timeout, mpsc::channel(READ_REQUESTERS_MAX));
         let running = Arc::new(RunningMember {
             roles: driver.roles(),
             requests: PeerRequests::new(driver.clone(), Arc::clone(&guard), request_timeout),
@@ -212,7 +213,7 @@ impl<A: App> Member<A> {
             store: state.store.clone(),
             accepts_lists,
         });
-        self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));
+        self.tasks.spawn(confirm_rounds(requesters, running.requests.clone()));
         let (receiving, peers) = self.spawn_tasks(&running, genesis.clone());
         let write_witness = self.keep_witness(guard);
         // Dropped before the driver's shutdown, which waits for snapshots that may be waiting for a repair.
@@ -227,7 +228,7 @@ impl<A: App> Member<A> {
                 shut_down()
             }
             () = self.until_removed(&running, election) => removed(),
-            disowned = self.known.disowned(running.roles.clone()) => of_disowned(disowned),
+            exit_reason = self.known.exit_reason(running.roles.clone()) => of_exit_reason(exit_reason),
             by = self.bootstrapped_by_mistake(&running, &genesis) => self.wiped(by, true).await,
             _ = receiving => closed(),
             outdated = running.monitor() => outdated,
@@ -268,19 +269,19 @@ impl<A: App> Member<A> {
             if blocks {
                 let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
                 let options = FutureOptions::new(ApplyMode::Thread);
-                let (driver, turns) = Driver::start_as_future_with(config, parts, options, timer)?;
-                return Ok((driver, Box::pin(turns)));
+                let (driver, driver_loop) = Driver::start_as_future_with(config, parts, options, timer)?;
+                return Ok((driver, Box::pin(driver_loop)));
             }
             let now = || Instant::now().into_std();
             let timer = |at: std::time::Instant| sleep_until(at.into());
             let Some(delays) = delays else {
                 let options = FutureOptions::new(ApplyMode::InLoop).with_clock(now);
-                let (driver, turns) = Driver::start_as_future_with(config, parts, options, timer)?;
-                return Ok((driver, Box::pin(turns)));
+                let (driver, driver_loop) = Driver::start_as_future_with(config, parts, options, timer)?;
+                return Ok((driver, Box::pin(driver_loop)));
             };
             let queue = Arc::<ApplyQueue>::default();
             let options = FutureOptions::new(ApplyMode::Queue(Arc::clone(&queue))).with_clock(now);
-            let (driver, turns) = Driver::start_as_future_with(config, parts, options, timer)?;
+            let (driver, driver_loop) = Driver::start_as_future_with(config, parts, options, timer)?;
             let mut counter = WorkCounter::default();
             let applies = queue.run(move |job| {
                 let work = counter.work_of(job);
@@ -289,13 +290,13 @@ impl<A: App> Member<A> {
                 }
                 delays.wait(work)
             });
-            Ok((driver, Box::pin(async { ((), ()) = tokio::join!(biased; turns, applies) })))
+            Ok((driver, Box::pin(async { ((), ()) = tokio::join!(biased; driver_loop, applies) })))
         };
-        let (driver, turns) = self.blocking(start).await?.map_err(|error| match &error {
+        let (driver, driver_loop) = self.blocking(start).await?.map_err(|error| match &error {
             StartError::Restore { source } => unrestorable(&self.files, source),
             _ => failed(&self.files)(error),
         })?;
-        self.tasks.spawn(turns);
+        self.tasks.spawn(driver_loop);
         Ok(driver)
     }
 
@@ -322,7 +323,9 @@ impl<A: App> Member<A> {
         });
         spawn_proposers(tasks, running, &self.shared.writes);
         let schema = Arc::clone(&self.shared.schema);
-        tasks.spawn(SnapshotImport { running: Arc::clone(running), files: files(), schema, chunks }.run(self.own.boot.0));
+        tasks.spawn(
+            SnapshotImport { running: Arc::clone(running), files: files(), schema, chunks }.run(self.own.boot.0),
+        );
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
         let (fence, memberships) = (Arc::clone(running.requests.removal_fence()), running.driver.memberships());
         tasks.spawn(async move { fence.maintain(memberships).await });
@@ -354,9 +357,11 @@ impl<A: App> Member<A> {
     async fn until_removed(&self, running: &RunningMember<A>, election: Duration) {
         let mut memberships = running.driver.memberships();
         loop {
-            let in_force = memberships.borrow_and_update().clone();
-            self.known.learn(&in_force);
-            if in_force.standing == MembershipStatus::Committed && in_force.membership.is_removed(self.own.node) {
+            let active_membership = memberships.borrow_and_update().clone();
+            self.known.learn(&active_membership);
+            if active_membership.membership_status == MembershipStatus::Committed
+                && active_membership.membership.is_removed(self.own.node)
+            {
                 return sleep(2 * election).await;
             }
             let _never_closed = memberships.changed().await;
@@ -364,9 +369,9 @@ impl<A: App> Member<A> {
     }
 
     /// Takes no further commands, and gives the sent ones a moment to get their replies.
-    async fn drain(&self, patience: Duration) {
+    async fn drain(&self, timeout: Duration) {
         self.shared.writes.refuse(&shut_down());
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         while self.shared.writes.has_awaited_batch() && Instant::now() < deadline {
             sleep(RETRY_PAUSE).await;
         }
@@ -431,10 +436,10 @@ fn shut_down() -> Error {
     ErrorKind::Stopped.saying("this member was shut down")
 }
 
-fn of_disowned(disowned: ExitReason) -> Error {
-    match disowned {
-        ExitReason::Removed { .. } | ExitReason::PerhapsRemoved { .. } => ErrorKind::Removed.saying(disowned),
-        ExitReason::Superseded { .. } => ErrorKind::DataLost.saying(disowned),
+fn of_exit_reason(exit_reason: ExitReason) -> Error {
+    match exit_reason {
+        ExitReason::Removed { .. } | ExitReason::PerhapsRemoved { .. } => ErrorKind::Removed.saying(exit_reason),
+        ExitReason::Superseded { .. } => ErrorKind::DataLost.saying(exit_reason),
     }
 }
 
@@ -450,7 +455,7 @@ const RECENT_BYTES_MAX: u64 = 4 << 20;
 const APPLY_BYTES_MAX: u64 = 8 << 20;
 
 /// Further reads wait.
-const READ_ASKERS_MAX: usize = 4_096;
+const READ_REQUESTERS_MAX: usize = 4_096;
 
 /// Further inquiries are dropped, and repeated by their senders.
 const NEWCOMERS_MAX: usize = 16;

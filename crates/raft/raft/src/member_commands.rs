@@ -61,7 +61,11 @@ impl<A: App> RunningMember<A> {
 }
 
 /// Keeps the members' types in line with the membership, and stores them whenever they have changed.
-pub(crate) async fn keep_member_types<A: App>(running: Arc<RunningMember<A>>, schema: Arc<Schema>, files: Arc<dyn FileStore>) {
+pub(crate) async fn keep_member_types<A: App>(
+    running: Arc<RunningMember<A>>,
+    schema: Arc<Schema>,
+    files: Arc<dyn FileStore>,
+) {
     let types = &schema.members;
     // `Schema::record` has stored it. A failure is logged, and repeated with the next change or start.
     let mut stored = types.record();

@@ -150,7 +150,9 @@ impl TransferFailure {
 
 impl Message {
     pub(crate) fn encode(&self) -> Bytes {
-        frame::encode(FrameKind::Exchange, self, Vec::new()).map(Frame::into_contiguous).expect("every message is small")
+        frame::encode(FrameKind::Exchange, self, Vec::new())
+            .map(Frame::into_contiguous)
+            .expect("every message is small")
     }
 
     pub(crate) fn encode_with(&self, announcement: &VersionAnnouncement) -> Bytes {

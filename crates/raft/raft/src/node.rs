@@ -294,7 +294,10 @@ impl<A: App> RaftNode<A> {
         &self.0.shared
     }
 
-    async fn timed_write(&self, call: Result<(EncodedCall, CommandRequirements), Error>) -> Result<CallReplies<A::Reply>, Error> {
+    async fn timed_write(
+        &self,
+        call: Result<(EncodedCall, CommandRequirements), Error>,
+    ) -> Result<CallReplies<A::Reply>, Error> {
         let timer = self.shared().observer.request(RequestKind::Write);
         timer.end(match call {
             Ok(call) => self.write(call).await,
@@ -302,7 +305,10 @@ impl<A: App> RaftNode<A> {
         })
     }
 
-    async fn write(&self, (call, CommandRequirements { version, adds_blocks }): (EncodedCall, CommandRequirements)) -> Result<CallReplies<A::Reply>, Error> {
+    async fn write(
+        &self,
+        (call, CommandRequirements { version, adds_blocks }): (EncodedCall, CommandRequirements),
+    ) -> Result<CallReplies<A::Reply>, Error> {
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
         unless_fenced(ErrorKind::Unavailable)?;
@@ -338,7 +344,10 @@ impl<A: App> RaftNode<A> {
         unless_fenced(ErrorKind::Unknown).map(|()| replies)
     }
 
-    async fn write_all(&self, call: Option<Result<(EncodedCall, CommandRequirements), Error>>) -> Result<Vec<A::Reply>, Error> {
+    async fn write_all(
+        &self,
+        call: Option<Result<(EncodedCall, CommandRequirements), Error>>,
+    ) -> Result<Vec<A::Reply>, Error> {
         let Some(call) = call else { return Ok(Vec::new()) };
         let (mut replies, last) = self.timed_write(call).await?;
         replies.push(last);

@@ -9,8 +9,8 @@ use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::internal::TimedLog;
 use blockraft_driver::{LogThread, reconcile};
 use blockraft_log::{LogState, LogStore};
-use blockraft_peers::known_members::membership_at_start;
 use blockraft_peers::high_water_file::marks_of;
+use blockraft_peers::known_members::membership_at_start;
 use blockraft_peers::{fence_file, lifted_fence_file};
 use blockraft_types::{Membership, NodeId, Position};
 use tracing::{info, warn};
@@ -72,7 +72,7 @@ pub(crate) struct JoinedStorage<A> {
     pub(crate) replica: AppReplica<A>,
     pub(crate) log: LogThread,
     pub(crate) log_state: LogState,
-    pub(crate) in_force: Membership,
+    pub(crate) active_membership: Membership,
     pub(crate) marks: HighWaterMarks,
 }
 
@@ -298,11 +298,17 @@ impl<A: App> OpenedStorage<A> {
         info!(node = self.identity.node.0, last_term = term.0, last_index = index.0, "opened_log");
         let Self { app, applied, log, files, .. } = self;
         let applied = applied.unwrap_or_else(|| AppliedState::new(genesis));
-        let in_force = log_state.memberships.last().map_or(&applied.membership, |(_, newest)| newest).clone();
+        let active_membership = log_state.memberships.last().map_or(&applied.membership, |(_, newest)| newest).clone();
         let log = Box::new(TimedLog::new(log, observer));
         let log = if files.blocks() { LogThread::start(log) } else { LogThread::start_in_loop(log) };
         let log = log.map_err(failed(format!("opening the log in {files}")))?;
-        Ok(JoinedStorage { replica: AppReplica { app, applied }, log, log_state, in_force, marks: marks_of(files.read(WITNESS)) })
+        Ok(JoinedStorage {
+            replica: AppReplica { app, applied },
+            log,
+            log_state,
+            active_membership,
+            marks: marks_of(files.read(WITNESS)),
+        })
     }
 
     fn log_state(&self) -> Result<LogState, Error> {

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_driver::{SendOutcome, Outbox};
+use blockraft_driver::{Outbox, SendOutcome};
 use blockraft_peers::GuardedOutbox;
 use blockraft_types::message::ReadRound;
 use blockraft_types::{GroupId, Message, NodeId, Term};

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::forwarding::{ForwardRoute, answer_of};
+use blockraft_driver::forwarding::{ForwardRoute, forward_result_of};
 use blockraft_driver::{CommittedProposal, ProposeError, RoleStatus};
 use blockraft_peers::RetrySafety;
 use blockraft_types::Term;
@@ -23,7 +23,11 @@ use crate::tasks::Tasks;
 use crate::writes::{OutgoingBatch, WriteQueue};
 
 /// Starts one sender for each batch that may be under way, and the reports of the backlog.
-pub(crate) fn spawn_proposers<A: App>(tasks: &Tasks, running: &Arc<RunningMember<A>>, writes: &Arc<WriteQueue<A::Reply>>) {
+pub(crate) fn spawn_proposers<A: App>(
+    tasks: &Tasks,
+    running: &Arc<RunningMember<A>>,
+    writes: &Arc<WriteQueue<A::Reply>>,
+) {
     let mut roles = running.roles.clone();
     roles.mark_changed();
     let roles = Arc::new(Mutex::new(roles));
@@ -84,7 +88,11 @@ async fn propose_batches<A: App>(
 }
 
 /// Measures this member's backlog, and tells the other members while it is busy. Also advances the horizon.
-async fn report_backlog<A: App>(running: Arc<RunningMember<A>>, writes: Arc<WriteQueue<A::Reply>>, horizon: Arc<Mutex<RetentionHorizon>>) {
+async fn report_backlog<A: App>(
+    running: Arc<RunningMember<A>>,
+    writes: Arc<WriteQueue<A::Reply>>,
+    horizon: Arc<Mutex<RetentionHorizon>>,
+) {
     let (own, status) = (running.driver.node(), running.driver.watch_status());
     loop {
         let membership = running.membership();
@@ -117,11 +125,11 @@ pub(crate) async fn send_until_refused<A: App>(
             ForwardRoute::Here { term } => result_of(running.driver.propose_in(term, body.clone()).await),
             ForwardRoute::To { leader, term } => {
                 let forward = running.requests.forward(leader, term, body.clone(), RetrySafety::Safe, ());
-                let answer = running.requests.response_within(leader, resend_after, forward).await;
-                if answer.is_none() {
+                let response = running.requests.response_within(leader, resend_after, forward).await;
+                if response.is_none() {
                     resend_after = resend_after.saturating_mul(2);
                 }
-                answer.and_then(Result::ok).unwrap_or(ForwardResult::Unknown)
+                response.and_then(Result::ok).unwrap_or(ForwardResult::Unknown)
             }
             ForwardRoute::Nowhere => ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None },
         };
@@ -153,7 +161,7 @@ pub(crate) async fn propose_forwarded<A: App>(running: &RunningMember<A>, term: 
 fn result_of(proposed: Result<CommittedProposal<()>, ProposeError>) -> ForwardResult {
     match proposed {
         Ok(committed) => ForwardResult::Committed { position: committed.position, outcomes: Bytes::new() },
-        Err(error) => answer_of(error),
+        Err(error) => forward_result_of(error),
     }
 }
 

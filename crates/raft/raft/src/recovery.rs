@@ -37,25 +37,25 @@ pub(crate) fn force(
         return Err(refused(format_args!("name the lost members, and not the survivor, member {node}")));
     }
     let own = (node, identity.incarnation);
-    let remnant = SurvivorState::new(own, &log, applied.position.index, (membership_index, membership.clone()));
+    let survivor_state = SurvivorState::new(own, &log, applied.position.index, (membership_index, membership.clone()));
     // Ids are never reused, so this stays true however the group changes after its recovery.
-    if lost.iter().all(|other| remnant.membership().is_removed(*other)) {
+    if lost.iter().all(|other| survivor_state.membership().is_removed(*other)) {
         warn!(node = node.0, option = "force_recovery", "start_option_already_applied");
         return Ok(());
     }
     // Otherwise, two survivors that are started with the same option would become two groups.
-    let mut others = remnant.membership().members().map(|(other, _)| other).filter(|other| *other != node);
+    let mut others = survivor_state.membership().members().map(|(other, _)| other).filter(|other| *other != node);
     if let Some(other) = others.find(|other| !lost.contains(other)) {
         return Err(refused(format_args!(
             "only one member can remain; if no quorum is left, stop member {other} and name it too"
         )));
     }
-    let RecoveryPlan::Append(succession) = remnant.plan(lost).map_err(refused)? else { return Ok(()) };
+    let RecoveryPlan::Append(succession) = survivor_state.plan(lost).map_err(refused)? else { return Ok(()) };
     let (reader, applied) = (store.reader(), applied.anchor());
     restore(PersistedState { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader })
         .map_err(|failure| unrestorable(files, &failure))?;
     forced_recovery::append(store, GROUP, *succession).map_err(failed(format!("writing the log in {files}")))?;
-    warn!(node = node.0, ?lost, last_index = remnant.last.index.0, "group_recovered_by_force");
+    warn!(node = node.0, ?lost, last_index = survivor_state.last.index.0, "group_recovered_by_force");
     Ok(())
 }
 

@@ -15,7 +15,7 @@ use crate::app::App;
 use crate::error::Error;
 use crate::external::peers::{BoxFuture, ErasedMember};
 use crate::health::{PeerContact, PeerHealth, PeerReport};
-use crate::message::{TransferFailure, Message, StatusMessage};
+use crate::message::{Message, StatusMessage, TransferFailure};
 use crate::running_member::RunningMember;
 use crate::versions::Version;
 
@@ -176,8 +176,8 @@ impl<A: App> RunningMember<A> {
             membership.members().map(|(id, _)| (id, table.contacts.remove(&id).unwrap_or_default())).collect();
         table.blocks.retain(|id, _| membership.incarnation(*id).is_some());
         table.store_conditions.retain(|id, _| membership.incarnation(*id).is_some());
-        table.block_askers.retain(|id, _| membership.incarnation(*id).is_some());
-        table.block_answers.retain(|id, _| membership.incarnation(*id).is_some());
+        table.block_requesters.retain(|id, _| membership.incarnation(*id).is_some());
+        table.block_responses.retain(|id, _| membership.incarnation(*id).is_some());
         table.failures.retain(|_, (at, _)| at.elapsed() < FAILURE_AGE_MAX);
         let failures = table.failures.values().map(|(_, failure)| failure.clone()).collect();
         StatusMessage { applied, app_version: versions.own.app, group_version: versions.group(), failures }

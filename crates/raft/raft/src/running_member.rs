@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_driver::{DriverHandle, RoleStatus};
 use blockraft_log::Anchor;
-use blockraft_peers::{MembersError, ReadIndexRequester, PeerRequests, VoterGoal};
+use blockraft_peers::{MembersError, PeerRequests, ReadIndexRequester, VoterGoal};
 use blockraft_transport::{Peer, PeerAddress, Transport};
 use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, MembershipChange, NodeId};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
@@ -80,9 +80,9 @@ impl<A: App> RunningMember<A> {
 
     async fn read_index(&self) -> LogIndex {
         loop {
-            let (asker, answer) = oneshot::channel();
-            if self.read_indexes.send(asker).await.is_ok()
-                && let Ok(Ok(index)) = answer.await
+            let (requester, response) = oneshot::channel();
+            if self.read_indexes.send(requester).await.is_ok()
+                && let Ok(Ok(index)) = response.await
             {
                 return index;
             }
@@ -131,7 +131,11 @@ impl<A: App> RunningMember<A> {
         nodes.iter().flat_map(|node| self.transfer_failures(*node)).collect()
     }
 
-    pub(crate) async fn next_transfer_failure(&self, nodes: &BTreeSet<NodeId>, earlier: &[(NodeId, TransferFailure)]) -> Error {
+    pub(crate) async fn next_transfer_failure(
+        &self,
+        nodes: &BTreeSet<NodeId>,
+        earlier: &[(NodeId, TransferFailure)],
+    ) -> Error {
         loop {
             if let Some((at, failure)) = self.transfer_failures_of(nodes).iter().find(|found| !earlier.contains(found))
             {
@@ -156,12 +160,12 @@ impl<A: App> RunningMember<A> {
 
     /// A wiped member is still in the configuration, so no change has asked it.
     async fn until_connected(&self, node: NodeId, address: &PeerAddress) -> Result<(), Error> {
-        let answer = async {
+        let response = async {
             while !self.is_connected(node) {
                 sleep(RETRY_PAUSE).await;
             }
         };
-        timeout(self.request_timeout, answer).await.map_err(|_| {
+        timeout(self.request_timeout, response).await.map_err(|_| {
             let cause = cause_in_parentheses(self.transport.as_ref(), node);
             ErrorKind::Unavailable.saying(format_args!(
                 "member {node} is recorded at {address}, but doesn't answer{cause}: start it, under a new id if it has \

@@ -33,7 +33,7 @@ use crate::error::{Error, ErrorKind};
 use crate::schema::members::{MEMBER_TYPES, MemberTypes, MemberTypesRecord};
 use crate::schema::notes::ReceivedTypes;
 use crate::schema::shape::Shape;
-use crate::schema::types::{TypeChange, StoredType, ProgramTypes, unless_accepted};
+use crate::schema::types::{ProgramTypes, StoredType, TypeChange, unless_accepted};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{FileStore, if_found};

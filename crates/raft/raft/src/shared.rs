@@ -41,7 +41,8 @@ impl<A: App> MemberShared<A> {
         schema: Arc<Schema>,
         external: Option<ExternalData<A, A::Command>>,
     ) -> Self {
-        let (phase, writes) = (watch::Sender::new(MemberPhase::Starting), Arc::new(WriteQueue::new(own, request_timeout)));
+        let (phase, writes) =
+            (watch::Sender::new(MemberPhase::Starting), Arc::new(WriteQueue::new(own, request_timeout)));
         let observer = Arc::default();
         Self {
             phase,

@@ -58,14 +58,14 @@ impl<A: App> AppState<A> {
     }
 
     pub(crate) async fn read<T>(&self, read: impl FnOnce(&A) -> T) -> Option<T> {
-        let mut turn = None;
+        let mut reader_permit = None;
         loop {
             let changed = self.changed.notified();
-            if let Some(place) = if self.has_apply_thread { self.replica.try_read() } else { Some(self.replica.read()) }
+            if let Some(guard) = if self.has_apply_thread { self.replica.try_read() } else { Some(self.replica.read()) }
             {
-                return place.as_ref().map(|replica| read(&replica.app)).filter(|_| self.is_readable());
+                return guard.as_ref().map(|replica| read(&replica.app)).filter(|_| self.is_readable());
             }
-            turn.replace(self.held_up.lock().get_or_insert_with(mpsc::channel).0.clone());
+            reader_permit.replace(self.held_up.lock().get_or_insert_with(mpsc::channel).0.clone());
             changed.await;
         }
     }
@@ -111,16 +111,16 @@ impl<A: App> AppState<A> {
             self.mark_busy();
         }
         let readers = self.held_up.lock().take().map(|(_, readers)| readers);
-        let _done_or_late = readers.map(|readers| readers.recv_timeout(TURN_TIME_MAX));
+        let _done_or_late = readers.map(|readers| readers.recv_timeout(READER_TIME_MAX));
         self.waits_for_reader.store(true, Ordering::Relaxed);
-        let mut place = self.replica.write();
+        let mut guard = self.replica.write();
         self.waits_for_reader.store(false, Ordering::Relaxed);
-        let mut replica = place.take().ok_or_else(gone)?;
+        let mut replica = guard.take().ok_or_else(gone)?;
         let result = catching(|| change(&mut replica))?;
-        *place = Some(replica);
+        *guard = Some(replica);
         *self.busy_since.lock() = None;
         // With a backlog, the next change follows at once, and would otherwise overtake the threads that wait to read.
-        RwLockWriteGuard::unlock_fair(place);
+        RwLockWriteGuard::unlock_fair(guard);
         self.changed.notify_waiters();
         Ok(result)
     }
@@ -159,8 +159,8 @@ impl<A: App> AppState<A> {
         &self,
         take: impl FnOnce(&A) -> Option<Snapshot>,
     ) -> io::Result<Option<(AppliedState, Snapshot)>> {
-        let place = self.replica.read();
-        let AppReplica { app, applied } = place.as_deref().ok_or_else(gone)?;
+        let guard = self.replica.read();
+        let AppReplica { app, applied } = guard.as_deref().ok_or_else(gone)?;
         let snapshot = catching(|| Ok(take(app)))?;
         Ok(snapshot.map(|snapshot| (applied.clone(), Snapshot::of_bytes(|out| catching(|| snapshot.write_to(out))))))
     }
@@ -180,4 +180,4 @@ fn gone() -> io::Error {
 
 /// How long a change waits for the readers that the last change held up. A fair lock would wait for ever for a future
 /// that nobody polls.
-const TURN_TIME_MAX: Duration = Duration::from_millis(10);
+const READER_TIME_MAX: Duration = Duration::from_millis(10);

@@ -2,6 +2,9 @@
 
 #[cfg(mutations)]
 mod admission_mutations;
+#[cfg(mutations)]
+mod app_fault_mutations;
+mod app_faults;
 mod backup_checks;
 mod backups;
 mod batch_formats;
@@ -40,9 +43,6 @@ mod service;
 mod services;
 mod slow_links;
 mod stalls;
-mod app_faults;
-#[cfg(mutations)]
-mod app_fault_mutations;
 mod transfers;
 mod type_changes;
 mod upgrades;

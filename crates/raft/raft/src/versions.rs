@@ -74,7 +74,13 @@ impl Versions {
         let stored = Version { app, protocol: identity.map_or(Version::FIRST.protocol, |(_, protocol)| protocol) };
         own.require(stored)?;
         let files = Arc::downgrade(files);
-        Ok(Self { own, reported: Notify::new(), group: AtomicVersion::new(stored), heard: AtomicVersion::new(stored), files })
+        Ok(Self {
+            own,
+            reported: Notify::new(),
+            group: AtomicVersion::new(stored),
+            heard: AtomicVersion::new(stored),
+            files,
+        })
     }
 
     /// The group's application version.

@@ -23,8 +23,8 @@ use tokio::time::{Instant, timeout_at};
 use crate::admission::backlog::{BacklogReport, BacklogSample};
 use crate::admission::cost::ApplySample;
 use crate::admission::kinds::{KindCosts, KindCounts};
-use crate::admission::{Admission, BATCH_BYTES_MAX, PendingCommands, AdmissionWindow};
-use crate::batch::{self, BatchId, EncodedCall, BatchHeader};
+use crate::admission::{Admission, AdmissionWindow, BATCH_BYTES_MAX, PendingCommands};
+use crate::batch::{self, BatchHeader, BatchId, EncodedCall};
 use crate::error::{Error, ErrorKind, removed, unavailable};
 use crate::external::command::OriginalCommand;
 
@@ -33,7 +33,7 @@ pub(crate) struct WriteQueue<R> {
     commands: Mutex<WriteQueueState<R>>,
     /// Notified when a command arrives, or the window may have opened.
     arrived: Notify,
-    room: Notify,
+    capacity_freed: Notify,
 }
 
 struct WriteQueueState<R> {
@@ -67,7 +67,7 @@ struct WriteLoad {
 
 struct OpenBatch<R> {
     commands: Vec<QueuedCommand<R>>,
-    amount: WriteLoad,
+    write_load: WriteLoad,
     kinds: KindCounts,
     began: Instant,
     _settled: oneshot::Sender<()>,
@@ -111,7 +111,7 @@ impl<R> WriteQueue<R> {
             is_leader_full: false,
             is_backing_off: false,
         };
-        Self { own, commands: Mutex::new(commands), arrived: Notify::new(), room: Notify::new() }
+        Self { own, commands: Mutex::new(commands), arrived: Notify::new(), capacity_freed: Notify::new() }
     }
 
     /// Queues a command once there is room, and waits for its reply.
@@ -120,7 +120,9 @@ impl<R> WriteQueue<R> {
         let mut command = QueuedCommand { call, deadline, behind: 0, caller: Some(caller) };
         while let Some(back) = self.push(command)? {
             command = back;
-            timeout_at(deadline, self.room.notified()).await.map_err(|_| self.commands.lock().too_late(deadline))?;
+            timeout_at(deadline, self.capacity_freed.notified())
+                .await
+                .map_err(|_| self.commands.lock().too_late(deadline))?;
         }
         reply.await.unwrap_or_else(|_| Err(ErrorKind::Unknown.saying(UNKNOWN)))
     }
@@ -161,7 +163,7 @@ impl<R> WriteQueue<R> {
         let window = all.window(now);
         let time_needed = all.admission.time_needed(&window, now);
         let mut commands = Vec::with_capacity(all.queue.len().min(1024));
-        let mut amount = WriteLoad::default();
+        let mut write_load = WriteLoad::default();
         let mut kinds = KindCounts::default();
         loop {
             all.refuse_late(&window, time_needed, now);
@@ -171,22 +173,23 @@ impl<R> WriteQueue<R> {
             let fits = |next: &mut QueuedCommand<R>| match commands.len() {
                 0 => window.admits(next.count()),
                 calls => {
-                    window.takes(calls, amount.commands, next.count()) && amount.bytes + next.size() <= BATCH_BYTES_MAX
+                    window.takes(calls, write_load.commands, next.count())
+                        && write_load.bytes + next.size() <= BATCH_BYTES_MAX
                 }
             };
             let Some(command) = all.queue.pop_front_if(fits) else { break };
             all.queued.remove(&command);
-            amount.add(&command);
+            write_load.add(&command);
             kinds.add(command.call.kinds());
             commands.push(command);
         }
         all.is_saturated = !all.queue.is_empty();
         if !all.queue.is_empty() {
             self.arrived.notify_one();
-            self.room.notify_waiters();
+            self.capacity_freed.notify_waiters();
         }
         commands.first()?;
-        all.admission.began(&window, amount.commands, now);
+        all.admission.began(&window, write_load.commands, now);
         let sequence = all.newest.plus(1);
         let header = BatchHeader { id: BatchId { node: self.own.node, boot: self.own.boot, sequence }, horizon };
         let shared = if let [only] = commands.as_mut_slice() { only.call.share_as_batch(header) } else { None };
@@ -195,7 +198,7 @@ impl<R> WriteQueue<R> {
         let (sender, settled) = oneshot::channel();
         let outgoing = OutgoingBatch { sequence, body, commands: commands.len(), time_needed, settled };
         all.newest = sequence;
-        all.open.insert(sequence, OpenBatch { commands, amount, kinds, began: now, _settled: sender });
+        all.open.insert(sequence, OpenBatch { commands, write_load, kinds, began: now, _settled: sender });
         Some(outgoing)
     }
 
@@ -205,11 +208,11 @@ impl<R> WriteQueue<R> {
         all.queue.retain_mut(|command| {
             if command.call.adds_blocks {
                 all.queued.remove(command);
-                command.answer(Err(error.clone()));
+                command.respond(Err(error.clone()));
             }
             !command.call.adds_blocks
         });
-        self.room.notify_waiters();
+        self.capacity_freed.notify_waiters();
     }
 
     /// Returns the commands of a batch to the queue. No log may ever execute the batch.
@@ -250,7 +253,7 @@ impl<R> WriteQueue<R> {
         let (mut all, mut first) = (self.commands.lock(), 0);
         let open = all.open.get_mut(&batch.sequence).filter(|_| batch.boot == self.own.boot);
         for command in open.into_iter().flat_map(|open| &mut open.commands) {
-            command.call.originals.drain(..).for_each(|(place, original)| take(first + place, original));
+            command.call.originals.drain(..).for_each(|(index, original)| take(first + index, original));
             first += command.count();
         }
     }
@@ -262,7 +265,7 @@ impl<R> WriteQueue<R> {
         let open = if batch.boot == self.own.boot { commands.open.remove(&batch.sequence) } else { None };
         if let Some(open) = &open {
             commands.is_leader_full = false;
-            commands.admission.answered(open.began, now);
+            commands.admission.on_response(open.began, now);
             commands.kind_costs.applied(&open.kinds);
         }
         let overtaken: Vec<Sequence> = commands.open.range(..=batch.sequence).map(|(sequence, _)| *sequence).collect();
@@ -272,7 +275,7 @@ impl<R> WriteQueue<R> {
         for mut command in open.into_iter().flat_map(|open| open.commands) {
             let earlier = replies.by_ref().take(command.call.splits.len()).collect();
             if let Some(last) = replies.next() {
-                command.answer(Ok((earlier, last)));
+                command.respond(Ok((earlier, last)));
             }
         }
     }
@@ -319,7 +322,7 @@ impl<R> WriteQueue<R> {
         let is_late = |command: &&mut QueuedCommand<R>| command.deadline <= now;
         if commands.queue.iter_mut().any(|command| is_late(&command)) {
             let error = commands.too_late(now);
-            commands.queue.iter_mut().filter(is_late).for_each(|command| command.answer(Err(error.clone())));
+            commands.queue.iter_mut().filter(is_late).for_each(|command| command.respond(Err(error.clone())));
         }
         commands.queue.retain(QueuedCommand::is_awaited);
         let mut queued = WriteLoad::default();
@@ -328,7 +331,7 @@ impl<R> WriteQueue<R> {
         let sent = commands.open.values_mut().flat_map(|open| &mut open.commands);
         let is_given_up = |command: &&mut QueuedCommand<R>| command.deadline + command.call.extra_wait <= now;
         sent.filter(is_given_up).for_each(|command| command.caller = None);
-        self.room.notify_waiters();
+        self.capacity_freed.notify_waiters();
     }
 
     pub(crate) fn is_closed(&self) -> bool {
@@ -339,8 +342,8 @@ impl<R> WriteQueue<R> {
     pub(crate) fn refuse(&self, error: &Error) {
         let mut commands = self.commands.lock();
         commands.closed = Some(error.clone());
-        commands.queue.drain(..).for_each(|mut command| command.answer(Err(error.clone())));
-        self.room.notify_waiters();
+        commands.queue.drain(..).for_each(|mut command| command.respond(Err(error.clone())));
+        self.capacity_freed.notify_waiters();
     }
 
     pub(crate) fn has_awaited_batch(&self) -> bool {
@@ -351,7 +354,7 @@ impl<R> WriteQueue<R> {
     pub(crate) fn removed(&self) {
         self.refuse(&removed());
         let open = core::mem::take(&mut self.commands.lock().open);
-        open.into_values().flat_map(|open| open.commands).for_each(|mut command| command.answer(Err(removed())));
+        open.into_values().flat_map(|open| open.commands).for_each(|mut command| command.respond(Err(removed())));
     }
 
     /// Answers all present and future callers.
@@ -363,9 +366,10 @@ impl<R> WriteQueue<R> {
 
 impl<R> WriteQueueState<R> {
     fn window(&self, now: Instant) -> AdmissionWindow {
-        let sent = self.open.values().map(|open| open.amount.commands).sum();
-        let bytes = self.open.values().map(|open| open.amount.bytes).sum();
-        self.admission.window(PendingCommands { batches: self.open.len(), sent, bytes, queued: self.queued.commands }, now)
+        let sent = self.open.values().map(|open| open.write_load.commands).sum();
+        let bytes = self.open.values().map(|open| open.write_load.bytes).sum();
+        self.admission
+            .window(PendingCommands { batches: self.open.len(), sent, bytes, queued: self.queued.commands }, now)
     }
 
     fn admits_next(&mut self) -> bool {
@@ -406,7 +410,7 @@ impl<R> WriteQueueState<R> {
         {
             self.queued.remove(&late);
             if late.is_awaited() {
-                late.answer(Err(self.too_late(now)));
+                late.respond(Err(self.too_late(now)));
                 if self.is_overloaded(now) {
                     // Half of the queue that it found leaves a margin. Two batches fill the next, even if some are late.
                     let queued_max = self.queued_max.unwrap_or(usize::MAX).min(late.behind / 2);
@@ -475,7 +479,7 @@ impl<R> QueuedCommand<R> {
         self.caller.as_ref().is_some_and(|caller| !caller.is_closed())
     }
 
-    fn answer(&mut self, result: Result<CallReplies<R>, Error>) {
+    fn respond(&mut self, result: Result<CallReplies<R>, Error>) {
         if let Some(caller) = self.caller.take() {
             let _caller_is_gone = caller.send(result);
         }

@@ -1,5 +1,7 @@
 //! Runs an application in groups under seeded faults.
 
+mod app_faults;
+mod checked_app;
 mod clients;
 mod damage;
 mod disks;
@@ -16,8 +18,6 @@ mod priorities;
 mod process;
 pub(crate) mod report;
 mod run;
-mod app_faults;
-mod checked_app;
 mod run_state;
 
 use core::fmt::{self, Debug};
@@ -74,7 +74,7 @@ impl Simulation {
         new_app: impl Fn() -> A + Send + Sync + 'static,
         command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
     ) -> Self {
-        Self::of(Model::new(|| (), move |()| new_app(), move |chance, _| command(chance), difference))
+        Self::of(Model::new(|| (), move |()| new_app(), move |rng, _| command(rng), difference))
     }
 
     /// As [`new`](Self::new), but compares states by `fingerprint`, for example by the rows of a database.
@@ -83,7 +83,7 @@ impl Simulation {
         command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
         fingerprint: impl Fn(&A) -> F + Send + Sync + 'static,
     ) -> Self {
-        Self::with_state(new_app, move |chance, _| command(chance), fingerprint)
+        Self::with_state(new_app, move |rng, _| command(rng), fingerprint)
     }
 
     /// As [`with_fingerprint`](Self::with_fingerprint), but `command` sees the group's newest state.
@@ -144,7 +144,9 @@ impl Simulation {
             "a simulation has its own runtime: use a plain `#[test]`"
         );
         let report = self.seeds.try_fold(Report::default(), |report, seed| {
-            Invariant::Runs.catching(|| run::run(&self.model, seed, report)).map_err(|breach| Failure { seed, breach })
+            Invariant::Runs
+                .catching(|| run::run(&self.model, seed, report))
+                .map_err(|violation| Failure { seed, violation })
         })?;
         assert!(report.seeds > 0, "a simulation needs at least one seed");
         Ok(report)

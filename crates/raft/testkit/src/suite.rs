@@ -10,7 +10,7 @@ use blockraft_raft::{COMMAND_BYTES_MAX, NodeId, RaftConfig};
 use blockraft_transport::suite::Fixture;
 
 use crate::addresses::placeholder;
-use crate::suite::cluster::{Cluster, PATIENCE, until};
+use crate::suite::cluster::{Cluster, TEST_TIMEOUT, until};
 
 /// Makes tests that run whole `RaftNode`s over a transport, in real time.
 ///
@@ -64,8 +64,9 @@ macro_rules! cluster_suite {
 pub fn block_on(check: impl Future<Output = ()>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a test can start a runtime");
-    runtime
-        .block_on(async { tokio::time::timeout(3 * PATIENCE, check).await.expect("every call of the transport ends") });
+    runtime.block_on(async {
+        tokio::time::timeout(3 * TEST_TIMEOUT, check).await.expect("every call of the transport ends")
+    });
 }
 
 /// Three members form a group and commit the largest command through a follower.
@@ -121,7 +122,7 @@ pub async fn a_new_member_gets_a_snapshot(fixture: Arc<dyn Fixture>) {
     }
     until("the log is compacted", || (cluster.node(old).stats().log_size < 32).then_some(())).await;
     cluster.start(new, 2).await;
-    let added = tokio::time::timeout(PATIENCE, cluster.node(old).add_member(new, placeholder(new))).await;
+    let added = tokio::time::timeout(TEST_TIMEOUT, cluster.node(old).add_member(new, placeholder(new))).await;
     added.expect("the bulk lane carries the snapshot").expect("the new member is reached");
     assert!(cluster.node(new).read(|texts| texts.was_restored).await.expect("the new member serves"));
     cluster.finish().await;
@@ -131,7 +132,7 @@ fn config(election: Duration) -> RaftConfig {
     RaftConfig::default()
         .with_election_timeout_min(election)
         .with_election_timeout_max(2 * election)
-        .with_request_timeout(PATIENCE)
+        .with_request_timeout(TEST_TIMEOUT)
 }
 
 const ELECTION: Duration = Duration::from_millis(300);

@@ -11,7 +11,7 @@ use crate::group::{Group, TIMEOUT, cas_path};
 #[test]
 fn any_member_serves_the_protocol_even_after_the_leader_is_killed() {
     let group = Group::start(8);
-    let large = Vec::from_iter((0..2_500_000_u32).map(|place| (place % 251) as u8));
+    let large = Vec::from_iter((0..2_500_000_u32).map(|index| (index % 251) as u8));
     let action = format!("/ac/{}", "a".repeat(64));
     let entries = [
         (cas_path(digest(&SHA256, &large)), &large[..]),

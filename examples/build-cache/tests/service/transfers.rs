@@ -106,7 +106,7 @@ async fn start(limit: u64) -> [Member; 3] {
         tokio::spawn(cleanup::run(member.clone(), limit));
         members.push(member);
     }
-    std::array::from_fn(|place| members[place].clone())
+    std::array::from_fn(|index| members[index].clone())
 }
 
 async fn put(member: &Member, name: &str, content: &[u8]) -> Result<(), Error> {

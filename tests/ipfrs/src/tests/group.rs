@@ -24,7 +24,7 @@ pub(super) struct Group {
     /// The blocks that members have written to their stores.
     puts: Arc<AtomicUsize>,
     directory: TempDir,
-    _turn: MutexGuard<'static, ()>,
+    _guard: MutexGuard<'static, ()>,
 }
 
 struct Member {
@@ -37,9 +37,9 @@ pub(super) type Node = RaftNode<CidBlocks<Arc<Counted>>>;
 
 impl Group {
     pub(super) async fn new() -> Self {
-        let (_turn, directory) = (TURN.lock().await, tempfile::tempdir().unwrap());
+        let (_guard, directory) = (SERIAL.lock().await, tempfile::tempdir().unwrap());
         let mut group =
-            Self { members: BTreeMap::new(), network: Network::new(), puts: Arc::default(), directory, _turn };
+            Self { members: BTreeMap::new(), network: Network::new(), puts: Arc::default(), directory, _guard };
         for id in IDS {
             group.start(id).await;
         }
@@ -177,6 +177,6 @@ impl CidStore for Counted {
 }
 
 /// One group runs at a time: all sled databases of a process share seven threads, which concurrent flushes can all block.
-static TURN: Mutex<()> = Mutex::const_new(());
+static SERIAL: Mutex<()> = Mutex::const_new(());
 
 const TIMEOUT: Duration = Duration::from_secs(120);

@@ -60,14 +60,14 @@ impl Members for Ours {
             sent: Vec::new(),
             ready: Ready::default(),
         };
-        for _ in 0..ELECTION_TURNS_MAX {
+        for _ in 0..ELECTION_ROUNDS_MAX {
             if ours.members[0].raft.role() == Role::Leader {
                 // A term begins with a blank entry.
                 ours.members[0].bodies.push_back(Bytes::new());
                 return Ok(ours);
             }
             ours.members[0].tell(Input::Tick);
-            ours.turn()?;
+            ours.round()?;
         }
         Err(anyhow!("the first member isn't elected"))
     }
@@ -83,7 +83,7 @@ impl Members for Ours {
         Ok(())
     }
 
-    fn turn(&mut self) -> Result<()> {
+    fn round(&mut self) -> Result<()> {
         for (id, member) in (1..).map(NodeId).zip(&mut self.members) {
             if core::mem::take(&mut member.is_told) {
                 member.settle(id, &mut self.ready, &mut self.sent)?;
@@ -190,4 +190,4 @@ impl Member {
 }
 
 /// Turns within which a member is elected if no other member hears the clock.
-const ELECTION_TURNS_MAX: u32 = 1_000;
+const ELECTION_ROUNDS_MAX: u32 = 1_000;

@@ -39,11 +39,11 @@ impl Members for Theirs {
         let mut theirs = Self { members: [member(1)?, member(2)?, member(3)?], sent: Vec::new() };
         theirs.members[0].node.campaign()?;
         theirs.members[0].is_told = true;
-        for _ in 0..ELECTION_TURNS_MAX {
+        for _ in 0..ELECTION_ROUNDS_MAX {
             if theirs.members[0].node.raft.state == StateRole::Leader {
                 return Ok(theirs);
             }
-            theirs.turn()?;
+            theirs.round()?;
         }
         Err(anyhow!("the first member isn't elected"))
     }
@@ -57,7 +57,7 @@ impl Members for Theirs {
         Ok(self.members[0].node.step(message)?)
     }
 
-    fn turn(&mut self) -> Result<()> {
+    fn round(&mut self) -> Result<()> {
         for member in &mut self.members {
             if core::mem::take(&mut member.is_told) {
                 member.settle(&mut self.sent)?;
@@ -153,16 +153,16 @@ impl Storage for Log {
     ) -> raft::Result<Vec<Entry>> {
         let first = low.checked_sub(self.anchor.0 + 1).ok_or(StorageError::Compacted)? as usize;
         let range = self.entries.range(first..first + (high - low) as usize);
-        let Some(mut room) = bytes_max.into().filter(|bytes_max| *bytes_max < u64::MAX) else {
+        let Some(mut budget) = bytes_max.into().filter(|bytes_max| *bytes_max < u64::MAX) else {
             return Ok(range.cloned().collect());
         };
         let mut entries = Vec::with_capacity(range.len());
         for entry in range {
             let bytes = entry.data.len() as u64;
-            if room < bytes && !entries.is_empty() {
+            if budget < bytes && !entries.is_empty() {
                 break;
             }
-            room = room.saturating_sub(bytes);
+            budget = budget.saturating_sub(bytes);
             entries.push(entry.clone());
         }
         Ok(entries)
@@ -190,4 +190,4 @@ impl Storage for Log {
 }
 
 /// Turns within which a campaigning member is elected.
-const ELECTION_TURNS_MAX: u32 = 100;
+const ELECTION_ROUNDS_MAX: u32 = 100;

@@ -22,8 +22,8 @@ impl<M: Members> Members for Forgetful<M> {
         if commands.is_empty() { Ok(()) } else { self.members.propose(commands) }
     }
 
-    fn turn(&mut self) -> Result<()> {
-        self.members.turn()
+    fn round(&mut self) -> Result<()> {
+        self.members.round()
     }
 
     fn applied(&self) -> u64 {

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 use anyhow::{Context, Result};
 use blockraft_core::{Config, Options};
 use blockraft_driver::{
-    ApplyError, CompactionPolicy, SendOutcome, Driver, DriverConfig, DriverHandle, DriverParts, FlushError, LogThread,
-    OpenGate, Outbox, ReplicaOptions, StateMachine,
+    ApplyError, CompactionPolicy, Driver, DriverConfig, DriverHandle, DriverParts, FlushError, LogThread, OpenGate,
+    Outbox, ReplicaOptions, SendOutcome, StateMachine,
 };
 use blockraft_log::{Anchor, LogStore};
 use blockraft_transport::Peer;

@@ -23,7 +23,7 @@ struct Kept {
 }
 
 impl Kept {
-    fn place_of(&self, index: LogIndex) -> usize {
+    fn offset_of(&self, index: LogIndex) -> usize {
         let before = self.anchor.map_or(LogIndex::ZERO, |anchor| anchor.position.index);
         (index.previous().since(before) as usize).min(self.entries.len())
     }
@@ -48,7 +48,7 @@ impl LogStore for PlainLog {
         let mut receipts = Vec::with_capacity(batches.len());
         for batch in batches {
             if let Some(from) = batch.truncate_from {
-                let left = kept.place_of(from);
+                let left = kept.offset_of(from);
                 kept.entries.truncate(left);
             }
             kept.entries.extend(batch.entries);
@@ -59,7 +59,7 @@ impl LogStore for PlainLog {
 
     fn compact(&mut self, _group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
         let mut kept = self.0.lock();
-        let dropped = kept.place_of(through.next());
+        let dropped = kept.offset_of(through.next());
         let last = kept.entries.drain(..dropped).next_back();
         if let Some(Entry { head, .. }) = last {
             kept.anchor = Some(Anchor { position: head.position, chain: head.chain });
@@ -90,7 +90,7 @@ impl LogReader for PlainLog {
         _bytes_max: u64,
     ) -> Result<Vec<Entry>, ReadError> {
         let kept = self.0.lock();
-        let (first, end) = (kept.place_of(first), kept.place_of(last.next()));
+        let (first, end) = (kept.offset_of(first), kept.offset_of(last.next()));
         Ok(kept.entries.range(first..end.max(first)).cloned().collect())
     }
 }

@@ -42,20 +42,20 @@ fn every_command_of_a_batch_is_applied() {
 }
 
 #[test]
-fn our_nodes_apply_everything_that_was_answered() {
+fn our_nodes_apply_everything_that_was_acknowledged() {
     run::<Ours>(1).unwrap();
     run::<Ours>(64).unwrap();
     assert!(run::<Forgetful<Ours>>(64).is_err());
 }
 
 #[test]
-fn raft_nodes_apply_everything_that_was_answered() {
+fn raft_nodes_apply_everything_that_was_acknowledged() {
     run::<Nodes>(64).unwrap();
     assert!(run::<Forgetful<Nodes>>(64).is_err());
 }
 
 #[test]
-fn the_nodes_of_openraft_apply_everything_that_was_answered() {
+fn the_nodes_of_openraft_apply_everything_that_was_acknowledged() {
     run::<Theirs>(1).unwrap();
     run::<Theirs>(64).unwrap();
     assert!(run::<Forgetful<Theirs>>(64).is_err());

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::tiering::{DumpMerger, MergeStep, PackRecord, CommandPosition, BucketTier};
 use blockraft_catalog::dump::DumpPage;
+use blockraft_catalog::tiering::{BucketTier, CommandPosition, DumpMerger, MergeStep, PackRecord};
 use blockraft_node_core::packs::chunk;
 use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS};
 use blockraft_node_core::packs::manifest::{self, BackupManifest, DumpLayer};
@@ -21,7 +21,7 @@ use crate::oracle::Oracle;
 pub(crate) struct Audit<'a> {
     pub(crate) rows: &'a TieringCatalog,
     pub(crate) tier: &'a BucketTier,
-    pub(crate) folder: String,
+    pub(crate) prefix: String,
     pub(crate) objects: &'a Objects,
     /// The [`content`] of the dump after each entry that changed it, while there are restore points.
     pub(crate) states: &'a BTreeMap<LogIndex, Vec<DumpPage>>,
@@ -31,7 +31,7 @@ pub(crate) struct Audit<'a> {
 
 impl Audit<'_> {
     /// Every block in a pack is at its place.
-    pub(crate) fn judge_places(&self) -> Verdict {
+    pub(crate) fn check_locations(&self) -> Verdict {
         for pack in packs(self.rows).iter().filter(|pack| 0 < pack.live.blocks) {
             let key = pack_key(pack);
             let object = self.object(&key);
@@ -46,7 +46,7 @@ impl Audit<'_> {
     }
 
     /// The published checkpoints, the newest manifest and the restore points can be restored.
-    pub(crate) fn judge_checkpoints(&self) -> Verdict {
+    pub(crate) fn check_checkpoints(&self) -> Verdict {
         let is_readable = |(id, object): &(&str, &Object)| BackupManifest::decode(id, &object.bytes).is_ok();
         let newest = self.own(MANIFESTS).filter(is_readable).last().map(|(id, _)| id.to_owned());
         let ids: BTreeSet<String> = self.tier.published().map(checkpoint_id).chain(newest).collect();
@@ -95,16 +95,16 @@ impl Audit<'_> {
         let mut recorded: Vec<String> = self.tier.checkpoints.iter().map(checkpoint_id).collect();
         recorded.extend(packs(self.rows).iter().map(|pack| stem(&pack_key(pack)).to_owned()));
         let mut orphans = Vec::new();
-        for subfolder in [PACKS, INDEXES, CATALOGS, MANIFESTS] {
-            let unknown = self.own(subfolder).filter(|(name, _)| !recorded.iter().any(|id| id == stem(name)));
-            orphans.extend(unknown.map(|(name, object)| (format!("{subfolder}/{name}"), object.landing)));
+        for subprefix in [PACKS, INDEXES, CATALOGS, MANIFESTS] {
+            let unknown = self.own(subprefix).filter(|(name, _)| !recorded.iter().any(|id| id == stem(name)));
+            orphans.extend(unknown.map(|(name, object)| (format!("{subprefix}/{name}"), object.landing)));
         }
         orphans
     }
 
     /// After a purge, the orphans from before its request are gone. No pack has a block that was deleted by then,
     /// except for a pack without a record that landed later than `landings`.
-    pub(crate) fn judge_purge(&self, oracle: &Oracle, orphans: &[(String, u64)], landings: u64) -> Verdict {
+    pub(crate) fn check_purge(&self, oracle: &Oracle, orphans: &[(String, u64)], landings: u64) -> Verdict {
         // Layers outlast the records of their checkpoints.
         for (key, landing) in
             orphans.iter().filter(|(key, _)| self.tier.history.is_none() || !key.starts_with(CATALOGS))
@@ -117,7 +117,10 @@ impl Audit<'_> {
             let is_due = pack.landing <= landings || recorded.contains(&format!("{PACKS}/{name}"));
             let dead = pack.blocks.keys().find(|block| !oracle.was_present_since(block, self.tier.purged.index()));
             if let Some(dead) = dead.filter(|_| is_due) {
-                return Err((Invariant::PurgeErases, format!("{name} holds {dead}, which was deleted before the purge")));
+                return Err((
+                    Invariant::PurgeErases,
+                    format!("{name} holds {dead}, which was deleted before the purge"),
+                ));
             }
         }
         Ok(())
@@ -153,12 +156,12 @@ impl Audit<'_> {
     }
 
     fn object(&self, key: &str) -> Option<&Object> {
-        self.objects.get(&format!("{}/{key}", self.folder))
+        self.objects.get(&format!("{}/{key}", self.prefix))
     }
 
     /// The objects that the group has written into a subfolder.
-    fn own(&self, subfolder: &str) -> impl Iterator<Item = (&str, &Object)> {
-        self.objects.below(&format!("{}/{subfolder}", self.folder)).filter(|(_, object)| object.author == Author::Group)
+    fn own(&self, subprefix: &str) -> impl Iterator<Item = (&str, &Object)> {
+        self.objects.below(&format!("{}/{subprefix}", self.prefix)).filter(|(_, object)| object.author == Author::Group)
     }
 }
 

@@ -15,30 +15,30 @@ use futures::{StreamExt, TryFutureExt};
 use tokio::sync::oneshot;
 
 use crate::call::{ObjectRequest, Reply, Verb};
-use crate::rng::SeededRng;
-use crate::invariant::Invariant;
 use crate::coverage::CoveragePoint;
-use crate::real::host::{Boot, Host};
 use crate::environment::Environment;
+use crate::invariant::Invariant;
+use crate::real::host::{Boot, Host};
+use crate::rng::SeededRng;
 
 /// Sets up a node that has just started, if the run has a bucket.
 pub(crate) fn start(host: &Host) {
-    let drawn = host.boot.stage(|stage| {
-        let has_clocks = stage.upkeep.as_ref().is_some_and(|upkeep| upkeep.clocks.is_some());
-        let bucket = stage.bucket.as_mut()?;
-        Some((SeededRng::new(bucket.chance.draw(), 0), if has_clocks { 0 } else { bucket.climate.skew }))
+    let drawn = host.boot.env(|env| {
+        let has_clocks = env.upkeep.as_ref().is_some_and(|upkeep| upkeep.clocks.is_some());
+        let bucket = env.bucket.as_mut()?;
+        Some((SeededRng::new(bucket.rng.draw(), 0), if has_clocks { 0 } else { bucket.bucket_parameters.skew }))
     });
-    let Some((mut chance, skew)) = drawn.flatten() else { return };
-    host.process.set_wall_clock(host.process.wall_clock() + Duration::from_secs(chance.between(0, skew)));
+    let Some((mut rng, skew)) = drawn.flatten() else { return };
+    host.process.set_wall_clock(host.process.wall_clock() + Duration::from_secs(rng.between(0, skew)));
     set_policy(host, phase(host));
     host.node.set_bucket_opener(Arc::new(Opener(Arc::new(Connection(host.boot.clone())))));
     host.process.spawn(follow_phase(host.clone()));
-    host.process.spawn(read_packed_blocks(host.clone(), chance));
+    host.process.spawn(read_packed_blocks(host.clone(), rng));
 }
 
 /// Gives the node the run's settings. For a detachment, the operator removes the limit on local bytes.
 pub(crate) fn set_policy(host: &Host, phase: Option<TierPhase>) {
-    let policy = host.boot.stage(|stage| Some(stage.bucket.as_ref()?.climate.policy_at(stage.speed())));
+    let policy = host.boot.env(|env| Some(env.bucket.as_ref()?.bucket_parameters.policy_at(env.speed())));
     let mut policy: ColdPolicy = policy.flatten().unwrap_or_default();
     policy.local_bytes = policy.local_bytes.filter(|_| phase != Some(TierPhase::Detaching));
     host.node.set_cold_policy(policy);
@@ -61,7 +61,7 @@ struct Connection(Boot);
 impl Connection {
     async fn request(self, key: String, verb: Verb) -> Reply {
         let ((sender, response), Self(boot)) = (oneshot::channel(), self);
-        boot.stage(|stage| stage.request((boot.place, boot.number), ObjectRequest { key, verb }, sender));
+        boot.env(|env| env.request((boot.node_index, boot.number), ObjectRequest { key, verb }, sender));
         response.await.map_err(|error| ObjectError::new(ErrorKind::Unavailable, error.to_string()))?
     }
 }
@@ -98,26 +98,26 @@ fn phase(host: &Host) -> Option<TierPhase> {
 }
 
 /// Runs until the faults end. Unlike the other clients, this one looks at why a read has failed.
-async fn read_packed_blocks(host: Host, mut chance: SeededRng) {
-    let present = |stage: &mut Environment| (stage.now.0 < stage.weather.trouble).then(|| stage.oracle.present());
-    while let Some(names) = host.boot.stage(present).flatten() {
-        if let Some(name) = chance.pick(&names).filter(|name| matches!(host.rows.located(name), Ok(Some(_)))) {
+async fn read_packed_blocks(host: Host, mut rng: SeededRng) {
+    let present = |env: &mut Environment| (env.now.0 < env.parameters.fault_duration).then(|| env.oracle.present());
+    while let Some(names) = host.boot.env(present).flatten() {
+        if let Some(name) = rng.pick(&names).filter(|name| matches!(host.rows.located(name), Ok(Some(_)))) {
             let read = host.node.get(name, Consistency::Local).await;
             let cold_reads = host.node.bucket_status().traffic.cold_reads;
-            host.boot.stage(|stage| match read {
-                Err(ReadError::Bucket { what, .. }) => check_failure(stage, host.boot.place, &what),
-                Ok(_) if 0 < cold_reads => stage.meet(CoveragePoint::ColdRead),
+            host.boot.env(|env| match read {
+                Err(ReadError::Bucket { what, .. }) => check_failure(env, host.boot.node_index, &what),
+                Ok(_) if 0 < cold_reads => env.meet(CoveragePoint::ColdRead),
                 Ok(_) | Err(_) => {}
             });
         }
-        host.pause(chance.between(1_000, READ_PAUSE_MICROS_MAX)).await;
+        host.pause(rng.between(1_000, READ_PAUSE_MICROS_MAX)).await;
     }
 }
 
-fn check_failure(stage: &mut Environment, place: usize, failure: &str) {
+fn check_failure(env: &mut Environment, node_index: usize, failure: &str) {
     let Some(key) = failure.strip_suffix(&ColdError::Damaged { key: String::new() }.to_string()) else { return };
-    if stage.forked() != Some(place) && !stage.bucket.as_ref().is_some_and(|it| it.objects.was_damaged(key)) {
-        stage.breach(Invariant::SoundPacksAreRead, format!("node {} calls {key} damaged", place + 1));
+    if env.forked() != Some(node_index) && !env.bucket.as_ref().is_some_and(|it| it.objects.was_damaged(key)) {
+        env.violation(Invariant::IntactPacksAreRead, format!("node {} calls {key} damaged", node_index + 1));
     }
 }
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::tiering::{ColdChange, HistoryChange, PackRecord, TierPhase, TierLocation, BucketTier};
 use blockraft_catalog::dump::DumpPage;
+use blockraft_catalog::tiering::{BucketTier, ColdChange, HistoryChange, PackRecord, TierLocation, TierPhase};
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, Catalog, DagCommand, DagOutcome, MemoryTable, SessionLimits, StepLimits, Table, batch,
 };
@@ -14,10 +14,10 @@ use blockraft_types::{ChainDigest, Entry, LogIndex, Membership};
 
 use crate::bucket::audit::{Audit, content, packs};
 use crate::bucket::objects::Objects;
+use crate::coverage::{Coverage, CoveragePoint};
 use crate::invariant::{Invariant, Verdict, demand};
-use crate::coverage::{CoveragePoint, Coverage};
-use crate::oracle::Oracle;
 use crate::node_index::{CLUSTER, GROUP};
+use crate::oracle::Oracle;
 
 #[derive(Debug)]
 pub(crate) struct BucketModel {
@@ -63,7 +63,7 @@ impl BucketModel {
     pub(crate) fn audit<'a>(&'a self, objects: &'a Objects) -> Option<Audit<'a>> {
         let tier = self.tier.as_ref().filter(|tier| tier.is_in_use())?;
         let Self { rows, states, published, .. } = self;
-        Some(Audit { rows, tier, folder: BucketPrefix::name(CLUSTER, tier.id), objects, states, published })
+        Some(Audit { rows, tier, prefix: BucketPrefix::name(CLUSTER, tier.id), objects, states, published })
     }
 
     /// Applies and judges the next committed entry, which the oracle has already.
@@ -71,7 +71,7 @@ impl BucketModel {
         &mut self,
         entry: &Entry,
         (oracle, objects): (&Oracle, &Objects),
-        marks: &mut Coverage,
+        coverage: &mut Coverage,
     ) -> Verdict {
         let applied = self.catalog.apply(core::slice::from_ref(entry), |_| None);
         let applied = applied.map_err(|error| (Invariant::StateMachineSafety, error.to_string()))?;
@@ -80,24 +80,24 @@ impl BucketModel {
         let outcomes: Vec<AnyOutcome> = outcomes.collect();
         self.note_state(entry.head.position.index);
         let is_cold = |outcome: &AnyOutcome| {
-            matches!(outcome, AnyOutcome::Graph(DagOutcome::ColdDone { .. } | DagOutcome::ColdRefused))
+            matches!(outcome, AnyOutcome::Dag(DagOutcome::ColdDone { .. } | DagOutcome::ColdRefused))
         };
         if !outcomes.iter().any(is_cold) {
             return Ok(());
         }
         self.outcomes.insert(entry.head.position.index, outcomes.clone());
         for (request, outcome) in batch::decode(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
-            let AnyCommand::Graph(DagCommand::Cold(command)) = request.command else { continue };
-            if outcome != AnyOutcome::Graph(DagOutcome::ColdRefused) {
+            let AnyCommand::Dag(DagCommand::Cold(command)) = request.command else { continue };
+            if outcome != AnyOutcome::Dag(DagOutcome::ColdRefused) {
                 if let ColdChange::Locate(pack, _) = command.change {
                     for block in self.rows.contents(Some(pack), None).map(|page| page.value).unwrap_or_default() {
                         self.first_packed.entry(block.name).or_insert(entry.head.position.index);
                     }
                 }
-                self.mark_of(&command.change, &before).into_iter().for_each(|mark| marks.meet(mark));
-                self.judge(&command.change, &before, (oracle, objects))?;
+                self.mark_of(&command.change, &before).into_iter().for_each(|mark| coverage.meet(mark));
+                self.check(&command.change, &before, (oracle, objects))?;
             } else if matches!(command.change, ColdChange::Locate(..)) {
-                marks.meet(CoveragePoint::PlacesRefused);
+                coverage.meet(CoveragePoint::NodeIndicesRefused);
             }
         }
         Ok(())
@@ -121,24 +121,24 @@ impl BucketModel {
     }
 
     /// Judges a member's outcomes of an entry.
-    pub(crate) fn judge_outcomes(&self, node: usize, index: LogIndex, said: &[AnyOutcome]) -> Verdict {
+    pub(crate) fn check_outcomes(&self, node: usize, index: LogIndex, said: &[AnyOutcome]) -> Verdict {
         let Some(known) = self.outcomes.get(&index) else { return Ok(()) };
         demand(known == said, Invariant::StateMachineSafety, || {
             format!("node {} finds {said:?} at {index}, not {known:?}", node + 1)
         })
     }
 
-    fn judge(&mut self, change: &ColdChange, before: &BucketTier, (oracle, objects): (&Oracle, &Objects)) -> Verdict {
+    fn check(&mut self, change: &ColdChange, before: &BucketTier, (oracle, objects): (&Oracle, &Objects)) -> Verdict {
         let Some(audit) = self.audit(objects) else { return Ok(()) };
         match change {
-            ColdChange::Locate(..) => audit.judge_places(),
+            ColdChange::Locate(..) => audit.check_locations(),
             ColdChange::PublishCheckpoint(_) | ColdChange::History(HistoryChange::Publish(_)) => {
-                audit.judge_checkpoints()
+                audit.check_checkpoints()
             }
             ColdChange::EndPurge(_) if before.purged < audit.tier.purged => {
                 // With a new request in the same entry, the notes about the old request may be gone.
                 let is_last = audit.tier.purged == audit.tier.purge_wanted;
-                if is_last { audit.judge_purge(oracle, &self.before_purge.0, self.before_purge.1) } else { Ok(()) }
+                if is_last { audit.check_purge(oracle, &self.before_purge.0, self.before_purge.1) } else { Ok(()) }
             }
             ColdChange::WantPurge => {
                 self.before_purge = (audit.orphans(), objects.landings);
@@ -151,15 +151,21 @@ impl BucketModel {
     fn mark_of(&self, change: &ColdChange, before: &BucketTier) -> Option<CoveragePoint> {
         let after = self.tier.as_ref()?;
         Some(match (change, before.phase) {
-            (ColdChange::Attach(_), TierPhase::Probing) if 0 < self.rows.state().blocks => CoveragePoint::AttachedOverBlocks,
+            (ColdChange::Attach(_), TierPhase::Probing) if 0 < self.rows.state().blocks => {
+                CoveragePoint::AttachedOverBlocks
+            }
             (ColdChange::Attach(_), TierPhase::Detaching) => CoveragePoint::DetachmentCancelled,
             (ColdChange::Detach(_), TierPhase::Detaching) => CoveragePoint::Detached,
             (ColdChange::Locate(..), _) if after.damaged_packs < before.damaged_packs => CoveragePoint::PackHealed,
             (ColdChange::Locate(..), _) if after.queued.blocks < before.queued.blocks => CoveragePoint::Packed,
-            (ColdChange::Locate(pack, _), _) if 0 < self.rows.pack(*pack).ok()?.value?.live.blocks => CoveragePoint::Repacked,
+            (ColdChange::Locate(pack, _), _) if 0 < self.rows.pack(*pack).ok()?.value?.live.blocks => {
+                CoveragePoint::Repacked
+            }
             (ColdChange::Forget(_), _) => CoveragePoint::PackRemoved,
             (ColdChange::PublishCheckpoint(_), _) => CoveragePoint::CheckpointPublished,
-            (ColdChange::History(HistoryChange::Expire(point)), _) if point.base < point.time => CoveragePoint::PointsExpired,
+            (ColdChange::History(HistoryChange::Expire(point)), _) if point.base < point.time => {
+                CoveragePoint::PointsExpired
+            }
             (ColdChange::EndPurge(_), _) => CoveragePoint::Purged,
             _ => return None,
         })
@@ -168,6 +174,6 @@ impl BucketModel {
 
 /// The records of the bucket, with the places of these blocks.
 pub(crate) fn records(rows: &TieringCatalog, names: &[Multihash]) -> Records {
-    let places = names.iter().map(|name| rows.place(name).ok()?.value).collect();
-    (rows.tier().ok().and_then(|tier| tier.value), packs(rows), places)
+    let locations = names.iter().map(|name| rows.location(name).ok()?.value).collect();
+    (rows.tier().ok().and_then(|tier| tier.value), packs(rows), locations)
 }

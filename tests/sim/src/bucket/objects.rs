@@ -12,8 +12,8 @@ use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo};
 use bytes::Bytes;
 
 use crate::call::Author;
-use crate::rng::SeededRng;
 use crate::invariant::{Invariant, Verdict, demand};
+use crate::rng::SeededRng;
 
 #[derive(Debug, Default)]
 pub(crate) struct Objects {
@@ -56,8 +56,8 @@ impl Objects {
     }
 
     /// The objects below a folder, with their keys in that folder.
-    pub(crate) fn below<'a>(&'a self, folder: &str) -> impl Iterator<Item = (&'a str, &'a Object)> + use<'a> {
-        let prefix = format!("{folder}/");
+    pub(crate) fn below<'a>(&'a self, parent: &str) -> impl Iterator<Item = (&'a str, &'a Object)> + use<'a> {
+        let prefix = format!("{parent}/");
         let behind = self.stored.range::<str, _>((Bound::Included(prefix.as_str()), Bound::Unbounded));
         behind.map_while(move |(key, object)| Some((key.strip_prefix(prefix.as_str())?, object)))
     }
@@ -70,7 +70,9 @@ impl Objects {
         let object = Object { bytes: stored, blocks, author, landing: self.landings, damage: None };
         self.stored.insert(key.to_owned(), object);
         let first = self.sent.entry(key.to_owned()).or_insert_with(|| sent.clone());
-        demand(first == sent || is_probe(key), Invariant::KeysAreUsedOnce, || format!("{key} is written with two contents"))
+        demand(first == sent || is_probe(key), Invariant::KeysAreUsedOnce, || {
+            format!("{key} is written with two contents")
+        })
     }
 
     pub(crate) fn was_put(&self, key: &str) -> bool {
@@ -94,9 +96,9 @@ impl Objects {
         Ok(bytes.slice(range.start as usize..range.end as usize))
     }
 
-    pub(crate) fn list(&self, folder: &str) -> Vec<ObjectInfo> {
-        let visible = self.below(folder).filter(|(_, object)| !object.is_lost());
-        visible.map(|(name, object)| ObjectInfo::new(format!("{folder}/{name}"), object.bytes.len() as u64)).collect()
+    pub(crate) fn list(&self, parent: &str) -> Vec<ObjectInfo> {
+        let visible = self.below(parent).filter(|(_, object)| !object.is_lost());
+        visible.map(|(name, object)| ObjectInfo::new(format!("{parent}/{name}"), object.bytes.len() as u64)).collect()
     }
 
     /// Whether this is the first wrong read of the key.
@@ -105,15 +107,15 @@ impl Objects {
     }
 
     /// Lets a pack rot or vanish. The newest catalog chunk of its folder vanishes with it.
-    pub(crate) fn damage(&mut self, chance: &mut SeededRng) {
+    pub(crate) fn damage(&mut self, rng: &mut SeededRng) {
         let packs = self.stored.keys().filter(|key| is_pack(key)).count() as u64;
-        let drawn = self.stored.iter_mut().filter(|(key, _)| is_pack(key)).nth(chance.below(packs) as usize);
+        let drawn = self.stored.iter_mut().filter(|(key, _)| is_pack(key)).nth(rng.below(packs) as usize);
         let Some((key, object)) = drawn else { return };
-        let rot = Damage::Rot(chance.below(object.bytes.len() as u64) as usize);
-        object.damage = chance.pick(&[rot, Damage::Loss]);
+        let rot = Damage::Rot(rng.below(object.bytes.len() as u64) as usize);
+        object.damage = rng.pick(&[rot, Damage::Loss]);
         self.damaged.insert(key.clone());
-        if let Some((folder, _)) = key.split_once("/packs/").filter(|_| object.is_lost()) {
-            let chunks = format!("{folder}/catalogs/");
+        if let Some((parent, _)) = key.split_once("/packs/").filter(|_| object.is_lost()) {
+            let chunks = format!("{parent}/catalogs/");
             let newest = self.sent.keys().rfind(|key| key.starts_with(&chunks));
             if let Some(chunk) = newest.and_then(|key| self.stored.get_mut(key)) {
                 chunk.damage = Some(Damage::Loss);

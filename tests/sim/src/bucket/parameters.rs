@@ -4,10 +4,10 @@ use core::time::Duration;
 
 use blockraft_node_core::tiering::ColdPolicy;
 
-use crate::rng::SeededRng;
 use crate::fault::{Fault, Faults};
 use crate::limits::Limits;
-use crate::parameters::{Span, RunParameters};
+use crate::parameters::{RunParameters, Span};
+use crate::rng::SeededRng;
 
 /// The members' settings for the bucket, and the bucket's faults. Frequencies are in thousandths.
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +34,7 @@ pub(crate) struct BucketFaults {
     /// Visits at which a pack rots or vanishes.
     pub(crate) damages: u64,
     /// Requests that take effect, and fail for the caller.
-    pub(crate) lost_answers: u64,
+    pub(crate) lost_responses: u64,
     /// Writes that fail for the caller, and take effect much later.
     pub(crate) late_writes: u64,
     /// Requests, answers and steps of a chore that take long.
@@ -47,42 +47,42 @@ pub(crate) struct BucketFaults {
 
 impl BucketParameters {
     /// `None` for a world without a bucket. A world with a bucket gets more time, and more often a forced recovery.
-    pub(crate) fn draw(seed: u64, limits: &Limits, weather: &mut RunParameters) -> Option<Self> {
-        let chance = &mut SeededRng::new(seed, 26);
-        let has_bucket = chance.permille(WORLDS_PERMILLE) && !limits.plain || limits.bucket;
+    pub(crate) fn draw(seed: u64, limits: &Limits, parameters: &mut RunParameters) -> Option<Self> {
+        let rng = &mut SeededRng::new(seed, 26);
+        let has_bucket = rng.permille(RUNS_PERMILLE) && !limits.plain || limits.bucket;
         // A cluster that rarely has a leader gets little done in the bucket. So additional runs have a bucket and few
         // other faults, as have many runs that search for an injected bug.
-        let is_mild = chance.permille(if limits.plain { 400 } else { 50 }) && (limits.plain || !has_bucket);
+        let is_mild = rng.permille(if limits.plain { 400 } else { 50 }) && (limits.plain || !has_bucket);
         if !has_bucket && (limits.plain || !is_mild) {
             return None;
         }
-        weather.trouble = limits.trouble.unwrap_or(2 * weather.trouble);
+        parameters.fault_duration = limits.fault_duration.unwrap_or(2 * parameters.fault_duration);
         if is_mild {
-            weather.calm();
-            weather.faults = Faults::NONE.with(Fault::Transfer).with(Fault::Reconnect).minus(limits.without);
-            weather.strokes = Span { min: 50_000, max: 400_000 };
+            parameters.calm();
+            parameters.faults = Faults::NONE.with(Fault::Transfer).with(Fault::Reconnect).minus(limits.without);
+            parameters.strokes = Span { min: 50_000, max: 400_000 };
         }
-        if chance.permille(if is_mild { 500 } else { 150 }) {
-            weather.faults = weather.faults.with(Fault::ForcedRecovery).minus(limits.without);
+        if rng.permille(if is_mild { 500 } else { 150 }) {
+            parameters.faults = parameters.faults.with(Fault::ForcedRecovery).minus(limits.without);
         }
         // Chores mustn't ask for entries faster than a slow group commits them.
-        let commit = 2 * (weather.latency.min + weather.log_sync.min);
+        let commit = 2 * (parameters.latency.min + parameters.log_sync.min);
         let mut policy = ColdPolicy::default();
-        policy.local_bytes = Some(chance.between(1_000, 8_000));
-        policy.pack_bytes = chance.between(200, 1_000);
-        policy.pack_delay = Duration::from_micros(chance.between(0, 400_000));
-        policy.checkpoint_interval = Duration::from_secs(chance.between(1, 4) + commit / 20_000);
-        policy.checkpoints_kept = chance.between(1, 2) as usize;
-        policy.removal_delay = Duration::from_secs(chance.pick(&[0, 0, 1]).unwrap_or(0));
+        policy.local_bytes = Some(rng.between(1_000, 8_000));
+        policy.pack_bytes = rng.between(200, 1_000);
+        policy.pack_delay = Duration::from_micros(rng.between(0, 400_000));
+        policy.checkpoint_interval = Duration::from_secs(rng.between(1, 4) + commit / 20_000);
+        policy.checkpoints_kept = rng.between(1, 2) as usize;
+        policy.removal_delay = Duration::from_secs(rng.pick(&[0, 0, 1]).unwrap_or(0));
         (policy.point_interval, policy.small_catalog_bytes) = (policy.checkpoint_interval / 3, 0);
         policy.restore_period = Some(Duration::from_secs(seed % 3 * 2));
-        policy.scrub_interval = Some(Duration::from_secs(chance.between(2, 20) + commit / 5_000));
-        policy.beat = Duration::from_micros(chance.between(8_000, 30_000) + commit / 20);
-        let mut strength = |most: u64| chance.between(1, most) * u64::from(chance.permille(400));
+        policy.scrub_interval = Some(Duration::from_secs(rng.between(2, 20) + commit / 5_000));
+        policy.beat = Duration::from_micros(rng.between(8_000, 30_000) + commit / 20);
+        let mut strength = |most: u64| rng.between(1, most) * u64::from(rng.permille(400));
         let faults = BucketFaults {
             outages: strength(200),
             damages: strength(400),
-            lost_answers: strength(60),
+            lost_responses: strength(60),
             late_writes: strength(150),
             delays: strength(100),
             wrong_puts: strength(200),
@@ -90,11 +90,11 @@ impl BucketParameters {
         };
         Some(Self {
             policy,
-            attach_at: chance.between(0, 1_000_000),
-            visits: Span { min: 50_000, max: chance.between(200_000, 900_000) },
-            detaches: chance.pick(&[0, 0, 60, 200]).unwrap_or(0),
-            latency: Span { min: 100, max: chance.between(500, 10_000) },
-            skew: chance.pick(&[0, 0, 2, 100]).unwrap_or(0),
+            attach_at: rng.between(0, 1_000_000),
+            visits: Span { min: 50_000, max: rng.between(200_000, 900_000) },
+            detaches: rng.pick(&[0, 0, 60, 200]).unwrap_or(0),
+            latency: Span { min: 100, max: rng.between(500, 10_000) },
+            skew: rng.pick(&[0, 0, 2, 100]).unwrap_or(0),
             faults,
         })
     }
@@ -112,4 +112,4 @@ impl BucketParameters {
 }
 
 /// The share of the worlds that have a bucket.
-const WORLDS_PERMILLE: u64 = 200;
+const RUNS_PERMILLE: u64 = 200;

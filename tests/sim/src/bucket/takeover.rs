@@ -9,8 +9,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::Multihash;
-use blockraft_catalog::tiering::{BackfillProgress, ColdChange, ColdCommand, Epoch, PackState, CommandPosition, BucketTier};
 use blockraft_catalog::dump::DumpImporter;
+use blockraft_catalog::tiering::{
+    BackfillProgress, BucketTier, ColdChange, ColdCommand, CommandPosition, Epoch, PackState,
+};
 use blockraft_catalog::{
     AnyOutcome, BatchBuilder, BatchLimits, Catalog, DagCommand, DagOutcome, Label, MemoryTable, Names, Table,
 };
@@ -18,7 +20,7 @@ use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::{CLUSTER_MARKER, HOLDERS, INDEXES, PACKS};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_node_core::tiering::{
-    ColdError, ColdPolicy, BucketPrefix, TakeoverWait, TieringHost, TieringCatalog, checkpoint_id, inherit, pack_key,
+    BucketPrefix, ColdError, ColdPolicy, TakeoverWait, TieringCatalog, TieringHost, checkpoint_id, inherit, pack_key,
 };
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
@@ -37,7 +39,7 @@ use crate::node_index::GROUP;
 pub(crate) struct TakeoverCluster {
     /// The layers of the restored catalog.
     pub(crate) layers: usize,
-    folder: String,
+    prefix: String,
     blocks: Vec<Multihash>,
     /// The keys of the packs that the group hadn't condemned at the takeover.
     kept: BTreeSet<String>,
@@ -52,7 +54,7 @@ pub(crate) struct TakeoverCluster {
 impl TakeoverCluster {
     /// Takes over a copy of the objects, with any checkpoint or restore point. `None` without one.
     pub(crate) fn restore(audit: &Audit<'_>) -> Result<Option<Self>, (Invariant, String)> {
-        let object = |key: &str| Some(audit.objects.get(&format!("{}/{key}", audit.folder))?.bytes.clone());
+        let object = |key: &str| Some(audit.objects.get(&format!("{}/{key}", audit.prefix))?.bytes.clone());
         let backup = |id: String| BackupManifest::decode(&id, &object(&manifest::key(&id))?).ok();
         let all: Vec<_> = audit.tier.published().map(checkpoint_id).filter_map(backup).chain(audit.points()).collect();
         let Some(backup) = all.get(audit.objects.landings as usize % all.len().max(1)) else { return Ok(None) };
@@ -65,23 +67,23 @@ impl TakeoverCluster {
     /// Changes the markers as the takeover did.
     pub(crate) fn arrive(&self, objects: &mut Objects) -> Verdict {
         self.removed.iter().for_each(|key| drop(objects.delete(key)));
-        objects.put(&holder_key(&self.folder), (&self.marker, self.marker.clone()), Author::Fork)
+        objects.put(&holder_key(&self.prefix), (&self.marker, self.marker.clone()), Author::Fork)
     }
 
     /// Gives the folder back.
     pub(crate) fn leave(self, objects: &mut Objects) -> Verdict {
-        objects.delete(&holder_key(&self.folder));
-        objects.put(&format!("{}/{CLUSTER_MARKER}", self.folder), (&self.marker, self.marker.clone()), Author::Group)
+        objects.delete(&holder_key(&self.prefix));
+        objects.put(&format!("{}/{CLUSTER_MARKER}", self.prefix), (&self.marker, self.marker.clone()), Author::Group)
     }
 
     /// The group deletes only packs that it had given up before the takeover, and no last copy of the heir's blocks.
-    pub(crate) fn judge_delete(&self, key: &str, objects: &Objects, rows: &TieringCatalog) -> Verdict {
-        let Some(name) = key.strip_prefix(&format!("{}/", self.folder)).filter(|_| is_pack(key)) else { return Ok(()) };
+    pub(crate) fn check_delete(&self, key: &str, objects: &Objects, rows: &TieringCatalog) -> Verdict {
+        let Some(name) = key.strip_prefix(&format!("{}/", self.prefix)).filter(|_| is_pack(key)) else { return Ok(()) };
         let is_later = packs(rows).iter().any(|pack| self.since < pack.id && pack_key(pack) == name);
         demand(!is_later && !self.kept.contains(name), Invariant::HistoriesKeepApart, || {
             format!("the group deletes {key}, which it gave up after a takeover")
         })?;
-        let others = objects.below(&format!("{}/{PACKS}", self.folder)).filter(|(other, _)| !key.ends_with(other));
+        let others = objects.below(&format!("{}/{PACKS}", self.prefix)).filter(|(other, _)| !key.ends_with(other));
         let left: BTreeSet<&Multihash> = others.flat_map(|(_, pack)| pack.blocks.keys()).collect();
         demand(self.blocks.iter().all(|block| left.contains(block)), Invariant::HistoriesKeepApart, || {
             format!("the group deletes {key}, which its heir needs")
@@ -90,8 +92,8 @@ impl TakeoverCluster {
 
     async fn take_over(audit: &Audit<'_>, backup: &BackupManifest) -> Result<Self, Box<dyn Error>> {
         let (store, mut removed) = (MemoryObjects::new(), Vec::new());
-        for (key, object) in audit.objects.below(&audit.folder) {
-            let key = format!("{}/{key}", audit.folder);
+        for (key, object) in audit.objects.below(&audit.prefix) {
+            let key = format!("{}/{key}", audit.prefix);
             store.put(&key, object.bytes.clone()).await?;
             removed.push(key);
         }
@@ -104,10 +106,10 @@ impl TakeoverCluster {
         }
         catalog.install(importer.seal(chain, &[])?.position, chain)?;
 
-        let folder = BucketPrefix::new(Arc::new(store.clone()), audit.folder.clone(), Some(&Label::new(HOLDER)?));
+        let prefix = BucketPrefix::new(Arc::new(store.clone()), audit.prefix.clone(), Some(&Label::new(HOLDER)?));
         let hearing = TakeoverWait { time: Duration::ZERO, sleep: |_| ready(()).boxed() };
-        let change = folder.take_over(&backup.id, Epoch(u32::MAX), hearing).await?;
-        let host: &dyn TieringHost = &HeirHost { rows: catalog.reader(), catalog: Mutex::new(catalog), folder };
+        let change = prefix.take_over(&backup.id, Epoch(u32::MAX), hearing).await?;
+        let host: &dyn TieringHost = &HeirHost { rows: catalog.reader(), catalog: Mutex::new(catalog), prefix };
         let tier = BucketTier::default();
         let since = host.change(&tier, ColdChange::Propose(Label::default())).await?;
         host.change(&tier, ColdChange::Attach(since)).await?;
@@ -121,7 +123,7 @@ impl TakeoverCluster {
             return Err(format!("the heir may delete or replace {}", pack_key(pack)).into());
         }
         // An index may have been stored wrongly, and the packs of a forced recovery may take the ids of the group's.
-        let mut indexes = audit.objects.below(&format!("{}/{INDEXES}", audit.folder));
+        let mut indexes = audit.objects.below(&format!("{}/{INDEXES}", audit.prefix));
         if 0 < tier.queued.blocks && tier.former.len() == 1 && indexes.all(|(_, it)| Index::decode(&it.bytes).is_ok()) {
             return Err(format!("the heir finds no pack for {} blocks of {}", tier.queued.blocks, backup.id).into());
         }
@@ -129,13 +131,14 @@ impl TakeoverCluster {
             return Err("the heir's checkpoints may sort before those of the group".into());
         }
 
-        let left: Vec<_> = store.list(&audit.folder).try_collect().await?;
+        let left: Vec<_> = store.list(&audit.prefix).try_collect().await?;
         removed.retain(|key| left.iter().all(|object| object.key != *key));
-        let marker = left.iter().find(|object| object.key == holder_key(&audit.folder)).ok_or("no marker")?;
+        let marker = left.iter().find(|object| object.key == holder_key(&audit.prefix)).ok_or("no marker")?;
         let marker = store.get(&marker.key, 0..marker.len).await?;
         let kept = packs(audit.rows).into_iter().filter(|pack| !matches!(pack.state, PackState::Condemned { .. }));
-        let (kept, since) = (kept.map(|it| pack_key(&it)).collect(), CommandPosition::end_of(audit.rows.state().position.index));
-        Ok(Self { layers: backup.layers().len(), folder: audit.folder.clone(), blocks, kept, since, removed, marker })
+        let (kept, since) =
+            (kept.map(|it| pack_key(&it)).collect(), CommandPosition::end_of(audit.rows.state().position.index));
+        Ok(Self { layers: backup.layers().len(), prefix: audit.prefix.clone(), blocks, kept, since, removed, marker })
     }
 }
 
@@ -143,7 +146,7 @@ impl TakeoverCluster {
 struct HeirHost {
     catalog: Mutex<Catalog<Arc<dyn Table>>>,
     rows: TieringCatalog,
-    folder: BucketPrefix,
+    prefix: BucketPrefix,
 }
 
 #[async_trait]
@@ -178,16 +181,16 @@ impl TieringHost for HeirHost {
         let applied = self.catalog.lock().apply(&[Entry { head, body }], |_| None);
         let applied = applied.map_err(|error| ColdError::Local(error.to_string()))?;
         let outcome = applied.into_iter().flat_map(|entry| entry.outcomes).next();
-        Ok(if let Some(AnyOutcome::Graph(DagOutcome::ColdDone { stamp })) = outcome { Some(stamp) } else { None })
+        Ok(if let Some(AnyOutcome::Dag(DagOutcome::ColdDone { stamp })) = outcome { Some(stamp) } else { None })
     }
 
-    async fn folder(&self, _: &BucketTier) -> Result<BucketPrefix, ColdError> {
-        Ok(self.folder.clone())
+    async fn prefix(&self, _: &BucketTier) -> Result<BucketPrefix, ColdError> {
+        Ok(self.prefix.clone())
     }
 }
 
-fn holder_key(folder: &str) -> String {
-    format!("{folder}/{HOLDERS}/{HOLDER}")
+fn holder_key(prefix: &str) -> String {
+    format!("{prefix}/{HOLDERS}/{HOLDER}")
 }
 
 const HOLDER: &str = "heir";

@@ -6,49 +6,49 @@ use blockraft_types::Entry;
 use bytes::Bytes;
 use tokio::sync::oneshot::Sender;
 
+use crate::bucket::model::BucketModel;
+use crate::bucket::objects::{Objects, WRONG_PUT_BIT, WRONG_READ_BIT, flipped, is_pack, is_probe};
 use crate::bucket::parameters::BucketParameters;
 use crate::bucket::takeover::TakeoverCluster;
-use crate::bucket::objects::{Objects, WRONG_PUT_BIT, WRONG_READ_BIT, flipped, is_pack, is_probe};
-use crate::bucket::model::BucketModel;
 use crate::call::{Author, Flight, ObjectRequest, Reply, Verb, Wake};
-use crate::rng::SeededRng;
+use crate::coverage::{Coverage, CoveragePoint};
+use crate::environment::{Bucket, Environment};
 use crate::event_queue::EventKind;
 use crate::invariant::{Invariant, Verdict, demand};
-use crate::coverage::{CoveragePoint, Coverage};
 use crate::node_index::genesis;
-use crate::environment::{Bucket, Environment};
+use crate::rng::SeededRng;
 use crate::time::Time;
 
 impl Environment {
     /// Gives the world a bucket and its operator, before any node starts.
-    pub(crate) fn add_bucket(&mut self, climate: BucketParameters, chance: SeededRng) {
-        let truth = BucketModel::new(&genesis(self.weather.nodes), self.weather.sessions, self.steps);
+    pub(crate) fn add_bucket(&mut self, bucket_parameters: BucketParameters, rng: SeededRng) {
+        let model = BucketModel::new(&genesis(self.parameters.nodes), self.parameters.sessions, self.steps);
         let (objects, down_until) = (Objects::default(), Time::default());
-        self.bucket = Some(Bucket { climate, chance, objects, truth, heir: None, down_until });
-        self.after(climate.attach_at, 0, None, EventKind::Visit);
+        self.bucket = Some(Bucket { bucket_parameters, rng, objects, model, heir: None, down_until });
+        self.after(bucket_parameters.attach_at, 0, None, EventKind::Visit);
     }
 
     /// Sends a request of the life `boot` of a node.
-    pub(crate) fn request(&mut self, (node, boot): (usize, u64), request: ObjectRequest, answer: Sender<Reply>) {
+    pub(crate) fn request(&mut self, (node, boot): (usize, u64), request: ObjectRequest, response: Sender<Reply>) {
         let author = if self.forked() == Some(node) { Author::Fork } else { Author::Group };
         let Some(bucket) = &mut self.bucket else { return };
         let delay = bucket.travel();
-        let is_late = request.verb.writes() && bucket.chance.permille(bucket.climate.faults.late_writes);
+        let is_late = request.verb.writes() && bucket.rng.permille(bucket.bucket_parameters.faults.late_writes);
         if !is_late && bucket.down_until <= self.now {
-            let flight = Flight { request, author, answer: Some(answer) };
+            let flight = Flight { request, author, response: Some(response) };
             return self.after(delay, node, Some(boot), EventKind::Land(Box::new(flight)));
         }
         if is_late {
-            let late = delay + bucket.chance.between(0, LATE_MICROS_MAX);
-            self.after(late, node, Some(boot), EventKind::Land(Box::new(Flight { request, author, answer: None })));
+            let late = delay + bucket.rng.between(0, LATE_MICROS_MAX);
+            self.after(late, node, Some(boot), EventKind::Land(Box::new(Flight { request, author, response: None })));
         }
-        self.after(delay, node, Some(boot), EventKind::Wake(Wake(answer, Err(unavailable()))));
+        self.after(delay, node, Some(boot), EventKind::Wake(Wake(response, Err(unavailable()))));
     }
 
     /// Carries a request out, and sends the answer.
-    pub(crate) fn land(&mut self, node: usize, boot: Option<u64>, Flight { request, author, answer }: Flight) {
-        let Self { bucket: Some(bucket), marks, trace, now, .. } = self else { return };
-        let late = if answer.is_none() { ", late" } else { "" };
+    pub(crate) fn land(&mut self, node: usize, boot: Option<u64>, Flight { request, author, response }: Flight) {
+        let Self { bucket: Some(bucket), coverage, trace, now, .. } = self else { return };
+        let late = if response.is_none() { ", late" } else { "" };
         trace.say(*now, format_args!("node {} {} {}{late}", node + 1, request.verb.name(), request.key));
         let (reply, verdict) = match &request.verb {
             Verb::Get(range) => {
@@ -56,100 +56,102 @@ impl Environment {
                 (read.map(|bytes| (bucket.garble(&request.key, range.start, bytes), Vec::new())), Ok(()))
             }
             Verb::List => (Ok((Bytes::new(), bucket.objects.list(&request.key))), Ok(())),
-            Verb::Put(bytes) => (Ok(Default::default()), bucket.put(&request.key, bytes, author, marks)),
-            Verb::Delete => (Ok(Default::default()), bucket.delete(&request.key, author, marks)),
+            Verb::Put(bytes) => (Ok(Default::default()), bucket.put(&request.key, bytes, author, coverage)),
+            Verb::Delete => (Ok(Default::default()), bucket.delete(&request.key, author, coverage)),
         };
-        let is_lost = bucket.chance.permille(bucket.climate.faults.lost_answers);
+        let is_lost = bucket.rng.permille(bucket.bucket_parameters.faults.lost_responses);
         let (delay, reply) = (bucket.travel(), if is_lost { Err(unavailable()) } else { reply });
-        match answer {
-            Some(answer) => self.after(delay, node, boot, EventKind::Wake(Wake(answer, reply))),
+        match response {
+            Some(response) => self.after(delay, node, boot, EventKind::Wake(Wake(response, reply))),
             None => self.meet(CoveragePoint::WriteLandedLate),
         }
-        self.judge(verdict);
+        self.check(verdict);
     }
 
     /// Lets an heir take over the group's folder, or gives the folder back.
     pub(crate) fn change_holder(&mut self) {
-        let Self { bucket: Some(Bucket { objects, truth, heir, .. }), marks, trace, now, .. } = self else { return };
+        let Self { bucket: Some(Bucket { objects, model, heir, .. }), coverage, trace, now, .. } = self else { return };
         let verdict = match heir.take() {
             Some(heir) => heir.leave(objects),
-            None => truth.audit(objects).map_or(Ok(None), |audit| TakeoverCluster::restore(&audit)).and_then(|restored| {
-                let Some(restored) = restored else { return Ok(()) };
-                marks.meet(CoveragePoint::TakenOver);
-                if 1 < restored.layers {
-                    marks.meet(CoveragePoint::TakenOverFromIncrement);
-                }
-                heir.insert(restored).arrive(objects)
-            }),
+            None => {
+                model.audit(objects).map_or(Ok(None), |audit| TakeoverCluster::restore(&audit)).and_then(|restored| {
+                    let Some(restored) = restored else { return Ok(()) };
+                    coverage.meet(CoveragePoint::TakenOver);
+                    if 1 < restored.layers {
+                        coverage.meet(CoveragePoint::TakenOverFromIncrement);
+                    }
+                    heir.insert(restored).arrive(objects)
+                })
+            }
         };
         trace.say(*now, format_args!("the folder is the {}", if heir.is_some() { "heir's" } else { "group's" }));
-        self.judge(verdict);
+        self.check(verdict);
     }
 
     /// Judges an entry that a member has applied, after the oracle has.
-    pub(crate) fn judge_cold_entry(&mut self, node: usize, entry: &Entry, outcomes: &[AnyOutcome]) {
+    pub(crate) fn check_cold_entry(&mut self, node: usize, entry: &Entry, outcomes: &[AnyOutcome]) {
         let (index, is_alone) = (entry.head.position.index, self.is_alone());
-        let Some(Bucket { truth, objects, .. }) = self.bucket.as_mut().filter(|_| !is_alone) else { return };
-        let is_new = truth.rows.state().position.index < index;
-        let verdict = if is_new { truth.apply(entry, (&self.oracle, objects), &mut self.marks) } else { Ok(()) };
-        let verdict = verdict.and_then(|()| truth.judge_outcomes(node, index, outcomes));
-        self.judge(verdict);
+        let Some(Bucket { model, objects, .. }) = self.bucket.as_mut().filter(|_| !is_alone) else { return };
+        let is_new = model.rows.state().position.index < index;
+        let verdict = if is_new { model.apply(entry, (&self.oracle, objects), &mut self.coverage) } else { Ok(()) };
+        let verdict = verdict.and_then(|()| model.check_outcomes(node, index, outcomes));
+        self.check(verdict);
     }
 }
 
 impl Bucket {
     /// An extra wait, which is mostly zero.
     pub(crate) fn hitch(&mut self) -> u64 {
-        if self.chance.permille(self.climate.faults.delays) { self.chance.between(0, HITCH_MICROS_MAX) } else { 0 }
+        if self.rng.permille(self.bucket_parameters.faults.delays) { self.rng.between(0, HITCH_MICROS_MAX) } else { 0 }
     }
 
     fn travel(&mut self) -> u64 {
-        self.climate.latency.draw(&mut self.chance) + self.hitch()
+        self.bucket_parameters.latency.draw(&mut self.rng) + self.hitch()
     }
 
     fn garble(&mut self, key: &str, offset: u64, bytes: Bytes) -> Bytes {
         // Reads from inside a pack are rare, because the nodes cache blocks.
-        let often = self.climate.faults.wrong_reads * if offset == 0 { 1 } else { 6 };
-        if self.chance.permille(often) && self.objects.misread(key) {
-            return flipped(&bytes, self.chance.below(bytes.len() as u64) as usize, WRONG_READ_BIT);
+        let often = self.bucket_parameters.faults.wrong_reads * if offset == 0 { 1 } else { 6 };
+        if self.rng.permille(often) && self.objects.misread(key) {
+            return flipped(&bytes, self.rng.below(bytes.len() as u64) as usize, WRONG_READ_BIT);
         }
         bytes
     }
 
-    fn put(&mut self, key: &str, bytes: &Bytes, author: Author, marks: &mut Coverage) -> Verdict {
+    fn put(&mut self, key: &str, bytes: &Bytes, author: Author, coverage: &mut Coverage) -> Verdict {
         // The operator attaches a bucket only after giving the heir up.
         if let Some(heir) = self.heir.take_if(|_| key.ends_with("/cluster")) {
             heir.leave(&mut self.objects)?;
         }
         // No writer could notice a wrong put over an object that it has read back.
-        let is_wrong = self.chance.permille(self.climate.faults.wrong_puts) && !self.objects.was_put(key);
-        let at = if is_wrong { self.chance.below(bytes.len() as u64) as usize } else { usize::MAX };
+        let is_wrong = self.rng.permille(self.bucket_parameters.faults.wrong_puts) && !self.objects.was_put(key);
+        let at = if is_wrong { self.rng.below(bytes.len() as u64) as usize } else { usize::MAX };
         if author == Author::Fork && key.contains("/manifests/") {
-            marks.meet(CoveragePoint::ForkWrote);
+            coverage.meet(CoveragePoint::ForkWrote);
         }
         self.objects.put(key, (bytes, flipped(bytes, at, WRONG_PUT_BIT)), author)?;
-        self.truth
+        self.model
             .audit(&self.objects)
             .filter(|_| key.contains("/manifests/"))
-            .map_or(Ok(()), |it| it.judge_checkpoints())
+            .map_or(Ok(()), |it| it.check_checkpoints())
     }
 
-    fn delete(&mut self, key: &str, author: Author, marks: &mut Coverage) -> Verdict {
+    fn delete(&mut self, key: &str, author: Author, coverage: &mut Coverage) -> Verdict {
         if let Some(heir) = self.heir.as_ref().filter(|_| author == Author::Group) {
-            heir.judge_delete(key, &self.objects, &self.truth.rows)?;
+            heir.check_delete(key, &self.objects, &self.model.rows)?;
         }
         let Some(object) = self.objects.delete(key).filter(|_| !is_probe(key)) else { return Ok(()) };
         demand(object.author == Author::Group || author == Author::Fork, Invariant::HistoriesKeepApart, || {
             format!("the group deletes {key}, which a node wrote after its forced recovery")
         })?;
-        let Some(audit) = self.truth.audit(&self.objects).filter(|_| !key.contains("/indexes/")) else { return Ok(()) };
+        let Some(audit) = self.model.audit(&self.objects).filter(|_| !key.contains("/indexes/")) else { return Ok(()) };
         if is_pack(key) {
             if !audit.has_record(key) {
-                marks.meet(CoveragePoint::OrphanSwept);
+                coverage.meet(CoveragePoint::OrphanSwept);
             }
-            audit.judge_places()?;
+            audit.check_locations()?;
         }
-        audit.judge_checkpoints()
+        audit.check_checkpoints()
     }
 }
 

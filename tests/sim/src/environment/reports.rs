@@ -5,45 +5,45 @@ use blockraft_catalog::DagOutcome;
 use blockraft_driver::RoleStatus;
 use blockraft_log::{Batch, LogState};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{LogIndex, Position, Role, Term};
 
 use crate::block_disk::BlockDisk;
+use crate::client_operation::ClientOperation;
+use crate::coverage::CoveragePoint;
+use crate::environment::{End, Environment};
 use crate::history::ReadResponse;
 use crate::invariant::Invariant;
-use crate::coverage::CoveragePoint;
 use crate::oracle::Presence;
 use crate::shadow::{Change, Truncation};
-use crate::environment::{End, Environment};
 use crate::time::Time;
-use crate::client_operation::ClientOperation;
 
 impl Environment {
     /// Checks the log that a node finds at its start.
-    pub(crate) fn found(&mut self, place: usize, state: &LogState) {
-        let is_on_trial = self.testimony.is_on_trial(place);
-        if !is_on_trial && self.shadows.anchor(place) < state.anchor.position.index {
+    pub(crate) fn found(&mut self, node_index: usize, state: &LogState) {
+        let is_rolled_back = self.high_water_model.is_rolled_back(node_index);
+        if !is_rolled_back && self.shadows.anchor(node_index) < state.anchor.position.index {
             // The start completed a snapshot installation after a power cut, or the log ended before the applied index.
-            let is_recovering = self.shadows.is_recovering(place);
+            let is_recovering = self.shadows.is_recovering(node_index);
             self.meet(if is_recovering { CoveragePoint::AppliedBeyondLog } else { CoveragePoint::InstalledAtStart });
-            self.reset(place, state.anchor);
-            self.durably_reset(place, state.anchor);
+            self.reset(node_index, state.anchor);
+            self.durably_reset(node_index, state.anchor);
         }
-        if !is_on_trial {
-            let verdict = self.shadows.found(place, state, &self.oracle.links(LogIndex(u64::MAX)));
-            self.judge(verdict);
+        if !is_rolled_back {
+            let verdict = self.shadows.found(node_index, state, &self.oracle.links(LogIndex(u64::MAX)));
+            self.check(verdict);
         }
     }
 
-    pub(crate) fn change_role(&mut self, place: usize, (was, role): (RoleStatus, RoleStatus), is_joint: bool) {
-        self.trace.say(self.now, format_args!("node {} is {} in term {}", place + 1, role.role, role.term));
+    pub(crate) fn change_role(&mut self, node_index: usize, (was, role): (RoleStatus, RoleStatus), is_joint: bool) {
+        self.trace.say(self.now, format_args!("node {} is {} in term {}", node_index + 1, role.role, role.term));
         if was.role == Role::Leader && role.role != Role::Leader && was.term == role.term {
             self.meet(CoveragePoint::SteppedDown);
         }
         if role.role == Role::Leader && was != role {
-            let verdict = self.shadows.leads(place, role.term);
-            self.judge(verdict);
+            let verdict = self.shadows.leads(node_index, role.term);
+            self.check(verdict);
             if Term(1) < role.term {
                 self.meet(CoveragePoint::Reelected);
             }
@@ -51,17 +51,17 @@ impl Environment {
                 self.meet(CoveragePoint::JointElection);
             }
         }
-        if let Some(leading) = self.leading.get_mut(place) {
+        if let Some(leading) = self.leading.get_mut(node_index) {
             *leading = (role.role == Role::Leader).then_some(role.term);
         }
-        self.trace.take(&[40, place as u64, role.term.0, role.role as u64]);
+        self.trace.take(&[40, node_index as u64, role.term.0, role.role as u64]);
     }
 
     /// Checks a batch on its way to a node's log.
-    pub(crate) fn handed(&mut self, place: usize, batch: &Batch, blocks: &BlockDisk) -> Option<Change> {
+    pub(crate) fn handed(&mut self, node_index: usize, batch: &Batch, blocks: &BlockDisk) -> Option<Change> {
         let last = batch.entries.last().map_or(0, |entry| entry.head.position.index.0);
-        self.trace.take(&[41, place as u64, batch.ticket.number().0, last]);
-        match self.shadows.handed(place, batch, |name| blocks.has(name)) {
+        self.trace.take(&[41, node_index as u64, batch.ticket.number().0, last]);
+        match self.shadows.handed(node_index, batch, |name| blocks.has(name)) {
             Ok((change, truncation)) => {
                 if truncation != Truncation::Nothing {
                     self.meet(CoveragePoint::Truncated);
@@ -71,49 +71,49 @@ impl Environment {
                 }
                 Some(change)
             }
-            Err((law, what)) => {
-                self.breach(law, what);
+            Err((invariant, what)) => {
+                self.violation(invariant, what);
                 None
             }
         }
     }
 
-    pub(crate) fn durable(&mut self, place: usize, change: &Change) {
-        let verdict = self.shadows.durable(place, change);
+    pub(crate) fn durable(&mut self, node_index: usize, change: &Change) {
+        let verdict = self.shadows.durable(node_index, change);
         // Rolled-back disks have an earlier term than their shadow.
-        if !self.testimony.is_on_trial(place) {
-            self.judge(verdict);
+        if !self.high_water_model.is_rolled_back(node_index) {
+            self.check(verdict);
         }
     }
 
     /// Judges an answer about a single block.
-    pub(crate) fn judge_read(
+    pub(crate) fn check_read(
         &mut self,
-        place: usize,
+        node_index: usize,
         (name, consistency): (Multihash, Consistency),
         (position, presence): (Position, Presence),
-        floor: LogIndex,
+        min_index: LogIndex,
     ) {
         match (consistency, presence) {
-            (Consistency::Confirmed { .. }, Presence::Present) if position.index < floor => {
+            (Consistency::Confirmed { .. }, Presence::Present) if position.index < min_index => {
                 self.meet(CoveragePoint::ServedFresh);
             }
             (Consistency::Linearizable, Presence::Absent) => self.meet(CoveragePoint::ReadAbsent),
             _ => {}
         }
-        let permille = self.weather.clock_permille.get(place).copied().unwrap_or(1_000);
-        let lifetime = self.weather.freshness() * 1_000 / permille + 1;
+        let permille = self.parameters.clock_permille.get(node_index).copied().unwrap_or(1_000);
+        let lifetime = self.parameters.freshness() * 1_000 / permille + 1;
         let not_before = Time(self.now.0.saturating_sub(lifetime));
-        let answer = ReadResponse { name, consistency, position, presence, floor, not_before };
-        let verdict = answer.judge(&self.oracle);
-        self.judge(verdict);
+        let response = ReadResponse { name, consistency, position, presence, min_index, not_before };
+        let verdict = response.check(&self.oracle);
+        self.check(verdict);
     }
 
-    pub(crate) fn end_of_write(&mut self, answer: Result<CompletedWrite, WriteError>) -> End {
-        match answer {
+    pub(crate) fn end_of_write(&mut self, response: Result<CompletedWrite, WriteError>) -> End {
+        match response {
             Ok(done) => {
                 self.meet_outcome(done.settled.outcome);
-                if let Some(DagOutcome::Collected { blocks: 1.., .. }) = done.graph {
+                if let Some(DagOutcome::Collected { blocks: 1.., .. }) = done.dag {
                     self.meet(if self.oracle.oldest_import().is_some() {
                         CoveragePoint::CollectedBesideImport
                     } else {
@@ -129,7 +129,7 @@ impl Environment {
             Err(WriteError::Unknown { reason }) => {
                 // The node reports it this way if the leader responds with the outcomes of another entry.
                 if reason.starts_with("the leader's answer") {
-                    self.breach(Invariant::WritesAreTrue, reason.to_owned());
+                    self.violation(Invariant::WritesAreTrue, reason.to_owned());
                 }
                 self.meet(CoveragePoint::Unknown);
                 End::Unknown
@@ -138,8 +138,8 @@ impl Environment {
                 self.meet(CoveragePoint::RefusedFull);
                 End::NothingHappened
             }
-            Err(error @ (WriteError::TurnTaken { .. } | WriteError::Refused(_))) => {
-                self.breach(Invariant::WritesAreTrue, error.to_string());
+            Err(error @ (WriteError::RequestIdTaken { .. } | WriteError::Refused(_))) => {
+                self.violation(Invariant::WritesAreTrue, error.to_string());
                 End::NothingHappened
             }
             Err(_) => End::NothingHappened,

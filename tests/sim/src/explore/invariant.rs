@@ -10,10 +10,10 @@ use crate::explore::configuration::quorums_meet;
 
 /// A broken law.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("{law}: {what}")]
+#[error("{invariant}: {what}")]
 pub struct Broken {
     /// The law's name.
-    pub law: &'static str,
+    pub invariant: &'static str,
     /// A description of the breach.
     pub what: String,
 }
@@ -37,8 +37,8 @@ pub(crate) struct History {
 }
 
 impl Broken {
-    pub(crate) fn new(law: &'static str, what: impl Into<String>) -> Self {
-        Self { law, what: what.into() }
+    pub(crate) fn new(invariant: &'static str, what: impl Into<String>) -> Self {
+        Self { invariant, what: what.into() }
     }
 }
 

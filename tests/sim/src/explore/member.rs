@@ -3,7 +3,9 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use blockraft_core::ready::{ChangeOutcome, CommittedRange, OutgoingMessage};
-use blockraft_core::{AppendRange, ChangeTicket, Config, Input, LogPoint, PersistBatch, AlarmConclusion, Raft, Ready, SealedMessage};
+use blockraft_core::{
+    AlarmConclusion, AppendRange, ChangeTicket, Config, Input, LogPoint, PersistBatch, Raft, Ready, SealedMessage,
+};
 use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
 use blockraft_types::{
     ChangeRefusal, GroupId, LogIndex, Membership, Message, NodeId, PersistNumber, PersistTicket, Role, Term,
@@ -148,7 +150,7 @@ impl Member {
         loop {
             let ready = self.raft.take_ready();
             if ready.is_empty() {
-                self.judge(surroundings)?;
+                self.check(surroundings)?;
                 return match surroundings.disk {
                     Disk::AtOnce | Disk::Lies if !self.writes.is_empty() => self.persist(surroundings),
                     Disk::AtOnce | Disk::Lies | Disk::Late => Ok(()),
@@ -163,7 +165,7 @@ impl Member {
             && self.raft.role() == Role::Leader
         {
             // A leader's new entries may depend on entries committed a moment ago.
-            self.judge(surroundings)?;
+            self.check(surroundings)?;
         }
         // Logs aren't compacted within these bounds, so no member needs a snapshot.
         if let Some(PersistBatch { ticket, reset: _, hard_state, truncate_from, heads }) = ready.persist {
@@ -194,7 +196,7 @@ impl Member {
                 format!("{:?} raised {alarm:?} although every disk is sound", self.id),
             ));
         }
-        self.judge(surroundings)?;
+        self.check(surroundings)?;
         if let Some(committed) = ready.committed {
             self.apply(committed, surroundings)?;
         }
@@ -265,7 +267,7 @@ impl Member {
     }
 
     /// Judges the laws that the member alone can have broken with its last step.
-    fn judge(&mut self, surroundings: &mut Surroundings<'_>) -> Result<(), Broken> {
+    fn check(&mut self, surroundings: &mut Surroundings<'_>) -> Result<(), Broken> {
         let (term, commit) = (self.raft.term(), self.raft.commit_index());
         if commit < self.commit_seen {
             return Err(Broken::new("commits only grow", format!("the commit index of {:?} fell", self.id)));
@@ -295,12 +297,12 @@ impl Member {
             }
             self.commit_seen = index;
         }
-        self.judge_configuration(surroundings)?;
-        self.judge_leadership(surroundings)
+        self.check_configuration(surroundings)?;
+        self.check_leadership(surroundings)
     }
 
     /// Demands that the newest configuration in the log is in force, committed or not.
-    fn judge_configuration(&mut self, surroundings: &Surroundings<'_>) -> Result<(), Broken> {
+    fn check_configuration(&mut self, surroundings: &Surroundings<'_>) -> Result<(), Broken> {
         let in_force = self.raft.membership();
         let before = core::mem::replace(&mut self.in_force_seen, in_force.clone());
         let reverts = before.is_joint() && !in_force.is_joint() && in_force.voters == before.outgoing;
@@ -319,7 +321,7 @@ impl Member {
         Ok(())
     }
 
-    fn judge_leadership(&mut self, surroundings: &mut Surroundings<'_>) -> Result<(), Broken> {
+    fn check_leadership(&mut self, surroundings: &mut Surroundings<'_>) -> Result<(), Broken> {
         let term = self.raft.term();
         if self.raft.role() != Role::Leader {
             self.led = None;

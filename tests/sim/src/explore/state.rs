@@ -6,7 +6,9 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use blockraft_core::ready::ChangeOutcome;
-use blockraft_core::{BodyHead, ChangeTicket, Config, Input, LogPoint, Options, ProposalTicket, ReadTicket, TimeoutBasis};
+use blockraft_core::{
+    BodyHead, ChangeTicket, Config, Input, LogPoint, Options, ProposalTicket, ReadTicket, TimeoutBasis,
+};
 use blockraft_types::{
     BodyDigest, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, Role,
 };
@@ -462,7 +464,7 @@ impl ExploredState {
     fn before(&self, at: usize) -> impl Iterator<Item = usize> {
         let pair = self.network.get(at).map(|envelope| envelope.value.pair());
         let earlier = self.network.iter().take(at).enumerate();
-        earlier.filter(move |(_, other)| Some(other.value.pair()) == pair).map(|(place, _)| place)
+        earlier.filter(move |(_, other)| Some(other.value.pair()) == pair).map(|(index, _)| index)
     }
 
     fn may_arrive(&self, at: usize, order: Order) -> bool {

@@ -23,16 +23,16 @@ fn only_an_open_change_of_ones_own_is_given_up() {
 /// Controls: these bounds must soon reveal all of the planted mistakes.
 #[cfg(mutations)]
 #[test]
-fn mistakes_that_small_bounds_reveal_are_found() {
-    for mistake in REVEALED {
-        mutations::choose(Some(mistake));
+fn mutations_that_small_bounds_reveal_are_found() {
+    for mutation_name in REVEALED {
+        mutations::choose(Some(mutation_name));
         let found = BOUNDS_WITH_TEETH.iter().find_map(|bounds| {
             let example = explore(*bounds, 20_000, |config| config).err()?;
-            Some((example.states, example.broken.law))
+            Some((example.states, example.broken.invariant))
         });
         mutations::choose(None);
-        let (states, law) = found.unwrap_or_else(|| panic!("nobody noticed {mistake}"));
-        println!("{mistake:<28} {states:>6} states  {law}");
+        let (states, expected_invariant) = found.unwrap_or_else(|| panic!("nobody noticed {mutation_name}"));
+        println!("{mutation_name:<28} {states:>6} states  {expected_invariant}");
     }
 }
 
@@ -49,7 +49,7 @@ fn mutations_of_set_voters_are_found() {
         mutations::choose(Some(mutation));
         let found = explore_voters(&space, 20_000, |config| config).err();
         mutations::choose(None);
-        assert_eq!(found.map(|example| example.broken.law), Some(invariant), "{mutation}");
+        assert_eq!(found.map(|example| example.broken.invariant), Some(invariant), "{mutation}");
     }
 }
 

@@ -9,46 +9,46 @@ use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::NodeId;
 use futures::FutureExt;
 
-use crate::invariant::Invariant;
 use crate::coverage::CoveragePoint;
-use crate::member::{BackUp, Member, identity};
-use crate::node_index::{GROUP, peer, place_of};
 use crate::environment::Environment;
+use crate::invariant::Invariant;
+use crate::member::{BackUp, Member, identity};
+use crate::node_index::{GROUP, index_of, peer};
 
 impl Member {
     /// The high-water mark of `node`, as last saved.
     pub(crate) fn remembers(&self, node: NodeId) -> Option<HighWaterMark> {
-        Some(HighWaterMarks::decode(&self.kept).ok()?.recall(peer(place_of(node), 0)))
+        Some(HighWaterMarks::decode(&self.kept).ok()?.recall(peer(index_of(node), 0)))
     }
 
     /// Starts a process from the copy of the node's disks.
     ///
     /// All members in `remembered` remember more than the copy holds, so the answer of any single member must stop the
     /// process.
-    pub(crate) fn start_copy(&self, stage: &mut Environment, remembered: &[(NodeId, HighWaterMark)]) {
+    pub(crate) fn start_copy(&self, env: &mut Environment, remembered: &[(NodeId, HighWaterMark)]) {
         let Some(BackUp { own, blocks, log, table }) = &self.back_up else { return };
         // The process works on clones, because the copy may be restored later.
         let (blocks, mut log, table) = (blocks.copy(), log.copy().open(), table.copy());
-        let identity = identity(self.place, self.boots + 1);
+        let identity = identity(self.node_index, self.boots + 1);
         let ground = MemberResources {
             identity,
             group: GROUP,
             genesis: &self.genesis,
-            exchange: stage.weather.exchange.clone(),
+            exchange: env.parameters.exchange.clone(),
             log: &mut log,
             blocks: &blocks,
             table: Arc::new(table),
-            sessions: stage.weather.sessions,
+            sessions: env.parameters.sessions,
         };
         let assembly = match MemberComponents::build(ground).now_or_never() {
             Some(Ok(assembly)) => assembly,
             // The copy itself records the node's removal.
             Some(Err(StartError::Removed { .. })) => return,
             Some(Err(error)) => {
-                let what = format!("a copy of the disks of node {} doesn't start: {error}", self.place + 1);
-                return stage.breach(Invariant::Starts, what);
+                let what = format!("a copy of the disks of node {} doesn't start: {error}", self.node_index + 1);
+                return env.violation(Invariant::Starts, what);
             }
-            None => return stage.breach(Invariant::Starts, "a copy waits for something at its start".to_owned()),
+            None => return env.violation(Invariant::Starts, "a copy waits for something at its start".to_owned()),
         };
         // The start has completed an installation, so the copy holds more than `remembered` was compared with.
         if own.index < assembly.log.anchor.position.index {
@@ -58,16 +58,18 @@ impl Member {
         for (by, past) in remembered {
             let others = members.members().map(|(other, _)| other).filter(|other| *other != identity.node).collect();
             let mut check = RollbackCheck::new(identity.node, HighWaterMark::of_log(&assembly.log), others);
-            match check.answer(*by, *past) {
+            match check.respond(*by, *past) {
                 Err(behind) => {
-                    let now = stage.now;
-                    stage.trace.say(now, format_args!("a copy: {behind}"));
-                    stage.meet(CoveragePoint::CopyRefused);
+                    let now = env.now;
+                    env.trace.say(now, format_args!("a copy: {behind}"));
+                    env.meet(CoveragePoint::CopyRefused);
                 }
                 Ok(()) => {
-                    let what =
-                        format!("a copy of the disks of node {} would talk to node {by} beside it", self.place + 1);
-                    stage.breach(Invariant::BehindItsPastIsSilent, what);
+                    let what = format!(
+                        "a copy of the disks of node {} would talk to node {by} beside it",
+                        self.node_index + 1
+                    );
+                    env.violation(Invariant::BehindItsPastIsSilent, what);
                 }
             }
         }

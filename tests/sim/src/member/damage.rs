@@ -5,39 +5,39 @@ use blockraft_driver::high_water::HighWaterMark;
 use blockraft_log::MemoryDisk;
 
 use crate::block_disk::BlockDisk;
-use crate::event_queue::EventKind;
 use crate::coverage::CoveragePoint;
+use crate::environment::Environment;
+use crate::event_queue::EventKind;
+use crate::high_water_model::{RollbackDetection, RollbackKind, RolledBackNode};
 use crate::member::{BackUp, Disks, Member};
 use crate::node_index::node_at;
 use crate::shadow::is_quorum;
-use crate::environment::Environment;
-use crate::high_water_model::{RollbackDetection, RollbackKind, RolledBackNode};
 
 impl Member {
     /// Wipes the node's disks, with all promised state.
-    pub(crate) fn wipe(&mut self, stage: &mut Environment) {
-        self.cut_power(stage);
-        stage.end_fork(self.place);
+    pub(crate) fn wipe(&mut self, env: &mut Environment) {
+        self.cut_power(env);
+        env.end_fork(self.node_index);
         self.disks = Disks::Wiped;
         self.blocks = BlockDisk::default();
         self.log = MemoryDisk::new();
         self.table = MemoryTable::new();
         self.back_up = None;
         self.verdict = None;
-        stage.testimony.forget(self.place);
-        stage.shadows.forget_remembered(self.place);
-        if stage.testimony.is_on_trial(self.place) {
-            stage.testimony.close();
+        env.high_water_model.forget(self.node_index);
+        env.shadows.forget_remembered(self.node_index);
+        if env.high_water_model.is_rolled_back(self.node_index) {
+            env.high_water_model.close();
         }
     }
 
     /// Copies the node's disks, unless the node is a quorum alone in their configuration: no peer could prove a
     /// rollback.
-    pub(crate) fn back_up(&mut self, stage: &Environment) {
-        let (own, members) = stage.shadows.on_disk(self.place);
+    pub(crate) fn back_up(&mut self, env: &Environment) {
+        let (own, members) = env.shadows.on_disk(self.node_index);
         // A node with a lost tail knows that its log lacks entries.
-        let is_whole = !stage.shadows.is_recovering(self.place);
-        if !is_whole || is_quorum(members, |node| node == node_at(self.place)) {
+        let is_whole = !env.shadows.is_recovering(self.node_index);
+        if !is_whole || is_quorum(members, |node| node == node_at(self.node_index)) {
             return;
         }
         let (blocks, log, table) = (self.blocks.copy(), self.log.copy(), self.table.copy());
@@ -50,42 +50,42 @@ impl Member {
     }
 
     /// Restarts the node with the disks of the copy, or with empty disks.
-    pub(crate) fn relapse(&mut self, stage: &mut Environment, disks: RollbackKind) {
-        self.cut_power(stage);
+    pub(crate) fn relapse(&mut self, env: &mut Environment, disks: RollbackKind) {
+        self.cut_power(env);
         let back_up = self.back_up.take().filter(|_| disks == RollbackKind::RolledBack);
         let BackUp { own, blocks, log, table } = back_up.unwrap_or_default();
         (self.blocks, self.log, self.table) = (blocks, log, table);
-        stage.testimony.forget(self.place);
-        stage.shadows.forget_remembered(self.place);
+        env.high_water_model.forget(self.node_index);
+        env.shadows.forget_remembered(self.node_index);
         // Peers that can prove the rollback are reachable at the start, or only later.
-        let patience = stage.weather.downtime.max + 2 * stage.weather.election_max();
-        let alone = if self.chance.permille(400) { self.chance.between(0, patience) } else { 0 };
-        stage.testimony.accuse(RolledBackNode {
-            place: self.place,
+        let timeout = env.parameters.downtime.max + 2 * env.parameters.election_max();
+        let alone = if self.rng.permille(400) { self.rng.between(0, timeout) } else { 0 };
+        env.high_water_model.accuse(RolledBackNode {
+            node_index: self.node_index,
             own,
             disks,
-            alone_until: stage.now + alone,
-            course: RollbackDetection::Open,
+            alone_until: env.now + alone,
+            detection: RollbackDetection::Open,
         });
-        for other in (0..stage.weather.places()).filter(|other| *other != self.place) {
-            stage.after(alone, self.place, None, EventKind::Session { other });
+        for other in (0..env.parameters.node_slots()).filter(|other| *other != self.node_index) {
+            env.after(alone, self.node_index, None, EventKind::Session { other });
         }
     }
 
     /// Remembers the log's current state, for a later loss of its end.
-    pub(crate) fn remember(&self, stage: &mut Environment) {
+    pub(crate) fn remember(&self, env: &mut Environment) {
         self.log.remember();
-        stage.shadows.remember(self.place);
+        env.shadows.remember(self.node_index);
     }
 
     /// Cuts the node's power, and returns the log to its remembered state although all later writes were synced.
-    pub(crate) fn lose_tail(&mut self, stage: &mut Environment) {
-        self.cut_power(stage);
+    pub(crate) fn lose_tail(&mut self, env: &mut Environment) {
+        self.cut_power(env);
         self.log.lose_tail();
-        if stage.shadows.lose_tail(self.place) {
-            let now = stage.now;
-            stage.trace.say(now, format_args!("node {} loses the end of its log", self.place + 1));
-            stage.meet(CoveragePoint::LostTail);
+        if env.shadows.lose_tail(self.node_index) {
+            let now = env.now;
+            env.trace.say(now, format_args!("node {} loses the end of its log", self.node_index + 1));
+            env.meet(CoveragePoint::LostTail);
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::member::{Member, identity};
 impl Member {
     /// Copies the disks as they are now. No checker watches the copy, and no fault strikes it.
     pub(crate) fn copy_disks(&self, network: &Network) -> (NodeConfig, Parts) {
-        let (identity, blocks) = (identity(self.place, self.boots + 1), MemoryStore::new());
+        let (identity, blocks) = (identity(self.node_index, self.boots + 1), MemoryStore::new());
         for name in self.blocks.names().iter().filter(|name| self.blocks.has_whole(name)) {
             if let Lookup::Present(block) = self.blocks.read(name) {
                 blocks.put_many(&[block]).now_or_never();

@@ -1,7 +1,7 @@
 //! The content of a node's catalog, for a comparison with the committed history.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{SnapshotBlockRefs, DagNodeId};
+use blockraft_catalog::{DagNodeId, SnapshotBlockRefs};
 use blockraft_driver::status::DriverStatus;
 use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_node_core::payloads::ExchangeStatus;
@@ -28,7 +28,9 @@ impl Member {
 
     /// The content of the node's catalog.
     pub(crate) fn catalog(&self) -> CatalogContents {
-        let Some((catalog, running)) = self.rows().zip(self.running.as_ref()) else { return CatalogContents::default() };
+        let Some((catalog, running)) = self.rows().zip(self.running.as_ref()) else {
+            return CatalogContents::default();
+        };
         let state = running.observer.state.lock();
         let (mut rows, mut after) = (Vec::new(), None);
         while let Ok(page) = catalog.list(after, 1_000) {
@@ -39,17 +41,17 @@ impl Member {
             }
         }
         let sessions = state.sessions.iter().map(|(id, session)| (*id, session.clone())).collect();
-        let bonds = rows.iter().filter_map(|(name, _)| Some((*name, bond_of(&catalog, name)?))).collect();
+        let block_refs = rows.iter().filter_map(|(name, _)| Some((*name, block_refs_of(&catalog, name)?))).collect();
         let imports = state.imports.iter().collect();
         let references = References::of(&catalog);
         let pins = PinAudit::of(&catalog).unwrap_or_default().pictures();
-        CatalogContents { state: Some(catalog.state()), rows, bonds, sessions, imports, references, pins }
+        CatalogContents { state: Some(catalog.state()), rows, block_refs, sessions, imports, references, pins }
     }
 }
 
-fn bond_of(rows: &KeeperCatalog, name: &Multihash) -> Option<SnapshotBlockRefs> {
-    let bond = rows.bond(name).ok()?.value?;
+fn block_refs_of(rows: &KeeperCatalog, name: &Multihash) -> Option<SnapshotBlockRefs> {
+    let refs = rows.block_refs(name).ok()?.value?;
     let links = |&codec| rows.links(&DagNodeId { multihash: *name, codec }).ok()?.value;
-    let links = bond.linked.iter().filter_map(links).collect();
-    Some(SnapshotBlockRefs { bond, links })
+    let links = refs.linked.iter().filter_map(links).collect();
+    Some(SnapshotBlockRefs { block_refs: refs, links })
 }

@@ -3,24 +3,24 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryBatch};
+use blockraft_driver::forced_recovery::{RecoveryBatch, RecoveryPlan};
 use blockraft_log::{Batch, LogStore};
 use blockraft_node_core::member::forced_recovery::{RecoverError, StoppedMember};
 use blockraft_types::{NodeId, PersistNumber, PersistTicket};
 use futures::FutureExt;
 
+use crate::environment::Environment;
 use crate::fault::Fault;
 use crate::invariant::Invariant;
 use crate::member::{Disks, Member, identity};
 use crate::node_index::GROUP;
-use crate::environment::Environment;
 
 impl Member {
     /// Cuts the node's power, and lets the node go on alone at its next start, unless the disks forbid a recovery.
-    pub(crate) fn go_on_alone(&mut self, stage: &mut Environment) {
-        self.cut_power(stage);
-        let identity = identity(self.place, self.boots);
-        let members = stage.shadows.configuration(self.place).members().map(|(node, _)| node);
+    pub(crate) fn go_on_alone(&mut self, env: &mut Environment) {
+        self.cut_power(env);
+        let identity = identity(self.node_index, self.boots);
+        let members = env.shadows.configuration(self.node_index).members().map(|(node, _)| node);
         let lost: BTreeSet<NodeId> = members.filter(|node| *node != identity.node).collect();
         let stopped = StoppedMember {
             cluster: identity.cluster,
@@ -35,19 +35,19 @@ impl Member {
         let found = log.load(GROUP).ok().flatten();
         match (recovered, found) {
             (Some(Ok(RecoveryPlan::Append(succession))), Some(found)) => {
-                let now = stage.now;
-                stage.trace.say(now, format_args!("node {} is to go on alone", self.place + 1));
-                stage.strike(Fault::ForcedRecovery);
+                let now = env.now;
+                env.trace.say(now, format_args!("node {} is to go on alone", self.node_index + 1));
+                env.strike(Fault::ForcedRecovery);
                 let RecoveryBatch { hard_state, entry, .. } = *succession;
                 let ticket = PersistTicket::new(GROUP, PersistNumber(1));
                 let batch = Batch { hard_state: Some(hard_state), entries: vec![entry.clone()], ..Batch::new(ticket) };
-                stage.fork(self.place, found.anchor, (&batch, &entry));
+                env.fork(self.node_index, found.anchor, (&batch, &entry));
                 self.disks = Disks::Alone;
             }
             (Some(Ok(RecoveryPlan::AlreadySo) | Err(RecoverError::Refused(_) | RecoverError::NeverRan { .. })), _) => {}
             (other, _) => {
-                let what = format!("node {} can't be made to go on alone: {other:?}", self.place + 1);
-                stage.breach(Invariant::Starts, what);
+                let what = format!("node {} can't be made to go on alone: {other:?}", self.node_index + 1);
+                env.violation(Invariant::Starts, what);
             }
         }
     }

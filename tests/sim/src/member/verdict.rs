@@ -2,39 +2,41 @@
 
 use blockraft_driver::rollback_check::RolledBack;
 
-use crate::event_queue::EventKind;
-use crate::invariant::Invariant;
 use crate::coverage::CoveragePoint;
-use crate::member::{Member, Verdict};
 use crate::environment::Environment;
+use crate::event_queue::EventKind;
 use crate::high_water_model::RollbackKind;
+use crate::invariant::Invariant;
+use crate::member::{Member, Verdict};
 
 impl Member {
     /// Ends a node that has detected the rollback of its disks.
-    pub(super) fn retire(&mut self, stage: &mut Environment, behind: RolledBack) {
-        let now = stage.now;
-        stage.trace.say(now, format_args!("{behind}"));
-        let Some(trial) = stage.testimony.trial().filter(|trial| trial.place == self.place) else {
-            return stage.breach(Invariant::Starts, format!("nothing happened to its disks, and yet: {behind}"));
+    pub(super) fn retire(&mut self, env: &mut Environment, behind: RolledBack) {
+        let now = env.now;
+        env.trace.say(now, format_args!("{behind}"));
+        let Some(rolled_back) =
+            env.high_water_model.rolled_back().filter(|rolled_back| rolled_back.node_index == self.node_index)
+        else {
+            return env.violation(Invariant::Starts, format!("nothing happened to its disks, and yet: {behind}"));
         };
-        stage.meet(if self.host().is_none() { CoveragePoint::BehindAtStart } else { CoveragePoint::BehindLater });
-        if trial.disks == RollbackKind::Emptied {
-            stage.meet(CoveragePoint::ReturnedEmpty);
+        env.meet(if self.host().is_none() { CoveragePoint::BehindAtStart } else { CoveragePoint::BehindLater });
+        if rolled_back.disks == RollbackKind::Emptied {
+            env.meet(CoveragePoint::ReturnedEmpty);
         }
-        stage.testimony.convict();
-        let starts_left = self.chance.between(0, 5);
+        env.high_water_model.convict();
+        let starts_left = self.rng.between(0, 5);
         self.verdict.get_or_insert(Verdict { starts_left });
-        self.cut_power(stage);
-        self.supervise(stage);
+        self.cut_power(env);
+        self.supervise(env);
     }
 
     /// Restarts the node a few times, as a supervisor would, until an operator replaces it.
-    pub(super) fn supervise(&mut self, stage: &mut Environment) {
+    pub(super) fn supervise(&mut self, env: &mut Environment) {
         let Some(verdict) = self.verdict.as_mut().filter(|verdict| 0 < verdict.starts_left) else {
-            return self.wipe(stage);
+            return self.wipe(env);
         };
         verdict.starts_left -= 1;
-        let downtime = stage.weather.downtime.draw(&mut self.chance);
-        stage.after(downtime, self.place, None, EventKind::Start);
+        let downtime = env.parameters.downtime.draw(&mut self.rng);
+        env.after(downtime, self.node_index, None, EventKind::Start);
     }
 }

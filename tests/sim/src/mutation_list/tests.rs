@@ -8,8 +8,8 @@ use blockraft_catalog::{Command, MemoryTable, Table};
 use blockraft_core::RestoredState;
 use blockraft_driver::{Effect, Event, OpenGate, Replica, ReplicaOptions};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::freshness::{ReadFreshness, MonotonicTime};
-use blockraft_node_core::member::read_machine::{ReadMachine, ReplicaView, ReadStep, ReadScope};
+use blockraft_node_core::member::freshness::{MonotonicTime, ReadFreshness};
+use blockraft_node_core::member::read_machine::{ReadMachine, ReadScope, ReadStep, ReplicaView};
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{
     BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership,
@@ -20,7 +20,7 @@ use super::*;
 use crate::active_mutation::LISTED_IN;
 
 #[test]
-fn what_worlds_have_to_notice_can_be_chosen_for_them() {
+fn mutations_that_the_simulator_must_detect_can_be_enabled_in_it() {
     for (name, _, noticed_by) in LISTED {
         let is_made = LISTED_IN.iter().any(|(_, names)| names.contains(name));
         assert!(is_made || *noticed_by != "simulator", "no node of a world makes {name}");
@@ -29,7 +29,7 @@ fn what_worlds_have_to_notice_can_be_chosen_for_them() {
 
 #[test]
 fn all_known_faults_and_ten_orders_of_events_are_covered() {
-    let sources: BTreeSet<&str> = known().iter().map(|known| known.source).collect();
+    let sources: BTreeSet<&str> = mutations().iter().map(|listed| listed.source).collect();
     for number in 1..=48 {
         assert!(sources.contains(format!("fault {number}").as_str()), "nothing makes fault {number}");
     }
@@ -48,11 +48,12 @@ fn asks_anew() -> bool {
     let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
     catalog.apply(&[Entry { head, body }], |_| None).expect("it is the first entry");
     let (rows, freshness) = (catalog.reader(), ReadFreshness::new(Duration::from_millis(100)));
-    let sight = |millis| ReplicaView { rows: &rows, freshness: &freshness, now: MonotonicTime(Duration::from_millis(millis)) };
+    let sight =
+        |millis| ReplicaView { rows: &rows, freshness: &freshness, now: MonotonicTime(Duration::from_millis(millis)) };
     freshness.prove(MonotonicTime(Duration::ZERO));
-    let mut course = ReadMachine::new(*block.multihash(), Consistency::default(), ReadScope::Bytes);
-    assert!(matches!(course.begin(sight(50)), Ok(ReadStep::Copy)), "the proof holds at first");
-    matches!(course.copied(Some(block), sight(200)), Ok(ReadStep::ComeUp { .. }))
+    let mut machine = ReadMachine::new(*block.multihash(), Consistency::default(), ReadScope::Bytes);
+    assert!(matches!(machine.begin(sight(50)), Ok(ReadStep::Copy)), "the proof holds at first");
+    matches!(machine.copied(Some(block), sight(200)), Ok(ReadStep::ComeUp { .. }))
 }
 
 /// Worlds take thousands of seeds to notice the mistake: a delete has to be acknowledged elsewhere during the read.
@@ -67,7 +68,8 @@ fn a_proof_that_is_looked_at_only_once_is_noticed() {
 /// Whether a member with a sound log stops when the leader's log contradicts it.
 fn stops_when_contradicted() -> bool {
     let members = [1, 2, 3].map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16])));
-    let born = RestoredState::born(NodeId(1), ClusterId::from_bytes([1; 16]), GroupId(0), Membership::of_voters(members));
+    let born =
+        RestoredState::born(NodeId(1), ClusterId::from_bytes([1; 16]), GroupId(0), Membership::of_voters(members));
     let mut replica = Replica::new(ReplicaOptions::default(), 1, born, OpenGate).expect("nothing contradicts itself");
     let append = AppendEntries {
         term: Term(1),

@@ -51,7 +51,7 @@ impl Oracle {
         if !is_quorum(&self.membership, |node| Some(&expiry) <= times.get(&node)) {
             return None;
         }
-        self.marks.push(CoveragePoint::PinExpired);
+        self.coverage.push(CoveragePoint::PinExpired);
         self.tenancy.expired = self.tenancy.expired.max(Some(expiry));
         Some(self.rules().remove_gradual(id))
     }
@@ -70,7 +70,7 @@ impl Oracle {
     }
 
     /// Simulated updates name an id and keep the metadata, and a new owner has no quota.
-    pub(super) fn update_pin(&mut self, place: PinId, update: &PinUpdate) -> DagOutcome {
+    pub(super) fn update_pin(&mut self, command_id: PinId, update: &PinUpdate) -> DagOutcome {
         let author = &self.tenancy.author.owner;
         if author.is_some() && (*author != update.owner || update.new_owner.is_some()) {
             return DagOutcome::NotAllowed;
@@ -80,7 +80,7 @@ impl Oracle {
         let Some(&(id, _)) = alike.iter().find(|(id, pin)| Some(*id) == update.id && pin.owner == update.owner) else {
             return DagOutcome::PinAbsent;
         };
-        if update.name == Label::folders_pin() || update.name.kept_reference().is_some() {
+        if update.name == Label::mfs_pin() || update.name.kept_reference().is_some() {
             return DagOutcome::PinKept;
         }
         if let Some(owner) = update.new_owner.clone().filter(|owner| *owner != update.owner) {
@@ -96,7 +96,7 @@ impl Oracle {
         }
         if let Some(terms) = self.dag.gradual.terms(id) {
             terms.expires = update.expires.unwrap_or(terms.expires);
-            (terms.requested, terms.heir, terms.is_given_up, terms.waits) = (Some(place), None, false, true);
+            (terms.requested, terms.heir, terms.is_given_up, terms.waits) = (Some(command_id), None, false, true);
         }
         DagOutcome::Done
     }
@@ -124,9 +124,9 @@ impl Oracle {
             for id in &versions {
                 let pin = &self.pins().all()[id];
                 let stays = match pin.phase {
-                    PinPhase::Complete => whole.len() < most && whole.insert(pin.request.root.vertex()),
+                    PinPhase::Complete => whole.len() < most && whole.insert(pin.request.root.dag_node()),
                     PinPhase::Filling | PinPhase::Releasing => {
-                        kept.len() < most && !whole.contains(&pin.request.root.vertex())
+                        kept.len() < most && !whole.contains(&pin.request.root.dag_node())
                     }
                 };
                 kept.extend(stays.then_some(*id));
@@ -134,7 +134,7 @@ impl Oracle {
             versions.retain(|id| !kept.contains(id));
             self.dag.gradual.kept.insert(name, (asked, kept));
             for id in versions {
-                self.marks.push(CoveragePoint::VersionDisplaced);
+                self.coverage.push(CoveragePoint::VersionDisplaced);
                 self.rules().remove_gradual(id);
             }
         }

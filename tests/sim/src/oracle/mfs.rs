@@ -1,7 +1,7 @@
 //! The root of the mutable folders in the committed history.
 
 use blockraft_catalog::{
-    MfsCommit, DagOutcome, Label, DagLinks, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, ReferenceChange,
+    DagLinks, DagOutcome, Label, MfsCommit, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, ReferenceChange,
     ReferenceTarget,
 };
 use blockraft_types::Position;
@@ -9,34 +9,34 @@ use blockraft_types::Position;
 use crate::oracle::Oracle;
 
 impl Oracle {
-    pub(crate) fn folders_root(&self) -> Option<&ReferenceTarget> {
-        Some(&self.references.named().get(&Label::folders_reference())?.first()?.0)
+    pub(crate) fn mfs_root(&self) -> Option<&ReferenceTarget> {
+        Some(&self.references.named().get(&Label::mfs_reference())?.first()?.0)
     }
 
     /// Changes a reference. That of the folders needs a complete pin, and releases the former one.
     pub(super) fn change_reference(&mut self, position: Position, change: &ReferenceChange) -> DagOutcome {
-        if change.name == Label::folders_reference() && self.folders_root() == change.expected.as_ref() {
+        if change.name == Label::mfs_reference() && self.mfs_root() == change.expected.as_ref() {
             let pin = change.target.as_ref().and_then(|root| self.rules().joined(&pin_of(root)));
             let Some(pin) = pin.filter(|pin| self.pins().phase(*pin) == Some(PinPhase::Complete)) else {
                 return DagOutcome::PinIncomplete;
             };
-            let links = self.dag.links.get(&self.pins().all()[&pin].request.root.vertex());
-            self.folders_entries.extend(links.map(|links| links.as_slice().to_vec()));
-            if let Some(old) = self.dag.gradual.of_folders.replace(pin) {
+            let links = self.dag.links.get(&self.pins().all()[&pin].request.root.dag_node());
+            self.mfs_entries.extend(links.map(|links| links.as_slice().to_vec()));
+            if let Some(old) = self.dag.gradual.of_mfs.replace(pin) {
                 self.dag.gradual.release(old);
             }
         }
         self.references.change(position, change)
     }
 
-    pub(super) fn commit_folders(&mut self, position: Position, new_id: PinId, commit: &MfsCommit) -> DagOutcome {
-        if self.folders_root() != commit.expected.as_ref() {
+    pub(super) fn commit_mfs(&mut self, position: Position, new_id: PinId, commit: &MfsCommit) -> DagOutcome {
+        if self.mfs_root() != commit.expected.as_ref() {
             return DagOutcome::ReferenceDiffers;
         }
         for (parent, links) in &commit.links {
             self.dag.link(&self.catalog, *parent, &DagLinks::new(links.clone()).unwrap_or_default());
         }
-        let (old, request) = (self.pins().of_folders, pin_of(&commit.root));
+        let (old, request) = (self.pins().of_mfs, pin_of(&commit.root));
         self.rules().add(new_id, &request);
         let pin = self.rules().joined(&request).unwrap_or(new_id);
         self.take_steps(position, pin);
@@ -60,7 +60,7 @@ impl Oracle {
 }
 
 fn pin_of(root: &ReferenceTarget) -> NewPin {
-    NewPin::new(PinRoot::for_cid(&root.0), PinMode::Recursive, Label::folders_pin(), Notes::default())
+    NewPin::new(PinRoot::for_cid(&root.0), PinMode::Recursive, Label::mfs_pin(), Notes::default())
 }
 
 /// The number belongs to the format.

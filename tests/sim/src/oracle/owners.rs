@@ -6,8 +6,8 @@ use blockraft_catalog::{DagOutcome, Names, Owner, OwnerChange, PinId, PinRoot, R
 use blockraft_types::{LogIndex, Position};
 
 use crate::accounts::{Accounts, Payment};
-use crate::invariant::{Invariant, Verdict, demand};
 use crate::coverage::CoveragePoint;
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
 use crate::tenancy::NO_AUTHOR;
 
@@ -16,16 +16,16 @@ impl Oracle {
         &self.dag.accounts
     }
 
-    /// Brings versions up to date, and demands that the command at `place` has raised no usage beyond its quota.
-    pub(super) fn end_command(&mut self, place: PinId) -> Verdict {
-        self.keep_versions(place);
+    /// Brings versions up to date, and demands that the command at `command_id` has raised no usage beyond its quota.
+    pub(super) fn end_command(&mut self, command_id: PinId) -> Verdict {
+        self.keep_versions(command_id);
         self.tenancy.author = NO_AUTHOR;
         for (owner, rights) in &self.dag.accounts.rights {
             let Some(quota) = rights.quota else { continue };
             let after = self.accounts().usage(owner, self.pins(), &self.catalog);
             let before = self.tenancy.usage.insert(owner.clone(), after).unwrap_or(0);
             demand(after <= before.max(quota), Invariant::UsageIsTrue, || {
-                format!("at {place}, {owner} grows from {before} to {after} bytes, with a quota of {quota}")
+                format!("at {command_id}, {owner} grows from {before} to {after} bytes, with a quota of {quota}")
             })?;
         }
         Ok(())
@@ -72,8 +72,12 @@ impl Oracle {
                 let due = Vec::from_iter(uploads.as_slice().iter().filter(|(name, _)| !self.dag.holds(name)));
                 let bill: u64 =
                     due.iter().map(|(name, length)| u64::from(*length) - self.accounts().paid(owner, name)).sum();
-                if self.accounts().room(owner, self.pins(), &self.catalog).is_some_and(|room| room < bill) {
-                    self.marks.push(CoveragePoint::UploadOverQuota);
+                if self
+                    .accounts()
+                    .quota_left(owner, self.pins(), &self.catalog)
+                    .is_some_and(|quota_left| quota_left < bill)
+                {
+                    self.coverage.push(CoveragePoint::UploadOverQuota);
                     return DagOutcome::OverQuota;
                 }
                 self.dag.accounts.accepted.extend(uploads.as_slice().iter().map(|(name, _)| name));
@@ -96,7 +100,7 @@ impl Oracle {
     }
 
     pub(super) fn refund(&mut self, names: &Names, through: LogIndex) -> DagOutcome {
-        self.marks.push(CoveragePoint::Refunded);
+        self.coverage.push(CoveragePoint::Refunded);
         self.dag.accounts.charges.retain(|name, (announced, _)| {
             !names.as_slice().contains(name) || through < *announced || self.catalog.contains_key(name)
         });

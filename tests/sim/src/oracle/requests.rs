@@ -2,13 +2,13 @@
 
 use blockraft_catalog::audit::AUDIT_ALARM;
 use blockraft_catalog::{
-    AnyCommand, ClusterVersion, DagCommand, DagOutcome, Names, Outcome, PinId, PinMode, PinPhase, PinRoot,
-    RequestCommand, RecordedOutcome, DagNodeId,
+    AnyCommand, ClusterVersion, DagCommand, DagNodeId, DagOutcome, Names, Outcome, PinId, PinMode, PinPhase, PinRoot,
+    RecordedOutcome, RequestCommand,
 };
 use blockraft_types::{LogIndex, Position, RequestId};
 
-use crate::invariant::{Invariant, Verdict};
 use crate::coverage::CoveragePoint;
+use crate::invariant::{Invariant, Verdict};
 use crate::oracle::Oracle;
 use crate::pin_rules::{PinRules, Reach};
 use crate::tenancy::NO_AUTHOR;
@@ -17,15 +17,15 @@ impl Oracle {
     /// Notes and judges the answer that a pin is set.
     pub(crate) fn acknowledge_pin(&mut self, pin: PinId) -> Verdict {
         self.promises.acknowledge(pin);
-        self.promises.judge(self.pins())
+        self.promises.check(self.pins())
     }
 
     /// The DAG commands of the last entry, with their outcomes.
     pub(crate) fn last_commands(&self) -> impl Iterator<Item = (&DagCommand, DagOutcome)> {
         self.committed.last().into_iter().flat_map(|last| {
             (0..).zip(&last.requests).filter_map(|(number, request)| {
-                let AnyCommand::Graph(command) = &request.command else { return None };
-                Some((command, *self.graph_outcomes.get(&(last.position.index, number))?))
+                let AnyCommand::Dag(command) = &request.command else { return None };
+                Some((command, *self.dag_outcomes.get(&(last.position.index, number))?))
             })
         })
     }
@@ -35,7 +35,7 @@ impl Oracle {
     pub(crate) fn last_collections(&self) -> impl Iterator<Item = (&Names, LogIndex)> {
         self.committed.last().into_iter().flat_map(|last| {
             last.requests.iter().enumerate().filter_map(|(number, request)| {
-                let AnyCommand::Graph(DagCommand::CollectOlder { names, before }) = &request.command else {
+                let AnyCommand::Dag(DagCommand::CollectOlder { names, before }) = &request.command else {
                     return None;
                 };
                 let selected_at = self.origins.selected_at(last.position, number);
@@ -52,24 +52,24 @@ impl Oracle {
         &mut self,
         position: Position,
         number: u32,
-        turn: Option<&RequestId>,
+        request_id: Option<&RequestId>,
         command: &RequestCommand,
     ) -> Verdict {
         let (author, command) = &command.clone().split_author();
         self.tenancy.author = author.clone().unwrap_or(NO_AUTHOR);
-        let outcome = if let Some(first) = turn.and_then(|turn| self.ledger.meet(turn, position)) {
-            self.marks.extend((first.position.term < position.term).then_some(CoveragePoint::RequestRepeated));
-            self.recall(turn, command, first)
+        let outcome = if let Some(first) = request_id.and_then(|request_id| self.ledger.meet(request_id, position)) {
+            self.coverage.extend((first.position.term < position.term).then_some(CoveragePoint::RequestRepeated));
+            self.recall(request_id, command, first)
         } else {
             let before = self.dag.held();
-            let outcome = self.obey_request(position, number, turn, command)?;
+            let outcome = self.obey_request(position, number, request_id, command)?;
             self.renew_unheld(&before, position);
-            if let Some(turn) = turn {
-                self.ledger.settle(turn, RecordedOutcome { outcome: code_of(outcome), position });
+            if let Some(request_id) = request_id {
+                self.ledger.settle(request_id, RecordedOutcome { outcome: code_of(outcome), position });
             }
             outcome
         };
-        self.graph_outcomes.insert((position.index, number), outcome);
+        self.dag_outcomes.insert((position.index, number), outcome);
         Ok(())
     }
 
@@ -78,7 +78,7 @@ impl Oracle {
             dag: &mut self.dag,
             rows: &self.catalog,
             promises: &mut self.promises,
-            marks: &mut self.marks,
+            coverage: &mut self.coverage,
             author: &self.tenancy.author,
         }
     }
@@ -87,11 +87,11 @@ impl Oracle {
         &mut self,
         position: Position,
         number: u32,
-        turn: Option<&RequestId>,
+        request_id: Option<&RequestId>,
         command: &RequestCommand,
     ) -> Result<DagOutcome, (Invariant, String)> {
         if let Some(refusal) = self.refusal(command) {
-            self.marks.extend((refusal != DagOutcome::OwnerAbsent).then_some(CoveragePoint::OwnerRefused));
+            self.coverage.extend((refusal != DagOutcome::OwnerAbsent).then_some(CoveragePoint::OwnerRefused));
             return Ok(refusal);
         }
         Ok(match command {
@@ -105,7 +105,7 @@ impl Oracle {
             RequestCommand::Enable => DagOutcome::Enabled,
             RequestCommand::IndexPins { .. } => DagOutcome::Done,
             RequestCommand::OpenImport(holder) => {
-                let import = holder.import(position.index, number, turn);
+                let import = holder.import(position.index, number, request_id);
                 let is_opened = self.dag.open(import) == Outcome::ImportOpened;
                 if is_opened { DagOutcome::ImportOpened { import } } else { DagOutcome::ImportsFull }
             }
@@ -119,7 +119,7 @@ impl Oracle {
             RequestCommand::ReplacePin { old, new } => self.rules().replace(*old, *new),
             RequestCommand::ChangeReference(change) => self.change_reference(position, change),
             RequestCommand::CommitFolders(commit) => {
-                self.commit_folders(position, PinId { opened: position.index, number }, commit)
+                self.commit_mfs(position, PinId { opened: position.index, number }, commit)
             }
             RequestCommand::FinishReplacement { old, new } => self.rules().finish_replacement(*old, *new),
             RequestCommand::SetPinSize { pin, .. } => match self.pins().phase(*pin) {
@@ -146,7 +146,12 @@ impl Oracle {
     }
 
     /// The outcome of a command for which the session has answered with `first`.
-    fn recall(&mut self, turn: Option<&RequestId>, command: &RequestCommand, first: RecordedOutcome) -> DagOutcome {
+    fn recall(
+        &mut self,
+        request_id: Option<&RequestId>,
+        command: &RequestCommand,
+        first: RecordedOutcome,
+    ) -> DagOutcome {
         let code = first.outcome;
         if code == Outcome::Nothing
             && matches!(
@@ -160,7 +165,7 @@ impl Oracle {
             return DagOutcome::Done;
         }
         if let (RequestCommand::OpenImport(holder), Outcome::ImportOpened) = (command, code) {
-            return DagOutcome::ImportOpened { import: holder.import(first.position.index, 0, turn) };
+            return DagOutcome::ImportOpened { import: holder.import(first.position.index, 0, request_id) };
         }
         let (RequestCommand::AddPin(request), Outcome::Pinned | Outcome::AlreadyPinned) = (command, code) else {
             let known = CODES.iter().find(|(known, _)| *known == code);
@@ -173,7 +178,7 @@ impl Oracle {
             Some(pin) if code == Outcome::Pinned => DagOutcome::PinExists { pin },
             Some(pin) => DagOutcome::AlreadyPinned { pin },
             None => {
-                self.marks.push(CoveragePoint::RepeatedAfterRelease);
+                self.coverage.push(CoveragePoint::RepeatedAfterRelease);
                 DagOutcome::PinAbsent
             }
         }

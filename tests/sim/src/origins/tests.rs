@@ -10,30 +10,30 @@ use crate::origins::Origins;
 #[test]
 fn each_request_may_have_one_entry() {
     let mut origins = two_requests();
-    assert_eq!(law(commit(&mut origins, 1, &[FIRST])), None);
-    assert_eq!(law(commit(&mut origins, 2, &[SECOND])), None);
-    assert_eq!(law(commit(&mut origins, 3, &[FIRST])), Some(Invariant::AtMostOnce));
-    assert_eq!(law(commit(&mut two_requests(), 1, &[FIRST, FIRST])), Some(Invariant::AtMostOnce));
+    assert_eq!(invariant(commit(&mut origins, 1, &[FIRST])), None);
+    assert_eq!(invariant(commit(&mut origins, 2, &[SECOND])), None);
+    assert_eq!(invariant(commit(&mut origins, 3, &[FIRST])), Some(Invariant::AtMostOnce));
+    assert_eq!(invariant(commit(&mut two_requests(), 1, &[FIRST, FIRST])), Some(Invariant::AtMostOnce));
 }
 
 #[test]
 fn a_lost_write_does_not_excuse_a_refused_write_in_the_log() {
     let mut origins = two_requests();
-    assert_eq!(law(origins.refused(SECOND)), None);
-    assert_eq!(law(commit(&mut origins.clone(), 1, &[FIRST])), None);
-    assert_eq!(law(commit(&mut origins, 1, &[SECOND])), Some(Invariant::NotProposedNeverHappens));
+    assert_eq!(invariant(origins.refused(SECOND)), None);
+    assert_eq!(invariant(commit(&mut origins.clone(), 1, &[FIRST])), None);
+    assert_eq!(invariant(commit(&mut origins, 1, &[SECOND])), Some(Invariant::NotProposedNeverHappens));
 
     let mut origins = two_requests();
-    assert_eq!(law(commit(&mut origins, 1, &[SECOND])), None);
-    assert_eq!(law(origins.refused(SECOND)), Some(Invariant::NotProposedNeverHappens));
+    assert_eq!(invariant(commit(&mut origins, 1, &[SECOND])), None);
+    assert_eq!(invariant(origins.refused(SECOND)), Some(Invariant::NotProposedNeverHappens));
 }
 
 #[test]
 fn a_write_that_is_acknowledged_with_the_entry_of_an_equal_one_is_a_violation() {
     let mut origins = two_requests();
-    assert_eq!(law(commit(&mut origins, 1, &[FIRST])), None);
-    assert_eq!(law(origins.acknowledged(FIRST, at(1))), None);
-    assert_eq!(law(origins.acknowledged(SECOND, at(1))), Some(Invariant::WritesAreTrue));
+    assert_eq!(invariant(commit(&mut origins, 1, &[FIRST])), None);
+    assert_eq!(invariant(origins.acknowledged(FIRST, at(1))), None);
+    assert_eq!(invariant(origins.acknowledged(SECOND, at(1))), Some(Invariant::WritesAreTrue));
 }
 
 fn two_requests() -> Origins {
@@ -57,8 +57,8 @@ fn at(index: u64) -> Position {
     Position { term: Term(1), index: LogIndex(index) }
 }
 
-fn law(verdict: Verdict) -> Option<Invariant> {
-    verdict.err().map(|(law, _)| law)
+fn invariant(verdict: Verdict) -> Option<Invariant> {
+    verdict.err().map(|(invariant, _)| invariant)
 }
 
 const FIRST: TaskId = TaskId(1);

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Label, DagLinks, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, BlockRecord, StepLimits, DagNodeId};
+use blockraft_catalog::{
+    BlockRecord, DagLinks, DagNodeId, Label, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, StepLimits,
+};
 
 /// A gradual pin.
 #[derive(Clone, Debug)]
@@ -65,7 +67,7 @@ pub(crate) struct PinPicture {
 /// Vertices that steps examine in turn.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Round {
-    pub(super) vertices: BTreeSet<DagNodeId>,
+    pub(super) dag_nodes: BTreeSet<DagNodeId>,
     /// The vertex examined last.
     pub(super) last: Option<DagNodeId>,
 }
@@ -73,31 +75,31 @@ pub(super) struct Round {
 impl Pin {
     /// The frontier.
     pub(crate) fn wanted(&self) -> impl Iterator<Item = DagNodeId> {
-        self.ahead.vertices.iter().chain(&self.lacking.vertices).copied()
+        self.ahead.dag_nodes.iter().chain(&self.lacking.dag_nodes).copied()
     }
 
     /// The held blocks.
     pub(crate) fn blocks(&self) -> BTreeSet<Multihash> {
-        self.held.iter().map(|vertex| vertex.multihash).collect()
+        self.held.iter().map(|dag_node| dag_node.multihash).collect()
     }
 
     /// The pin of MFS isn't, nor is a pin without name and notes, which all plain requests for its root share.
     pub(crate) fn is_replaceable(&self) -> bool {
         let PinRequest { name, notes, .. } = &self.request;
-        *name != Label::folders_pin() && (*name != Label::default() || *notes != Notes::default())
+        *name != Label::mfs_pin() && (*name != Label::default() || *notes != Notes::default())
     }
 
-    pub(super) fn wants(&self, vertex: &DagNodeId) -> bool {
-        self.wanted().any(|wanted| wanted == *vertex)
+    pub(super) fn wants(&self, dag_node: &DagNodeId) -> bool {
+        self.wanted().any(|wanted| wanted == *dag_node)
     }
 
     pub(super) fn has_work(&self) -> bool {
-        0 < self.wanted().count() + self.visited.vertices.len()
+        0 < self.wanted().count() + self.visited.dag_nodes.len()
     }
 
     /// Whether the step examines lacking vertices, and the vertices in their order.
     pub(super) fn begin_step(&mut self) -> (bool, Vec<DagNodeId>) {
-        let is_retry = self.ahead.vertices.is_empty();
+        let is_retry = self.ahead.dag_nodes.is_empty();
         if is_retry && self.has_missed_all() {
             self.missed = 0;
         }
@@ -113,66 +115,66 @@ impl Pin {
     ) -> bool {
         let (is_retry, due) = self.begin_step();
         let mut followed = 0;
-        for vertex in due.into_iter().take(limits.vertices_max) {
+        for dag_node in due.into_iter().take(limits.dag_nodes_max) {
             if limits.links_max <= followed {
                 break;
             }
-            let links = below(vertex, self.request.mode);
-            if self.phase == PinPhase::Filling && links.is_some() && !pays(vertex) {
+            let links = below(dag_node, self.request.mode);
+            if self.phase == PinPhase::Filling && links.is_some() && !pays(dag_node) {
                 return true;
             }
             let round = if is_retry { &mut self.lacking } else { &mut self.ahead };
-            round.pass(vertex);
+            round.pass(dag_node);
             if self.phase == PinPhase::Releasing {
-                followed += self.give_back(vertex, links.unwrap_or_default().as_slice());
+                followed += self.give_back(dag_node, links.unwrap_or_default().as_slice());
             } else if let Some(links) = links {
-                followed += self.hold(vertex, links.as_slice());
+                followed += self.hold(dag_node, links.as_slice());
             } else {
                 self.missed += usize::from(is_retry || self.has_missed_all());
-                self.lacking.vertices.insert(vertex);
+                self.lacking.dag_nodes.insert(dag_node);
             }
         }
         false
     }
 
     /// Returns the number of followed links.
-    pub(super) fn hold(&mut self, vertex: DagNodeId, links: &[DagNodeId]) -> usize {
+    pub(super) fn hold(&mut self, dag_node: DagNodeId, links: &[DagNodeId]) -> usize {
         self.missed = 0;
-        self.held.insert(vertex);
+        self.held.insert(dag_node);
         for link in links {
-            if !self.held.contains(link) && !self.lacking.vertices.contains(link) {
-                self.ahead.vertices.insert(*link);
+            if !self.held.contains(link) && !self.lacking.dag_nodes.contains(link) {
+                self.ahead.dag_nodes.insert(*link);
             }
         }
         links.len()
     }
 
     /// Returns the number of followed links.
-    pub(super) fn give_back(&mut self, vertex: DagNodeId, links: &[DagNodeId]) -> usize {
-        if !self.held.remove(&vertex) {
+    pub(super) fn give_back(&mut self, dag_node: DagNodeId, links: &[DagNodeId]) -> usize {
+        if !self.held.remove(&dag_node) {
             return 0;
         }
-        self.ahead.vertices.extend(links.iter().copied().filter(|link| self.held.contains(link)));
+        self.ahead.dag_nodes.extend(links.iter().copied().filter(|link| self.held.contains(link)));
         links.len()
     }
 
     pub(super) fn has_missed_all(&self) -> bool {
-        self.lacking.vertices.len() <= self.missed
+        self.lacking.dag_nodes.len() <= self.missed
     }
 
     pub(super) fn picture(&self, rows: &BTreeMap<Multihash, BlockRecord>, held: BTreeSet<DagNodeId>) -> PinPicture {
-        let blocks: BTreeSet<Multihash> = held.iter().map(|vertex| vertex.multihash).collect();
+        let blocks: BTreeSet<Multihash> = held.iter().map(|dag_node| dag_node.multihash).collect();
         let bytes: u64 = blocks.iter().filter_map(|name| rows.get(name)).map(|row| u64::from(row.length)).sum();
         PinPicture {
             request: self.request.clone(),
             phase: self.phase,
-            counts: (self.phase == PinPhase::Complete && self.request.name != Label::folders_pin()).then_some((
+            counts: (self.phase == PinPhase::Complete && self.request.name != Label::mfs_pin()).then_some((
                 held.len() as u64,
                 blocks.len() as u64,
                 bytes,
             )),
             held,
-            frontier: (self.ahead.vertices.len() as u64, self.lacking.vertices.len() as u64),
+            frontier: (self.ahead.dag_nodes.len() as u64, self.lacking.dag_nodes.len() as u64),
         }
     }
 }
@@ -184,16 +186,16 @@ impl Terms {
 }
 
 impl Round {
-    pub(super) fn pass(&mut self, vertex: DagNodeId) {
-        self.vertices.remove(&vertex);
-        self.last = Some(vertex);
+    pub(super) fn pass(&mut self, dag_node: DagNodeId) {
+        self.dag_nodes.remove(&dag_node);
+        self.last = Some(dag_node);
     }
 
     /// The vertices behind the one examined last, and then the others.
     pub(super) fn in_turn(&self) -> Vec<DagNodeId> {
-        let mut vertices: Vec<DagNodeId> = self.vertices.iter().copied().collect();
-        let passed = vertices.partition_point(|vertex| Some(*vertex) <= self.last);
-        vertices.rotate_left(passed);
-        vertices
+        let mut dag_nodes: Vec<DagNodeId> = self.dag_nodes.iter().copied().collect();
+        let passed = dag_nodes.partition_point(|dag_node| Some(*dag_node) <= self.last);
+        dag_nodes.rotate_left(passed);
+        dag_nodes
     }
 }

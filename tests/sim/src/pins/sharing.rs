@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::{DagLinks, PinId, PinPhase, StepLimits, DagNodeId};
+use blockraft_catalog::{DagLinks, DagNodeId, PinId, PinPhase, StepLimits};
 
 use crate::pins::pin::Pin;
 
@@ -31,8 +31,8 @@ impl Shares {
     /// The held vertices that the root of a pin leads to.
     pub(super) fn of(&self, id: PinId) -> BTreeSet<DagNodeId> {
         let (mut found, mut ahead) = (BTreeSet::new(), Vec::from_iter(self.roots.get(&id).copied()));
-        while let Some(vertex) = ahead.pop() {
-            if let Some(links) = self.held.get(&vertex).filter(|_| found.insert(vertex)) {
+        while let Some(dag_node) = ahead.pop() {
+            if let Some(links) = self.held.get(&dag_node).filter(|_| found.insert(dag_node)) {
                 ahead.extend(links.as_slice());
             }
         }
@@ -55,24 +55,24 @@ impl Shares {
     fn walk(&mut self, pin: &mut Pin, work: Work, first: Option<DagNodeId>, left: &mut StepLimits, below: Below<'_>) {
         let (is_retry, due) = pin.begin_step();
         let (mut due, mut stack) = (due.into_iter(), Vec::from_iter(first));
-        while 0 < left.vertices_max && 0 < left.links_max {
+        while 0 < left.dag_nodes_max && 0 < left.links_max {
             let is_due = stack.is_empty();
-            let Some(vertex) = stack.pop().or_else(|| due.next()) else { break };
+            let Some(dag_node) = stack.pop().or_else(|| due.next()) else { break };
             if is_due {
                 let round = if is_retry { &mut pin.lacking } else { &mut pin.ahead };
-                round.pass(vertex);
+                round.pass(dag_node);
             }
-            left.vertices_max -= 1;
-            let Some(links) = self.examine(pin, work, vertex, below) else {
+            left.dag_nodes_max -= 1;
+            let Some(links) = self.examine(pin, work, dag_node, below) else {
                 pin.missed += usize::from((is_due && is_retry) || pin.has_missed_all());
-                pin.lacking.vertices.insert(vertex);
+                pin.lacking.dag_nodes.insert(dag_node);
                 continue;
             };
             pin.missed = 0;
             left.links_max = left.links_max.saturating_sub(links.as_slice().len());
             for link in links.as_slice() {
                 let is_next = match work {
-                    Work::Fill => !self.whole.contains(link) && !pin.visited.vertices.contains(link),
+                    Work::Fill => !self.whole.contains(link) && !pin.visited.dag_nodes.contains(link),
                     Work::Convert => pin.held.contains(link),
                     Work::Release => !self.is_needed(link),
                 };
@@ -81,40 +81,40 @@ impl Shares {
                 }
             }
         }
-        pin.ahead.vertices.extend(stack);
+        pin.ahead.dag_nodes.extend(stack);
         if pin.wanted().count() == 0 {
-            for vertex in pin.visited.in_turn().into_iter().take(left.vertices_max) {
-                left.vertices_max -= 1;
-                pin.visited.pass(vertex);
-                self.whole.extend((work != Work::Release).then_some(vertex));
+            for dag_node in pin.visited.in_turn().into_iter().take(left.dag_nodes_max) {
+                left.dag_nodes_max -= 1;
+                pin.visited.pass(dag_node);
+                self.whole.extend((work != Work::Release).then_some(dag_node));
             }
         }
     }
 
     /// Holds a vertex or gives it back. Returns the links to follow, or `None` if block or links are missing.
-    fn examine(&mut self, pin: &mut Pin, work: Work, vertex: DagNodeId, below: Below<'_>) -> Option<DagLinks> {
+    fn examine(&mut self, pin: &mut Pin, work: Work, dag_node: DagNodeId, below: Below<'_>) -> Option<DagLinks> {
         match work {
-            Work::Fill if self.whole.contains(&vertex) => Some(DagLinks::default()),
-            Work::Release if self.is_needed(&vertex) => Some(DagLinks::default()),
+            Work::Fill if self.whole.contains(&dag_node) => Some(DagLinks::default()),
+            Work::Release if self.is_needed(&dag_node) => Some(DagLinks::default()),
             Work::Release => {
-                self.whole.remove(&vertex);
-                Some(self.held.remove(&vertex).unwrap_or_default())
+                self.whole.remove(&dag_node);
+                Some(self.held.remove(&dag_node).unwrap_or_default())
             }
             Work::Fill | Work::Convert => {
-                let links = below(vertex)?;
-                pin.held.remove(&vertex);
-                self.held.insert(vertex, links.clone());
+                let links = below(dag_node)?;
+                pin.held.remove(&dag_node);
+                self.held.insert(dag_node, links.clone());
                 if links.as_slice().is_empty() {
-                    self.whole.insert(vertex);
-                } else if !self.whole.contains(&vertex) {
-                    pin.visited.vertices.insert(vertex);
+                    self.whole.insert(dag_node);
+                } else if !self.whole.contains(&dag_node) {
+                    pin.visited.dag_nodes.insert(dag_node);
                 }
                 Some(links)
             }
         }
     }
 
-    fn is_needed(&self, vertex: &DagNodeId) -> bool {
-        self.roots.values().chain(self.held.values().flat_map(DagLinks::as_slice)).any(|needed| needed == vertex)
+    fn is_needed(&self, dag_node: &DagNodeId) -> bool {
+        self.roots.values().chain(self.held.values().flat_map(DagLinks::as_slice)).any(|needed| needed == dag_node)
     }
 }

@@ -8,12 +8,12 @@ use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
+use crate::coverage::CoveragePoint;
+use crate::environment::Environment;
 use crate::fault::Fault;
 use crate::invariant::Invariant;
-use crate::coverage::CoveragePoint;
 use crate::real::coverage;
-use crate::real::executor::with_stage;
-use crate::environment::Environment;
+use crate::real::executor::with_env;
 
 pub(crate) struct AlarmChecker;
 
@@ -30,22 +30,22 @@ impl Subscriber for AlarmChecker {
         event.record(&mut |field: &Field, value: &dyn Debug| drop(fields.insert(field.name(), format!("{value:?}"))));
         let field = |name| fields.get(name).map_or("", String::as_str);
         // The nodes of a drill have no label.
-        let place = SimulatedProcess::current().and_then(|process| process.label());
-        let what = || format!("the driver at place {place:?} logs {fields:?}");
-        let check = |stage: &mut Environment| match field("message") {
-            "stalled_persist" => stage.meet(CoveragePoint::PersistStalled),
+        let node_index = SimulatedProcess::current().and_then(|process| process.label());
+        let what = || format!("the driver at place {node_index:?} logs {fields:?}");
+        let check = |env: &mut Environment| match field("message") {
+            "stalled_persist" => env.meet(CoveragePoint::PersistStalled),
             "alarmed" if HARMLESS.iter().any(|name| field("alarm").starts_with(name)) => {}
-            "alarmed" | "unreadable_range" => stage.breach(Invariant::NoAlarm, what()),
-            "foreign_body" => stage.breach(Invariant::RightBytes, what()),
-            "refused_payload" | "refused_rows" | "refused_transfer" if !stage.weather.faults.has(Fault::Garbling) => {
-                stage.breach(Invariant::RightBytes, what());
+            "alarmed" | "unreadable_range" => env.violation(Invariant::NoAlarm, what()),
+            "foreign_body" => env.violation(Invariant::RightBytes, what()),
+            "refused_payload" | "refused_rows" | "refused_transfer" if !env.parameters.faults.has(Fault::Garbling) => {
+                env.violation(Invariant::RightBytes, what());
             }
-            name => coverage::of_event(name).into_iter().for_each(|mark| stage.meet(mark)),
+            name => coverage::of_event(name).into_iter().for_each(|mark| env.meet(mark)),
         };
         // After a forced recovery, the node has its own history and its own checkers.
-        with_stage(|stage| match place {
-            Some(place) => stage.before_judges_of(place, check),
-            None => check(stage),
+        with_env(|env| match node_index {
+            Some(node_index) => env.before_checkers_of(node_index, check),
+            None => check(env),
         });
     }
 

@@ -10,9 +10,9 @@ use blockraft_blocks::{
 use blockraft_node_core::payloads::effect::WriteSpace;
 use tokio::time::sleep;
 
+use crate::coverage::CoveragePoint;
 use crate::fault::Fault;
 use crate::invariant::Invariant;
-use crate::coverage::CoveragePoint;
 use crate::real::observer::Observer;
 
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(super) struct CheckedStore(pub(super) Arc<Observer>);
 impl CheckedStore {
     /// Makes `change` durable halfway through the disk's delay, so a crash meanwhile may or may not lose it.
     async fn sync<T>(&self, change: impl FnOnce() -> Result<T, WriteError>) -> Result<T, WriteError> {
-        let half = self.0.boot.delay(|weather| weather.store_write) / 2;
+        let half = self.0.boot.delay(|parameters| parameters.store_write) / 2;
         self.0.state.lock().store_writes += 1;
         sleep(half).await;
         let result = if self.0.state.lock().store_fails {
@@ -38,14 +38,16 @@ impl CheckedStore {
     fn write(&self, block: VouchedBlock, space: WriteSpace) -> Result<PutOutcome, WriteError> {
         let Observer { boot, blocks, state, .. } = &*self.0;
         let block = block.verify().inspect_err(|error| {
-            boot.stage(|stage| stage.breach(Invariant::RightBytes, format!("node {} stores: {error}", boot.place + 1)));
+            boot.env(|env| {
+                env.violation(Invariant::RightBytes, format!("node {} stores: {error}", boot.node_index + 1))
+            });
         })?;
         let outcome = blocks.length(block.multihash()).map_or(PutOutcome::Created, |_| PutOutcome::AlreadyPresent);
         blocks.write(&block, space).map(|()| outcome).map_err(|_| {
             state.lock().was_full = true;
-            boot.stage(|stage| {
-                stage.meet(CoveragePoint::StoreFull);
-                stage.strike(Fault::StoreFull);
+            boot.env(|env| {
+                env.meet(CoveragePoint::StoreFull);
+                env.strike(Fault::StoreFull);
             });
             WriteError::Full { free_bytes: 0, reserve_bytes: 0 }
         })
@@ -54,7 +56,7 @@ impl CheckedStore {
     /// Reads during the start take no time, so that no crash separates the start from its check.
     async fn seek(&self) {
         if self.0.replica.get().is_some() {
-            sleep(self.0.boot.delay(|weather| weather.store_read)).await;
+            sleep(self.0.boot.delay(|parameters| parameters.store_read)).await;
         }
     }
 }
@@ -71,13 +73,13 @@ impl BlockStore for CheckedStore {
 
     async fn get_many(&self, names: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         self.seek().await;
-        if self.0.boot.stage(|stage| stage.fails_link_read(names)) == Some(true) {
+        if self.0.boot.env(|env| env.fails_link_read(names)) == Some(true) {
             let source = Arc::new(std::io::Error::other("injected failure"));
             return Err(ReadError::Failed { attempt: "read".to_owned(), source });
         }
         let found = self.0.blocks.get_many(names).await?;
         if found.iter().any(|lookup| matches!(lookup, Lookup::Damaged)) {
-            self.0.boot.stage(|stage| stage.meet(CoveragePoint::ReadDamaged));
+            self.0.boot.env(|env| env.meet(CoveragePoint::ReadDamaged));
         }
         Ok(found)
     }
@@ -90,9 +92,9 @@ impl BlockStore for CheckedStore {
     async fn delete_many(&self, names: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
         let Observer { boot, replica, state, .. } = &*self.0;
         let (replica, lacked) = (replica.get().ok_or(WriteError::Closed)?, state.lock().lacked.clone());
-        let ask = |name| boot.stage(|stage| (name, replica.is_superseded(stage, name, lacked.clone())));
+        let ask = |name| boot.env(|env| (name, replica.is_superseded(env, name, lacked.clone())));
         let asked: Vec<_> = names.iter().filter_map(ask).collect();
-        let remove = |(name, is_superseded)| boot.stage(|stage| replica.remove(stage, name, is_superseded));
+        let remove = |(name, is_superseded)| boot.env(|env| replica.remove(env, name, is_superseded));
         self.sync(|| Ok(asked.into_iter().filter_map(remove).collect())).await
     }
 
@@ -115,7 +117,7 @@ impl BlockStore for CheckedStore {
 
     /// Every third node has a store without checksums, and so hashes what it receives.
     fn vouched(&self) -> Option<&dyn VouchedStore> {
-        (self.0.boot.place % 3 != 2).then_some(self)
+        (self.0.boot.node_index % 3 != 2).then_some(self)
     }
 }
 

@@ -1,16 +1,18 @@
 //! Derives coverage marks from the nodes' log events, messages and entries.
 
 use blockraft_catalog::tiering::ColdChange;
-use blockraft_catalog::{AnyCommand, Command, DagCommand, LifetimeCommand, Outcome, RequestCommand, RecordedOutcome, batch};
+use blockraft_catalog::{
+    AnyCommand, Command, DagCommand, LifetimeCommand, Outcome, RecordedOutcome, RequestCommand, batch,
+};
 use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_types::Entry;
 use blockraft_types::frames::node::{self, ForwardReply, ForwardResult, NodeMessage, NotProposed, ReadIndexReply};
 use blockraft_types::frames::{FrameKind, frame};
 use bytes::Bytes;
 
-use crate::event_queue::Frame;
 use crate::coverage::CoveragePoint;
 use crate::environment::Environment;
+use crate::event_queue::Frame;
 
 /// For situations that show only in a node's trace events.
 pub(super) fn of_event(name: &str) -> Option<CoveragePoint> {
@@ -46,7 +48,9 @@ pub(crate) fn of_frame(frame: &Frame, boot: u64) -> Option<CoveragePoint> {
             }
             NodeMessage::ForwardReply(reply) => match reply.result {
                 ForwardResult::Committed { .. } => Some(CoveragePoint::Forwarded),
-                ForwardResult::NotProposed { reason: NotProposed::OtherTerm { .. }, .. } => Some(CoveragePoint::OtherTerm),
+                ForwardResult::NotProposed { reason: NotProposed::OtherTerm { .. }, .. } => {
+                    Some(CoveragePoint::OtherTerm)
+                }
                 _ => None,
             },
             _ => None,
@@ -58,7 +62,7 @@ pub(crate) fn of_frame(frame: &Frame, boot: u64) -> Option<CoveragePoint> {
 pub(super) fn of_deposed_leader(frame: &Bytes) -> Option<CoveragePoint> {
     let NodeMessage::Forward(forward) = node::decode(frame.clone()).ok()? else { return None };
     batch::decode(&forward.commands).ok()?.into_iter().find_map(|request| match request.command {
-        AnyCommand::Graph(DagCommand::Cold(command)) => matches!(
+        AnyCommand::Dag(DagCommand::Cold(command)) => matches!(
             command.change,
             ColdChange::Enqueue(..)
                 | ColdChange::Condemn(..)
@@ -68,7 +72,7 @@ pub(super) fn of_deposed_leader(frame: &Bytes) -> Option<CoveragePoint> {
                 | ColdChange::PublishCheckpoint(_)
         )
         .then_some(CoveragePoint::DeposedChangedBucket),
-        AnyCommand::Graph(DagCommand::Request(
+        AnyCommand::Dag(DagCommand::Request(
             RequestCommand::ConvertPin(_) | RequestCommand::Lifetime(LifetimeCommand::Expire { .. }),
         )) => Some(CoveragePoint::DeposedChangedPin),
         _ => None,
@@ -76,21 +80,21 @@ pub(super) fn of_deposed_leader(frame: &Bytes) -> Option<CoveragePoint> {
 }
 
 /// Counts the marks of the newest committed entry.
-pub(crate) fn count_entry(stage: &mut Environment, entry: &Entry, outcomes: &[RecordedOutcome]) {
+pub(crate) fn count_entry(env: &mut Environment, entry: &Entry, outcomes: &[RecordedOutcome]) {
     if 1 < outcomes.len() {
-        stage.meet(CoveragePoint::SharedEntry);
+        env.meet(CoveragePoint::SharedEntry);
     }
     for (request, settled) in batch::decode(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
         if settled.position != entry.head.position {
-            stage.meet(CoveragePoint::AnsweredFromTable);
+            env.meet(CoveragePoint::RespondedFromTable);
         } else if let AnyCommand::Basic(Command::Put { multihash, length, inline }) = request.command {
-            let (is_new, is_short) = (settled.outcome == Outcome::Created, length <= stage.weather.inline_bytes_max);
-            let marks = [
+            let (is_new, is_short) = (settled.outcome == Outcome::Created, length <= env.parameters.inline_bytes_max);
+            let coverage = [
                 (CoveragePoint::Inlined, inline.is_some()),
-                (CoveragePoint::Diverted, is_new && is_short && inline.is_none() && 1 < stage.load_factor),
-                (CoveragePoint::Reput, is_new && stage.oracle.is_back(&multihash)),
+                (CoveragePoint::Diverted, is_new && is_short && inline.is_none() && 1 < env.load_factor),
+                (CoveragePoint::Reput, is_new && env.oracle.is_back(&multihash)),
             ];
-            marks.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| stage.meet(mark));
+            coverage.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| env.meet(mark));
         }
     }
 }

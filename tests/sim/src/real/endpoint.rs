@@ -23,10 +23,10 @@ use tokio::time::sleep;
 use crate::block_disk::BlockDisk;
 use crate::event_queue::Frame;
 use crate::network::BULK_TIMEOUT_MICROS;
-use crate::node_index::{node_at, place_of};
+use crate::node_index::{index_of, node_at};
 use crate::real::host::{Boot, Host};
 use crate::real::{coverage, late_news};
-use crate::replica_checks::judge_receipt;
+use crate::replica_checks::check_receipt;
 
 /// The run decides which nodes are connected, so addresses are ignored.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ impl Endpoint {
         learnt.retain(|node, _| !members.is_removed(*node));
         members.incarnation(from.node).filter(|it| *it == from.incarnation)?;
         for message in Frame::Encoded(frame.clone()).raft_messages() {
-            let shown = HighWaterMark::shown(from.node, &message, node_at(self.boot.place));
+            let shown = HighWaterMark::shown(from.node, &message, node_at(self.boot.node_index));
             learnt.entry(from.node).or_default().raise(shown);
         }
         Some(())
@@ -95,19 +95,19 @@ impl Endpoint {
 impl Transport for Endpoint {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         for message in exchange_messages(&frame) {
-            self.boot.stage(|stage| judge_receipt(stage, self.boot.place, &self.blocks, &message));
+            self.boot.env(|env| check_receipt(env, self.boot.node_index, &self.blocks, &message));
         }
         if late_news::tasks_lead()
             && let Some(mark) = coverage::of_deposed_leader(&frame)
         {
-            self.boot.stage(|stage| stage.meet(mark));
+            self.boot.env(|env| env.meet(mark));
         }
         if let Ok(NodeMessage::Forward(forward)) = node::decode(frame.clone()) {
-            self.boot.stage(|stage| stage.oracle.origins.carries(TaskId::current(), forward.commands));
+            self.boot.env(|env| env.oracle.origins.carries(TaskId::current(), forward.commands));
         }
-        self.boot.stage(|stage| stage.judge_leader(self.boot.place));
+        self.boot.env(|env| env.check_leader(self.boot.node_index));
         let is_sent = self.connections.lock().contains_key(&to)
-            && self.boot.stage(|stage| stage.send(self.boot.place, to, Frame::Encoded(frame))) == Some(true);
+            && self.boot.env(|env| env.send(self.boot.node_index, to, Frame::Encoded(frame))) == Some(true);
         if is_sent { Ok(()) } else { Err(SendError::NotConnected { peer: to }) }
     }
 
@@ -116,9 +116,9 @@ impl Transport for Endpoint {
             return Err(BulkError::NotConnected { peer: to });
         }
         let bytes = transfer.body.len() as u64;
-        let sent = self.boot.stage(|stage| {
-            let took = stage.bulk(self.boot.place, place_of(to), Frame::Transfer(transfer), bytes);
-            (took, stage.duration(took.unwrap_or(BULK_TIMEOUT_MICROS)))
+        let sent = self.boot.env(|env| {
+            let took = env.bulk(self.boot.node_index, index_of(to), Frame::Transfer(transfer), bytes);
+            (took, env.duration(took.unwrap_or(BULK_TIMEOUT_MICROS)))
         });
         let (took, wait) = sent.ok_or(BulkError::Closed)?;
         sleep(wait).await;

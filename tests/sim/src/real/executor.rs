@@ -33,14 +33,14 @@ thread_local! {
 }
 
 impl Executor {
-    pub(crate) fn new(seed: u64, stage: &mut Box<Environment>) -> Self {
+    pub(crate) fn new(seed: u64, env: &mut Box<Environment>) -> Self {
         let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("a runtime without I/O needs no resources");
         let _entered = runtime.enter();
         let (tasks, began) = (simulation::run(seed, pending()).boxed_local(), Instant::now());
-        let spare = Some(Box::new(Environment::new(seed, stage.weather.clone(), Lines::Dropped)));
+        let spare = Some(Box::new(Environment::new(seed, env.parameters.clone(), Lines::Dropped)));
         let mut executor = Self { tasks, timer: Box::pin(sleep_until(began)), began, spare, runtime };
-        executor.advance(stage, Time::default());
+        executor.advance(env, Time::default());
         executor
     }
 
@@ -50,18 +50,18 @@ impl Executor {
     }
 
     /// Runs the tasks until `end`, a due event, a response or a violation.
-    pub(crate) fn advance(&mut self, stage: &mut Box<Environment>, end: Time) {
+    pub(crate) fn advance(&mut self, env: &mut Box<Environment>, end: Time) {
         let Self { tasks, timer, began, spare, runtime } = self;
-        let speed = u64::from(stage.speed());
+        let speed = u64::from(env.speed());
         let steps = poll_fn(|context| {
-            stage.now = Time(began.elapsed().as_micros() as u64 / speed);
-            lend(stage, spare, || _ = tasks.poll_unpin(context));
-            let next = stage.queue.next().map_or(end, |next| next.min(end));
-            let has_rejoined = stage.forked().is_some_and(|place| stage.is_taken_back(place));
-            if next <= stage.now || has_rejoined || !stage.heard.is_empty() || stage.broken().is_some() {
+            env.now = Time(began.elapsed().as_micros() as u64 / speed);
+            lend(env, spare, || _ = tasks.poll_unpin(context));
+            let next = env.queue.next().map_or(end, |next| next.min(end));
+            let has_rejoined = env.forked().is_some_and(|node_index| env.is_taken_back(node_index));
+            if next <= env.now || has_rejoined || !env.heard.is_empty() || env.broken().is_some() {
                 return Poll::Ready(());
             }
-            timer.as_mut().reset(*began + stage.duration(next.0));
+            timer.as_mut().reset(*began + env.duration(next.0));
             timer.poll_unpin(context)
         });
         // Tokio defers the wake-up of a task that yields, and would lose it if `block_on` returned at once.
@@ -70,14 +70,14 @@ impl Executor {
 }
 
 /// Gives a task the stage. Returns `None` outside of a poll, as in the destructors of a crashed node.
-pub(crate) fn with_stage<T>(act: impl FnOnce(&mut Environment) -> T) -> Option<T> {
-    LENT.with_borrow_mut(|stage| stage.as_deref_mut().map(act))
+pub(crate) fn with_env<T>(act: impl FnOnce(&mut Environment) -> T) -> Option<T> {
+    LENT.with_borrow_mut(|env| env.as_deref_mut().map(act))
 }
 
-fn lend(stage: &mut Box<Environment>, spare: &mut Option<Box<Environment>>, poll: impl FnOnce()) {
-    LENT.set(spare.take().map(|spare| core::mem::replace(stage, spare)));
+fn lend(env: &mut Box<Environment>, spare: &mut Option<Box<Environment>>, poll: impl FnOnce()) {
+    LENT.set(spare.take().map(|spare| core::mem::replace(env, spare)));
     let polled = catch_unwind(AssertUnwindSafe(poll));
-    *spare = LENT.take().map(|lent| core::mem::replace(stage, lent));
+    *spare = LENT.take().map(|lent| core::mem::replace(env, lent));
     polled.unwrap_or_else(|panic| resume_unwind(panic));
 }
 

@@ -8,22 +8,22 @@ use blockraft_types::Role;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
-use crate::fault::Fault;
 use crate::coverage::CoveragePoint;
-use crate::real::host::{Boot, Host};
 use crate::environment::Environment;
+use crate::fault::Fault;
+use crate::real::host::{Boot, Host};
 
 /// Delays the state machine's reports to the data plane, in their order.
 pub(super) fn delay_applied(boot: Boot, assembly: &mut MemberComponents<VouchedBlock>) -> Option<()> {
-    let draw_max = |stage: &mut Environment| stage.delays.between(NOTICE_MICROS_MAX / 30, NOTICE_MICROS_MAX);
-    let micros_max = boot.stage(|stage| stage.weather.faults.has(Fault::LateNotice).then(|| draw_max(stage)))??;
+    let draw_max = |env: &mut Environment| env.delays.between(NOTICE_MICROS_MAX / 30, NOTICE_MICROS_MAX);
+    let micros_max = boot.env(|env| env.parameters.faults.has(Fault::LateNotice).then(|| draw_max(env)))??;
     let (sender, late) = mpsc::unbounded_channel();
     let mut reports = core::mem::replace(&mut assembly.tellings, late);
     simulation::spawn(async move {
         while let Some(first) = reports.recv().await {
             let micros = wait(&boot, Fault::LateNotice, micros_max).await;
-            if matches!(first, ExchangeInput::Applied { .. }) && boot.stage(|stage| stage.weather.tick < micros)? {
-                boot.stage(|stage| stage.meet(CoveragePoint::AppliedNoticedLate));
+            if matches!(first, ExchangeInput::Applied { .. }) && boot.env(|env| env.parameters.tick < micros)? {
+                boot.env(|env| env.meet(CoveragePoint::AppliedNoticedLate));
             }
             sender.send(first).ok()?;
             while let Ok(report) = reports.try_recv() {
@@ -37,7 +37,7 @@ pub(super) fn delay_applied(boot: Boot, assembly: &mut MemberComponents<VouchedB
 
 /// Lets the leader's background tasks continue after it is deposed. Call this before the tasks first run.
 pub(super) fn delay_deposal(host: &Host) -> Option<()> {
-    host.boot.stage(|stage| stage.weather.faults.has(Fault::Lingering).then_some(()))??;
+    host.boot.env(|env| env.parameters.faults.has(Fault::Lingering).then_some(()))??;
     let (boot, mut roles) = (host.boot.clone(), host.node.roles());
     let (seen, task_roles) = watch::channel(*roles.borrow_and_update());
     host.process.set_task_roles(task_roles);
@@ -54,19 +54,21 @@ pub(super) fn delay_deposal(host: &Host) -> Option<()> {
 
 /// Whether [`delay_deposal`] shows the background tasks of the calling node that it leads.
 pub(super) fn tasks_lead() -> bool {
-    SimulatedProcess::current().and_then(|process| process.task_roles()).is_some_and(|roles| roles.borrow().role == Role::Leader)
+    SimulatedProcess::current()
+        .and_then(|process| process.task_roles())
+        .is_some_and(|roles| roles.borrow().role == Role::Leader)
 }
 
 /// Waits for a random time, but not beyond the end of the faults. Returns the microseconds.
 async fn wait(boot: &Boot, fault: Fault, micros_max: u64) -> u64 {
-    let draw = |stage: &mut Environment| {
-        let micros = stage.delays.between(0, micros_max).min(stage.weather.trouble.saturating_sub(stage.now.0));
+    let draw = |env: &mut Environment| {
+        let micros = env.delays.between(0, micros_max).min(env.parameters.fault_duration.saturating_sub(env.now.0));
         (0 < micros).then(|| {
-            stage.strike(fault);
-            (micros, stage.duration(micros))
+            env.strike(fault);
+            (micros, env.duration(micros))
         })
     };
-    let Some((micros, time)) = boot.stage(draw).flatten() else { return 0 };
+    let Some((micros, time)) = boot.env(draw).flatten() else { return 0 };
     sleep(time).await;
     micros
 }

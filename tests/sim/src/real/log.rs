@@ -8,11 +8,11 @@ use blockraft_log::{
 };
 use blockraft_types::{EntryKind, GroupId, LogIndex, PersistReceipt};
 
-use crate::fault::Fault;
 use crate::coverage::CoveragePoint;
+use crate::environment::Environment;
+use crate::fault::Fault;
 use crate::node_index::GROUP;
 use crate::real::observer::Observer;
-use crate::environment::Environment;
 
 /// The node waits before each write, so a crash loses the batches that haven't reached this log.
 #[derive(Debug)]
@@ -22,17 +22,17 @@ pub(super) struct CheckedLog {
 }
 
 impl CheckedLog {
-    fn check(&self, stage: &mut Environment, batch: &Batch) {
+    fn check(&self, env: &mut Environment, batch: &Batch) {
         let Observer { boot, blocks, .. } = &*self.observer;
         for entry in &batch.entries {
             if let EntryKind::Membership(membership) = &entry.head.kind {
-                stage.shadows.announced(entry.head.position.index, membership);
+                env.shadows.announced(entry.head.position.index, membership);
             }
         }
-        if let Some(change) = stage.handed(boot.place, batch, blocks) {
-            stage.durable(boot.place, &change);
+        if let Some(change) = env.handed(boot.node_index, batch, blocks) {
+            env.durable(boot.node_index, &change);
         }
-        stage.judge_leader(boot.place);
+        env.check_leader(boot.node_index);
     }
 }
 
@@ -51,9 +51,9 @@ impl LogStore for CheckedLog {
 
     fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
         let boot = &self.observer.boot;
-        boot.stage(|stage| batches.iter().for_each(|batch| self.check(stage, batch))).ok_or(PersistError::Poisoned)?;
+        boot.env(|env| batches.iter().for_each(|batch| self.check(env, batch))).ok_or(PersistError::Poisoned)?;
         let receipts = self.log.persist(batches)?;
-        let is_recovering = boot.stage(|stage| stage.shadows.is_recovering(boot.place)) == Some(true);
+        let is_recovering = boot.env(|env| env.shadows.is_recovering(boot.node_index)) == Some(true);
         if is_recovering && matches!(self.log.load(GROUP), Ok(Some(LogState { lost_tail: None, .. }))) {
             self.observer.recovered();
         }
@@ -62,9 +62,9 @@ impl LogStore for CheckedLog {
 
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
         let (boot, anchor) = (&self.observer.boot, self.log.compact(group, through)?);
-        boot.stage(|stage| {
-            stage.meet(CoveragePoint::Compacted);
-            stage.shadows.compacted(boot.place, anchor.position.index);
+        boot.env(|env| {
+            env.meet(CoveragePoint::Compacted);
+            env.shadows.compacted(boot.node_index, anchor.position.index);
         });
         Ok(anchor)
     }
@@ -74,17 +74,18 @@ impl LogStore for CheckedLog {
         // `Environment::found` handles a reset during the start.
         if self.observer.replica.get().is_some() {
             // Planned failures rarely hit the moment between installing a snapshot and resetting the log.
-            let fails = |stage: &mut Environment| {
-                let is_possible = stage.weather.faults.has(Fault::LogFailure) && stage.now.0 < stage.weather.trouble;
-                is_possible && stage.delays.permille(150)
+            let fails = |env: &mut Environment| {
+                let is_possible =
+                    env.parameters.faults.has(Fault::LogFailure) && env.now.0 < env.parameters.fault_duration;
+                is_possible && env.delays.permille(150)
             };
-            if boot.stage(fails) == Some(true) {
+            if boot.env(fails) == Some(true) {
                 self.observer.state.lock().failure = Some(PersistedPart::Nothing);
                 return Err(ResetError::Failed { group, source: std::io::Error::other("injected failure").into() });
             }
-            boot.stage(|stage| {
-                stage.reset(boot.place, anchor);
-                stage.durably_reset(boot.place, anchor);
+            boot.env(|env| {
+                env.reset(boot.node_index, anchor);
+                env.durably_reset(boot.node_index, anchor);
             });
         }
         self.log.reset(group, anchor)

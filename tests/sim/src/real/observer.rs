@@ -17,10 +17,10 @@ use tokio::sync::watch;
 
 use crate::block_disk::BlockDisk;
 use crate::coverage::CoveragePoint;
+use crate::environment::Environment;
 use crate::real::host::Boot;
 use crate::real::late_news;
 use crate::replica_checks::ReplicaChecks;
-use crate::environment::Environment;
 
 /// The state that the simulated parts of one process share.
 #[derive(Debug)]
@@ -53,36 +53,38 @@ pub(crate) struct State {
 impl Observer {
     /// Checks what the node has found on its disks, and attaches to its state machine.
     pub(super) fn attach(self: &Arc<Self>, assembly: &mut MemberComponents<VouchedBlock>) {
-        let (place, rows, inline) = (self.boot.place, assembly.rows.clone(), Arc::clone(&assembly.inline));
-        let replica = self.replica.get_or_init(|| ReplicaChecks { place, rows, blocks: self.blocks.clone(), inline });
+        let (node_index, rows, inline) = (self.boot.node_index, assembly.rows.clone(), Arc::clone(&assembly.inline));
+        let replica =
+            self.replica.get_or_init(|| ReplicaChecks { node_index, rows, blocks: self.blocks.clone(), inline });
         assembly.machine.observe(Arc::clone(self) as _);
         late_news::delay_applied(self.boot.clone(), assembly);
-        self.boot.stage(|stage| {
-            assembly.machine.limit_steps(stage.steps);
-            stage.found(place, &assembly.log);
+        self.boot.env(|env| {
+            assembly.machine.limit_steps(env.steps);
+            env.found(node_index, &assembly.log);
             if assembly.rows.state().position.index < assembly.log.last.position.index {
-                stage.meet(CoveragePoint::Reapplied);
+                env.meet(CoveragePoint::Reapplied);
             }
-            self.note(&assembly.machine, replica.detachment(stage));
+            self.note(&assembly.machine, replica.detachment(env));
         });
     }
 
     /// Checks each role and configuration of the node, until it stops.
     pub(super) async fn follow(self: Arc<Self>, node: Node) {
-        let (mut roles, mut memberships, place) = (node.roles(), node.memberships(), self.boot.place);
+        let (mut roles, mut memberships, node_index) = (node.roles(), node.memberships(), self.boot.node_index);
         self.state.lock().roles = Some(roles.clone());
-        let is_recovering =
-            |stage: &mut Environment| stage.shadows.is_recovering(place) && !stage.testimony.is_on_trial(place);
-        if self.boot.stage(is_recovering) == Some(true) && node.status().driver.core.lost_tail.is_none() {
+        let is_recovering = |env: &mut Environment| {
+            env.shadows.is_recovering(node_index) && !env.high_water_model.is_rolled_back(node_index)
+        };
+        if self.boot.env(is_recovering) == Some(true) && node.status().driver.core.lost_tail.is_none() {
             self.recovered();
         }
         let mut was = RoleStatus { role: Role::Follower, term: Term(0), leader: None };
         loop {
             let (role, in_force) = (*roles.borrow_and_update(), memberships.borrow_and_update().clone());
-            self.boot.stage(|stage| {
-                stage.shadows.announced(in_force.index, &in_force.membership);
-                stage.change_role(place, (was, role), in_force.membership.is_joint());
-                stage.judge_leader(place);
+            self.boot.env(|env| {
+                env.shadows.announced(in_force.index, &in_force.membership);
+                env.change_role(node_index, (was, role), in_force.membership.is_joint());
+                env.check_leader(node_index);
             });
             was = role;
             tokio::select! {
@@ -96,10 +98,10 @@ impl Observer {
 
     /// Checks a node or log that no longer reports a lost tail.
     pub(super) fn recovered(&self) {
-        self.boot.stage(|stage| {
-            stage.meet(CoveragePoint::Recovered);
-            let verdict = stage.shadows.recovered(self.boot.place, &stage.oracle.links(LogIndex(u64::MAX)));
-            stage.judge(verdict);
+        self.boot.env(|env| {
+            env.meet(CoveragePoint::Recovered);
+            let verdict = env.shadows.recovered(self.boot.node_index, &env.oracle.links(LogIndex(u64::MAX)));
+            env.check(verdict);
         });
     }
 
@@ -115,22 +117,22 @@ impl MachineObserver<VouchedBlock> for Observer {
     fn applied(&self, machine: &CatalogMachine<VouchedBlock>, entries: &[Entry], outputs: &[Vec<AnyOutcome>]) {
         let Some(replica) = self.replica.get() else { return };
         let term = self.state.lock().roles.as_ref().map(|roles| roles.borrow().term);
-        self.boot.stage(|stage| {
-            let term = term.unwrap_or_else(|| stage.shadows.on_disk(replica.place).0.term);
-            replica.applied(stage, term, entries, outputs);
-            stage.judge_leader(replica.place);
-            let detachment = replica.detachment(stage);
+        self.boot.env(|env| {
+            let term = term.unwrap_or_else(|| env.shadows.on_disk(replica.node_index).0.term);
+            replica.applied(env, term, entries, outputs);
+            env.check_leader(replica.node_index);
+            let detachment = replica.detachment(env);
             if self.note(machine, detachment) != detachment && detachment.is_some() {
-                replica.judge_copies(stage, "after a detachment");
+                replica.check_copies(env, "after a detachment");
             }
         });
     }
 
     fn installed(&self, machine: &CatalogMachine<VouchedBlock>) {
         let Some(replica) = self.replica.get() else { return };
-        self.boot.stage(|stage| {
-            replica.installed(stage);
-            self.note(machine, replica.detachment(stage));
+        self.boot.env(|env| {
+            replica.installed(env);
+            self.note(machine, replica.detachment(env));
         });
     }
 }

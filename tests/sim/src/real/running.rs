@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use blockraft_catalog::MemoryTable;
 use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, PersistedPart};
-use blockraft_node::internal::simulation::{SimulatedProcess, TaskId, BlockingWork};
+use blockraft_node::internal::simulation::{BlockingWork, SimulatedProcess, TaskId};
 use blockraft_node::internal::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, StopReason};
 use blockraft_node_core::payloads::message::BulkHeader;
@@ -15,8 +15,10 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::block_disk::BlockDisk;
-use crate::event_queue::{Frame, EventKind};
+use crate::client_operation::ClientOperation;
 use crate::coverage::CoveragePoint;
+use crate::environment::{End, Environment, Heard};
+use crate::event_queue::{EventKind, Frame};
 use crate::node_index::{node_at, peer};
 use crate::real::blocks::CheckedStore;
 use crate::real::coverage;
@@ -26,8 +28,6 @@ use crate::real::log::CheckedLog;
 use crate::real::observer::Observer;
 use crate::real::requests::Request;
 use crate::real::workloads;
-use crate::environment::{End, Heard, Environment};
-use crate::client_operation::ClientOperation;
 
 #[derive(Debug)]
 pub(crate) struct Running {
@@ -50,16 +50,16 @@ pub(crate) enum FailingDisk {
 
 impl Running {
     pub(crate) fn start(
-        stage: &Environment,
+        env: &Environment,
         boot: Boot,
         config: NodeConfig,
         (log, blocks, table): (MemoryLog, BlockDisk, MemoryTable),
     ) -> Self {
         let (replica, state, host, terminate, log_faults) = Default::default();
-        let round_trip = stage.duration(2 * stage.weather.latency.min);
+        let round_trip = env.duration(2 * env.parameters.latency.min);
         let endpoint = Endpoint::new(boot.clone(), blocks.clone(), round_trip, Arc::downgrade(&host));
-        let saved = |place| (node_at(place), config.witness.recall(peer(place, 0)));
-        endpoint.learnt.lock().extend((0..stage.weather.places()).map(saved));
+        let saved = |node_index| (node_at(node_index), config.witness.recall(peer(node_index, 0)));
+        endpoint.learnt.lock().extend((0..env.parameters.node_slots()).map(saved));
         let running = Self {
             process: SimulatedProcess::new(config.seed),
             observer: Arc::new(Observer { boot: boot.clone(), blocks, replica, state }),
@@ -69,20 +69,20 @@ impl Running {
             is_terminating: false,
             log_faults,
         };
-        running.process.set_label(boot.place);
+        running.process.set_label(boot.node_index);
         let observed = boot.clone();
         running.process.set_observer(move |event| {
-            observed.stage(|stage| stage.oracle.origins.observe(TaskId::current(), event));
+            observed.env(|env| env.oracle.origins.observe(TaskId::current(), event));
         });
-        if stage.upkeep.as_ref().is_some_and(|upkeep| upkeep.clocks.is_some()) {
+        if env.upkeep.as_ref().is_some_and(|upkeep| upkeep.clocks.is_some()) {
             running.process.set_keeper_wait_max(Duration::from_secs(10));
         }
-        running.process.set_load_factor(stage.load_factor);
+        running.process.set_load_factor(env.load_factor);
         running.process.set_delays(move |work| {
-            boot.delay(|weather| match work {
-                BlockingWork::Log => weather.log_sync_at(boot.place),
-                BlockingWork::Apply => weather.apply,
-                BlockingWork::Blocking => weather.blocking,
+            boot.delay(|parameters| match work {
+                BlockingWork::Log => parameters.log_sync_at(boot.node_index),
+                BlockingWork::Apply => parameters.apply,
+                BlockingWork::Blocking => parameters.blocking,
             })
         });
         let log = CheckedLog { log, observer: Arc::clone(&running.observer) };
@@ -92,15 +92,15 @@ impl Running {
             blocks: Arc::new(CheckedStore(Arc::clone(&running.observer))),
             table: Arc::new(table),
         };
-        running.supervise(stage, config, parts);
+        running.supervise(env, config, parts);
         running
     }
 
     /// Starts the node, and reports its exit.
-    fn supervise(&self, stage: &Environment, config: NodeConfig, parts: Parts) {
+    fn supervise(&self, env: &Environment, config: NodeConfig, parts: Parts) {
         let (observer, started, terminate) =
             (Arc::clone(&self.observer), Arc::clone(&self.host), Arc::clone(&self.terminate));
-        let (process, sessions, limit) = (self.process.clone(), stage.weather.sessions, config.limits.request_timeout);
+        let (process, sessions, limit) = (self.process.clone(), env.parameters.sessions, config.limits.request_timeout);
         self.process.spawn(async move {
             let boot = &observer.boot;
             let serve = async {
@@ -121,7 +121,7 @@ impl Running {
                 })
             };
             let exit = Box::new(serve.await);
-            boot.stage(|stage| stage.after(0, boot.place, Some(boot.number), EventKind::Exit(exit)));
+            boot.env(|env| env.after(0, boot.node_index, Some(boot.number), EventKind::Exit(exit)));
         });
     }
 
@@ -132,30 +132,30 @@ impl Running {
     }
 
     /// Begins a client's request; `false` if the node hasn't started yet.
-    pub(crate) fn ask(&self, stage: &mut Environment, id: u64, client: usize, wanted: ClientOperation) -> bool {
+    pub(crate) fn ask(&self, env: &mut Environment, id: u64, client: usize, wanted: ClientOperation) -> bool {
         let Some(host) = self.host.get().cloned() else { return false };
         let observer = Arc::clone(&self.observer);
         observer.state.lock().requests.insert(id, client);
-        let began = stage.oracle.requested(&wanted);
-        let mut request = Request { host, wanted, began, floor: stage.oracle.floor(), page: None };
+        let began = env.oracle.requested(&wanted);
+        let mut request = Request { host, wanted, began, min_index: env.oracle.min_index(), page: None };
         self.process.spawn(async move {
             let end = request.perform().await.unwrap_or(End::NothingHappened);
             observer.state.lock().requests.remove(&id);
-            observer.boot.stage(|stage| {
-                stage.ended(id, &request.wanted, end);
-                stage.heard.push(Heard { client, end, page: request.page });
+            observer.boot.env(|env| {
+                env.ended(id, &request.wanted, end);
+                env.heard.push(Heard { client, end, page: request.page });
             });
         });
         true
     }
 
-    pub(crate) fn deliver(&self, stage: &mut Environment, from: NodeId, frame: Frame) {
-        coverage::of_frame(&frame, self.observer.boot.number).into_iter().for_each(|mark| stage.meet(mark));
+    pub(crate) fn deliver(&self, env: &mut Environment, from: NodeId, frame: Frame) {
+        coverage::of_frame(&frame, self.observer.boot.number).into_iter().for_each(|mark| env.meet(mark));
         let mut state = self.observer.state.lock();
         if let (Frame::Transfer(bulk), true, Some(replica)) = (&frame, state.was_full, self.observer.replica.get())
             && let Ok((BulkHeader::Chunk { .. }, _)) = frame::decode(FrameKind::Exchange, bulk.header.clone())
         {
-            state.lacked = replica.lacked(stage);
+            state.lacked = replica.lacked(env);
         }
         self.endpoint.deliver(from, frame);
     }
@@ -170,22 +170,22 @@ impl Running {
     }
 
     /// Drops all tasks, with the writes that they wait for.
-    pub(crate) fn crash(self, stage: &mut Environment) {
+    pub(crate) fn crash(self, env: &mut Environment) {
         if let Some(Host { node, .. }) = self.host.get() {
             let driver = node.status().driver;
-            let marks = [
+            let coverage = [
                 (CoveragePoint::LeaderLostTail, node.is_leader() && driver.commit_index() < driver.last().index),
                 (CoveragePoint::CutBeforeSync, 0 < driver.persists_inflight),
                 (CoveragePoint::CutWhileStoring, 0 < self.observer.state.lock().store_writes),
             ];
-            marks.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| stage.meet(mark));
+            coverage.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| env.meet(mark));
         }
         self.process.crash();
         if let Some(replica) = self.observer.replica.get() {
-            replica.audit_pins(stage, Some(CoveragePoint::CutAmidPin));
+            replica.audit_pins(env, Some(CoveragePoint::CutAmidPin));
         }
         let clients = core::mem::take(&mut self.observer.state.lock().requests).into_values();
-        stage.heard.extend(clients.map(|client| Heard { client, end: End::Unknown, page: None }));
+        env.heard.extend(clients.map(|client| Heard { client, end: End::Unknown, page: None }));
     }
 }
 

@@ -15,31 +15,31 @@ use bytes::Bytes;
 use tracing::warn;
 
 use crate::catch_up::{NEW, fair, leader};
+use crate::client_operation::ClientOperation;
 use crate::event_queue::EventKind;
 use crate::invariant::Invariant;
 use crate::node_index::node_at;
 use crate::real::blocks::CheckedStore;
 use crate::real::host::Host;
-use crate::replica_checks::judge_bounds;
+use crate::replica_checks::check_bounds;
 use crate::run::await_shutdowns;
-use crate::trace::Lines;
-use crate::client_operation::ClientOperation;
 use crate::simulation::Simulation;
+use crate::trace::Lines;
 
 #[test]
 fn a_lost_write_does_not_hide_a_duplicate() {
     // Two clients delete the same block. The first request is lost, and the second one is submitted `times` times.
     let submit = |at_leader: bool, times: usize, is_traced: bool| {
-        violation(|world, leader| {
+        violation(|simulation, leader| {
             let name = Multihash::of(HashCode::Sha2_256, b"a block");
             for _ in 0..2 {
-                world.stage.oracle.requested(&ClientOperation::Delete(name, None));
+                simulation.env.oracle.requested(&ClientOperation::Delete(name, None));
             }
-            let host = world.members[if at_leader { leader } else { follower(leader) }].host().unwrap();
+            let host = simulation.members[if at_leader { leader } else { follower(leader) }].host().unwrap();
             let Host { boot, node, process, .. } = host;
             process.spawn(async move {
                 if is_traced {
-                    boot.stage(|stage| stage.oracle.origins.requested(TaskId::current()));
+                    boot.env(|env| env.oracle.origins.requested(TaskId::current()));
                 }
                 for _ in 0..times {
                     node.delete(name).await.unwrap();
@@ -58,25 +58,25 @@ fn a_lost_write_does_not_hide_a_duplicate() {
 fn the_gc_checker_learns_what_a_node_had_applied_when_it_selected_garbage() {
     let seen = Rc::new(Cell::new(None));
     let noted = Rc::clone(&seen);
-    let law = in_task(|Host { boot, node, .. }| async move {
+    let invariant = in_task(|Host { boot, node, .. }| async move {
         node.collect(None, 1).await.unwrap();
-        noted.set(boot.stage(|stage| {
-            let (last, _) = stage.oracle.links(LogIndex(u64::MAX)).pop().unwrap();
-            (last.index, stage.oracle.origins.selected_at(last, 0))
+        noted.set(boot.env(|env| {
+            let (last, _) = env.oracle.links(LogIndex(u64::MAX)).pop().unwrap();
+            (last.index, env.oracle.origins.selected_at(last, 0))
         }));
     });
     let (collected_at, selected_at) = seen.get().unwrap();
     assert!(selected_at.is_some_and(|index| LogIndex::ZERO < index && index < collected_at), "{selected_at:?}");
-    assert_eq!(law, None);
+    assert_eq!(invariant, None);
 }
 
 #[test]
 fn a_node_that_forgets_a_high_water_mark_is_a_violation() {
     let learns = |further_terms: u64| {
-        violation(|world, leader| {
-            let mut learnt = world.members[follower(leader)].running.as_ref().unwrap().endpoint.learnt.lock();
+        violation(|simulation, leader| {
+            let mut learnt = simulation.members[follower(leader)].running.as_ref().unwrap().endpoint.learnt.lock();
             let mark = learnt.get_mut(&node_at(leader)).unwrap();
-            assert_eq!(Some(mark.term), world.stage.leading[leader], "the mark follows the leader's messages");
+            assert_eq!(Some(mark.term), simulation.env.leading[leader], "the mark follows the leader's messages");
             mark.term.0 += further_terms;
         })
     };
@@ -86,11 +86,11 @@ fn a_node_that_forgets_a_high_water_mark_is_a_violation() {
 
 #[test]
 fn a_leader_without_the_committed_entries_is_a_violation() {
-    let leads = |place: usize| {
-        violation(|world, _| {
-            world.stage.leading[place] = Some(Term(99));
-            world.stage.judge_leader(place);
-            world.stage.leading[place] = None;
+    let leads = |node_index: usize| {
+        violation(|simulation, _| {
+            simulation.env.leading[node_index] = Some(Term(99));
+            simulation.env.check_leader(node_index);
+            simulation.env.leading[node_index] = None;
         })
     };
     assert_eq!(leads(0), None);
@@ -110,8 +110,13 @@ fn a_logged_alarm_or_a_refused_payload_is_a_violation() {
 #[test]
 fn a_node_that_stops_without_a_fault_is_a_violation() {
     let stops = |reason| {
-        violation(|world, place| {
-            world.stage.after(0, place, world.members[place].boot(), EventKind::Exit(Box::new(Ok(reason))));
+        violation(|simulation, node_index| {
+            simulation.env.after(
+                0,
+                node_index,
+                simulation.members[node_index].boot(),
+                EventKind::Exit(Box::new(Ok(reason))),
+            );
         })
     };
     assert_eq!(stops(StopReason::Shutdown), None);
@@ -121,14 +126,16 @@ fn a_node_that_stops_without_a_fault_is_a_violation() {
 #[test]
 fn healing_waits_for_a_requested_shutdown_and_one_that_never_ends_is_a_violation() {
     let shuts_down = |is_stuck: bool| {
-        Simulation::simulate(1, fair(), Lines::Dropped, |mut world| {
-            let place = leader(&mut world).unwrap();
-            let running = world.members[place].running.as_mut().unwrap();
+        Simulation::simulate(1, fair(), Lines::Dropped, |mut simulation| {
+            let node_index = leader(&mut simulation).unwrap();
+            let running = simulation.members[node_index].running.as_mut().unwrap();
             running.terminate();
             if is_stuck {
                 running.process.pause();
             }
-            await_shutdowns(&mut world).map(|()| world.members[place].is_up()).map_err(|breach| breach.law)
+            await_shutdowns(&mut simulation)
+                .map(|()| simulation.members[node_index].is_up())
+                .map_err(|violation| violation.invariant)
         })
     };
     assert_eq!(shuts_down(false), Ok(false));
@@ -138,8 +145,8 @@ fn healing_waits_for_a_requested_shutdown_and_one_that_never_ends_is_a_violation
 #[test]
 fn storing_other_bytes_than_a_block_names_is_a_violation() {
     let stores = |bytes: &'static [u8]| {
-        violation(|world, place| {
-            let running = world.members[place].running.as_ref().unwrap();
+        violation(|simulation, node_index| {
+            let running = simulation.members[node_index].running.as_ref().unwrap();
             let store = CheckedStore(Arc::clone(&running.observer));
             let name = Multihash::of(HashCode::Sha2_256, b"right");
             let block = VouchedBlock::under_other_checksum(name, Bytes::from_static(bytes));
@@ -153,10 +160,10 @@ fn storing_other_bytes_than_a_block_names_is_a_violation() {
 #[test]
 fn a_queue_above_its_limit_is_a_violation() {
     let exceeds = |excess| {
-        violation(|world, place| {
-            let mut status = world.members[place].host().unwrap().node.status();
+        violation(|simulation, node_index| {
+            let mut status = simulation.members[node_index].host().unwrap().node.status();
             status.exchange.puts = status.exchange.bounds.puts_max + excess;
-            judge_bounds(&mut world.stage, place, &status.driver, &status.exchange);
+            check_bounds(&mut simulation.env, node_index, &status.driver, &status.exchange);
         })
     };
     assert_eq!(exceeds(0), None);
@@ -165,29 +172,29 @@ fn a_queue_above_its_limit_is_a_violation() {
 
 #[test]
 fn a_response_with_the_outcome_of_another_command_is_a_violation() {
-    let fails = |error| violation(|world, _| _ = world.stage.end_of_write(Err(error)));
+    let fails = |error| violation(|simulation, _| _ = simulation.env.end_of_write(Err(error)));
     let too_short = BatchOutcome::Committed { position: Position::ZERO, outcomes: Vec::new() }.of_command(0);
     let CommandOutcome::Unknown { reason } = too_short else { unreachable!("the response has no outcome") };
     assert_eq!(fails(WriteError::Unknown { reason: "it is still under way" }), None);
     assert_eq!(fails(WriteError::Unknown { reason }), Some(Invariant::WritesAreTrue));
-    assert_eq!(fails(WriteError::TurnTaken { outcome: Outcome::Deleted }), Some(Invariant::WritesAreTrue));
+    assert_eq!(fails(WriteError::RequestIdTaken { outcome: Outcome::Deleted }), Some(Invariant::WritesAreTrue));
 }
 
 /// The invariant that is violated when `task` runs in the leader's process.
 pub(super) fn in_task<F: Future<Output = ()> + 'static>(task: impl FnOnce(Host) -> F) -> Option<Invariant> {
-    violation(|world, leader| {
-        let host = world.members[leader].host().unwrap();
+    violation(|simulation, leader| {
+        let host = simulation.members[leader].host().unwrap();
         host.process.spawn(task(host.clone()));
     })
 }
 
 /// The invariant that is violated soon after `act`, which gets a settled cluster and the place of its leader.
 fn violation(act: impl FnOnce(&mut Simulation, usize)) -> Option<Invariant> {
-    Simulation::simulate(1, fair(), Lines::Dropped, |mut world| {
-        let leader = leader(&mut world).unwrap();
-        world.run(world.stage.now + SETTLE_MICROS, |_| false).unwrap();
-        act(&mut world, leader);
-        world.run(world.stage.now + SETTLE_MICROS, |_| false).err().map(|breach| breach.law)
+    Simulation::simulate(1, fair(), Lines::Dropped, |mut simulation| {
+        let leader = leader(&mut simulation).unwrap();
+        simulation.run(simulation.env.now + SETTLE_MICROS, |_| false).unwrap();
+        act(&mut simulation, leader);
+        simulation.run(simulation.env.now + SETTLE_MICROS, |_| false).err().map(|violation| violation.invariant)
     })
 }
 

@@ -8,35 +8,35 @@ use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 use tokio::time::Instant;
 
-use crate::rng::SeededRng;
-use crate::fault::Fault;
-use crate::invariant::{Violation, Invariant};
 use crate::coverage::CoveragePoint;
+use crate::fault::Fault;
+use crate::invariant::{Invariant, Violation};
+use crate::rng::SeededRng;
 use crate::time::Time;
 use crate::trace::{Lines, Trace};
 
 #[derive(Debug)]
 pub(crate) struct Record {
-    pub(super) chance: SeededRng,
+    pub(super) rng: SeededRng,
     pub(crate) trace: Trace,
     /// The blocks of acknowledged puts. None is ever deleted.
     pub(super) acknowledged: BTreeMap<Multihash, LogIndex>,
     pub(crate) struck: Vec<Fault>,
-    pub(crate) marks: Vec<CoveragePoint>,
-    pub(crate) breach: Option<Violation>,
+    pub(crate) coverage: Vec<CoveragePoint>,
+    pub(crate) violation: Option<Violation>,
     /// The begin of the scenario, for the runtime and in the time of the run.
     began: (Instant, Time),
 }
 
 impl Record {
-    pub(super) fn new(chance: SeededRng, lines: Lines, now: Time) -> Self {
+    pub(super) fn new(rng: SeededRng, lines: Lines, now: Time) -> Self {
         Self {
-            chance,
+            rng,
             trace: Trace::new(lines),
             acknowledged: BTreeMap::new(),
             struck: Vec::new(),
-            marks: Vec::new(),
-            breach: None,
+            coverage: Vec::new(),
+            violation: None,
             began: (Instant::now(), now),
         }
     }
@@ -46,7 +46,7 @@ impl Record {
     }
 
     pub(super) fn millis(&mut self, first: u64, last: u64) -> Duration {
-        Duration::from_millis(self.chance.between(first, last))
+        Duration::from_millis(self.rng.between(first, last))
     }
 
     /// Adds a line to the trace, and its time to the hash.
@@ -56,15 +56,15 @@ impl Record {
         self.trace.say(now, text);
     }
 
-    pub(super) fn strike(&mut self, fault: Fault, place: usize) {
-        self.say(format_args!("{fault} strikes at node {}", place + 1));
+    pub(super) fn strike(&mut self, fault: Fault, node_index: usize) {
+        self.say(format_args!("{fault} strikes at node {}", node_index + 1));
         self.struck.push(fault);
     }
 
     /// Keeps only the first violation.
-    pub(super) fn violate(&mut self, law: Invariant, what: String) {
-        self.say(format_args!("BREACH of {law:?}: {what}"));
+    pub(super) fn violate(&mut self, invariant: Invariant, what: String) {
+        self.say(format_args!("BREACH of {invariant:?}: {what}"));
         let at = self.now();
-        self.breach.get_or_insert(Violation { law, at, what });
+        self.violation.get_or_insert(Violation { invariant, at, what });
     }
 }

@@ -23,9 +23,9 @@ use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::rng::SeededRng;
-use crate::invariant::Invariant;
 use crate::coverage::CoveragePoint;
+use crate::invariant::Invariant;
+use crate::rng::SeededRng;
 use crate::scenario::links::{Links, Socket};
 use crate::scenario::record::Record;
 
@@ -145,7 +145,7 @@ impl Server {
                 self.record.borrow_mut().say(format_args!("node {id} exits: {why}"));
                 self.exit.get_or_init(|| why);
             }
-            Err((law, what)) => self.record.borrow_mut().violate(law, format!("node {id} {what}")),
+            Err((invariant, what)) => self.record.borrow_mut().violate(invariant, format!("node {id} {what}")),
         }
         self.kill();
     }
@@ -167,7 +167,7 @@ impl Server {
             started = Box::pin(starting) => started,
         };
         let node = node.map_err(|error| (Invariant::Starts, format!("doesn't start: {error:?}")))?;
-        policy.judge_starts_by(node.heard_starts());
+        policy.set_clone_detector(node.heard_starts());
         self.node.get_or_init(|| node.clone());
         simulation::spawn(Rc::clone(&self).keep_writing(node.clone()));
         let (mut memberships, watched) = (node.memberships(), Arc::clone(&self.policy));
@@ -179,7 +179,7 @@ impl Server {
         });
         tokio::select! {
             biased;
-            why = policy.disowned(node.roles()) => Ok(why),
+            why = policy.exit_reason(node.roles()) => Ok(why),
             reason = node.stopped() => {
                 if self.is_shutting_down.get() {
                     pending::<()>().await;
@@ -199,7 +199,7 @@ impl Server {
 
     /// Tries a new write of a random kind, and returns whether the node acknowledged it.
     pub(super) async fn write(&self, node: &Node) -> bool {
-        let number = self.record.borrow_mut().chance.draw();
+        let number = self.record.borrow_mut().rng.draw();
         // Half of the blocks are too long for a log entry.
         let block = Block::hash(HashCode::Sha2_256, number.to_le_bytes().repeat(1 + (number % 1_024) as usize));
         let (name, has_heard, kind) = (*block.multihash(), self.has_heard_of_removal(), (number >> 32) % 6);
@@ -210,7 +210,7 @@ impl Server {
         };
         let (mut record, id) = (self.record.borrow_mut(), self.peer.node);
         let Some(written) = written else {
-            record.marks.extend(has_heard.then_some(CoveragePoint::RefusedAsRemoved));
+            record.coverage.extend(has_heard.then_some(CoveragePoint::RefusedAsRemoved));
             return false;
         };
         record.say(format_args!("node {id} acknowledges a write at {}", written.position));

@@ -8,11 +8,11 @@ use std::rc::Rc;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node::internal::{Upload, UploadKind};
-use blockraft_node::{QuotaAccount, ChargeError, Consistency, Node, Owner, PinError, PinOptions, UnpinOptions};
+use blockraft_node::{ChargeError, Consistency, Node, Owner, PinError, PinOptions, QuotaAccount, UnpinOptions};
 use tokio::time::sleep;
 
-use crate::invariant::Invariant;
 use crate::coverage::CoveragePoint;
+use crate::invariant::Invariant;
 use crate::scenario::record::Record;
 
 /// All its blocks are new raw blocks of one length.
@@ -49,7 +49,7 @@ pub(super) enum Ending {
 impl Tenant {
     pub(super) fn new(name: &str, record: &Rc<RefCell<Record>>) -> Rc<Self> {
         // The longer blocks don't fit in a log entry.
-        let block_bytes = if record.borrow_mut().chance.permille(500) { 400 } else { 4_800 };
+        let block_bytes = if record.borrow_mut().rng.permille(500) { 400 } else { 4_800 };
         Rc::new(Self {
             owner: Owner::new(name).expect("the name is valid"),
             acknowledged: RefCell::default(),
@@ -79,11 +79,11 @@ impl Tenant {
     fn draw(&self) -> Option<(bool, Plan, Duration)> {
         let mut record = self.record.borrow_mut();
         let plan = Plan {
-            kind: record.chance.pick(&[UploadKind::Pinned, UploadKind::PartlyPinned, UploadKind::Unpinned])?,
-            blocks: record.chance.pick(&[1, 2, 2, 3, 3, QUOTA_BLOCKS + 2])?,
-            ending: record.chance.pick(&[Ending::Finished, Ending::Finished, Ending::Failed, Ending::Dropped])?,
+            kind: record.rng.pick(&[UploadKind::Pinned, UploadKind::PartlyPinned, UploadKind::Unpinned])?,
+            blocks: record.rng.pick(&[1, 2, 2, 3, 3, QUOTA_BLOCKS + 2])?,
+            ending: record.rng.pick(&[Ending::Finished, Ending::Finished, Ending::Failed, Ending::Dropped])?,
         };
-        let releases = 1 < self.acknowledged.borrow().len() && record.chance.permille(700);
+        let releases = 1 < self.acknowledged.borrow().len() && record.rng.permille(700);
         Some((releases, plan, record.millis(0, 400)))
     }
 
@@ -128,19 +128,19 @@ impl Tenant {
         self.acknowledged.borrow_mut().extend(blocks);
 
         let left = node.owner_garbage_bytes(&self.owner).await.ok()?;
-        let marks = &mut self.record.borrow_mut().marks;
-        marks.extend((left < garbage).then_some(CoveragePoint::OwnerGarbageDeleted));
-        marks.extend((2 * self.quota() < left.min(garbage)).then_some(CoveragePoint::UploadedDespiteGarbage));
+        let coverage = &mut self.record.borrow_mut().coverage;
+        coverage.extend((left < garbage).then_some(CoveragePoint::OwnerGarbageDeleted));
+        coverage.extend((2 * self.quota() < left.min(garbage)).then_some(CoveragePoint::UploadedDespiteGarbage));
         Some(())
     }
 
     async fn put(&self, upload: &Upload, blocks: &[Block]) -> Result<(), AccessError> {
-        for (place, batch) in blocks.chunks(2).enumerate() {
+        for (index, batch) in blocks.chunks(2).enumerate() {
             upload.put_blocks(batch.to_vec()).await.inspect_err(|error| {
                 self.record
                     .borrow_mut()
-                    .marks
-                    .extend((0 < place && is_refusal(error)).then_some(CoveragePoint::RefusedAmidUpload));
+                    .coverage
+                    .extend((0 < index && is_refusal(error)).then_some(CoveragePoint::RefusedAmidUpload));
             })?;
         }
         Ok(())
@@ -167,7 +167,7 @@ impl Tenant {
     }
 
     fn new_block(&self) -> Block {
-        let number = self.record.borrow_mut().chance.draw();
+        let number = self.record.borrow_mut().rng.draw();
         Block::hash(HashCode::Sha2_256, number.to_le_bytes().repeat(self.block_bytes / 8))
     }
 

@@ -11,9 +11,9 @@ use futures::FutureExt;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
+use crate::coverage::CoveragePoint;
 use crate::fault::Fault;
 use crate::invariant::Invariant;
-use crate::coverage::CoveragePoint;
 use crate::scenario::cluster::{Cluster, POLL_INTERVAL};
 use crate::scenario::server::Server;
 use crate::scenario::tenant::{Ending, Plan, Tenant};
@@ -23,18 +23,18 @@ pub(super) async fn play(cluster: &mut Cluster) -> Option<()> {
     cluster.import_lease = Some(IMPORT_LEASE);
     cluster.heal().await?;
     let tenants = ["slow", "alice", "bob", "carol"].map(|name| Tenant::new(name, &cluster.record));
-    for (place, tenant) in cluster.places().cycle().zip(&tenants) {
-        let is_created = async || create_owner(cluster, place, tenant).await;
+    for (node_index, tenant) in cluster.node_indices().cycle().zip(&tenants) {
+        let is_created = async || create_owner(cluster, node_index, tenant).await;
         cluster.expect(Invariant::Progress, "an owner can't be created", is_created).await?;
     }
     let [slow, busy @ ..] = &tenants;
 
     // Its import delays the deletion of all newer garbage.
-    let (slow_place, (resume, resumed)) = (cluster.any_place(), oneshot::channel::<()>());
+    let (slow_node_index, (resume, resumed)) = (cluster.any_node_index(), oneshot::channel::<()>());
     let plan = Plan { kind: UploadKind::Unpinned, blocks: 2, ending: Ending::Finished };
-    let slow_upload = spawn(cluster, slow_place, |node| Rc::clone(slow).upload(node, plan, resumed.map(drop)));
+    let slow_upload = spawn(cluster, slow_node_index, |node| Rc::clone(slow).upload(node, plan, resumed.map(drop)));
     for _ in 0..SLOW_ROUNDS {
-        round(cluster, busy, Some(slow_place)).await?;
+        round(cluster, busy, Some(slow_node_index)).await?;
     }
     drop(resume);
     join(slow_upload).await;
@@ -44,34 +44,36 @@ pub(super) async fn play(cluster: &mut Cluster) -> Option<()> {
     check(cluster, &tenants).await
 }
 
-async fn create_owner(cluster: &Cluster, place: usize, tenant: &Tenant) -> bool {
+async fn create_owner(cluster: &Cluster, node_index: usize, tenant: &Tenant) -> bool {
     let (owner, mut update) = (tenant.owner.clone(), OwnerUpdate::default());
     update.quota = Some(Some(tenant.quota()));
     let create = async move |_: &Server, node: &Node| node.set_owner(None, owner, update).await.is_ok();
-    cluster.on(place, create).await == Some(true)
+    cluster.on(node_index, create).await == Some(true)
 }
 
 /// Each tenant sends a request. Sometimes the node of one is interrupted, unless it is the `spared` one.
 async fn round(cluster: &mut Cluster, tenants: &[Rc<Tenant>], spared: Option<usize>) -> Option<()> {
-    let places = Vec::from_iter(tenants.iter().map(|_| cluster.any_place()));
+    let node_indices = Vec::from_iter(tenants.iter().map(|_| cluster.any_node_index()));
     let mut requests = Vec::new();
-    for (tenant, place) in tenants.iter().zip(&places) {
+    for (tenant, node_index) in tenants.iter().zip(&node_indices) {
         tenant.is_amid_upload.set(false);
-        requests.extend(spawn(cluster, *place, |node| Rc::clone(tenant).act(node)));
+        requests.extend(spawn(cluster, *node_index, |node| Rc::clone(tenant).act(node)));
     }
-    let exposed = Vec::from_iter(tenants.iter().zip(places).filter(|(_, place)| Some(*place) != spared));
+    let exposed =
+        Vec::from_iter(tenants.iter().zip(node_indices).filter(|(_, node_index)| Some(*node_index) != spared));
     if let Some((_, first)) = exposed.first()
         && cluster.permille(250)
     {
         // Usually the fault comes early if an upload has stored blocks and waits for its client.
         let (deadline, is_aimed) = (Instant::now() + cluster.millis(0, 600), cluster.permille(700));
-        let waiting = || exposed.iter().find(|(tenant, _)| tenant.is_amid_upload.get()).map(|(_, place)| *place);
+        let waiting =
+            || exposed.iter().find(|(tenant, _)| tenant.is_amid_upload.get()).map(|(_, node_index)| *node_index);
         while Instant::now() < deadline && !(is_aimed && waiting().is_some()) {
             sleep(Duration::from_millis(10)).await;
         }
         let (victim, is_clean) = (waiting().unwrap_or(*first), cluster.permille(500));
         let mark = if is_clean { CoveragePoint::ShutDownAmidUpload } else { CoveragePoint::KilledAmidUpload };
-        cluster.record.borrow_mut().marks.extend(waiting().map(|_| mark));
+        cluster.record.borrow_mut().coverage.extend(waiting().map(|_| mark));
         cluster.record.borrow_mut().strike(Fault::InterruptedUploads, victim);
         if is_clean {
             cluster.on(victim, async |server, node| server.shut_down(node).await).await;
@@ -84,15 +86,15 @@ async fn round(cluster: &mut Cluster, tenants: &[Rc<Tenant>], spared: Option<usi
         cluster.heal().await?;
     }
     join(requests).await;
-    cluster.record.borrow().breach.is_none().then_some(())
+    cluster.record.borrow().violation.is_none().then_some(())
 }
 
 /// Starts a request in the process of a member, if its node runs.
-fn spawn<F>(cluster: &Cluster, place: usize, request: impl FnOnce(Node) -> F) -> Option<TaskHandle<Option<()>>>
+fn spawn<F>(cluster: &Cluster, node_index: usize, request: impl FnOnce(Node) -> F) -> Option<TaskHandle<Option<()>>>
 where
     F: Future<Output = Option<()>> + 'static,
 {
-    let server = cluster.servers[place].as_ref()?;
+    let server = cluster.servers[node_index].as_ref()?;
     Some(server.process.spawn(request(server.node.get()?.clone())))
 }
 
@@ -108,7 +110,7 @@ async fn check(cluster: &mut Cluster, tenants: &[Rc<Tenant>]) -> Option<()> {
     if settled.is_err() {
         // Some refunds are left to the keeper. Its sweep may come early only now that no put is under way.
         cluster.keeper_wait_max = Duration::from_secs(2);
-        cluster.places().for_each(|place| cluster.stop(place));
+        cluster.node_indices().for_each(|node_index| cluster.stop(node_index));
         cluster.heal().await?;
         settled = settle(cluster, tenants, 5 * IMPORT_LEASE).await;
     }
@@ -137,10 +139,10 @@ async fn settle(cluster: &Cluster, tenants: &[Rc<Tenant>], time_max: Duration) -
 }
 
 fn each_catalog(cluster: &Cluster, check: impl Fn(&KeeperCatalog) -> anyhow::Result<()>) -> Result<(), String> {
-    cluster.places().try_for_each(|place| {
-        let rows = cluster.servers[place].as_ref().and_then(|server| server.rows.get());
-        let rows = rows.ok_or_else(|| format!("node {} doesn't run", place + 1))?;
-        check(rows).map_err(|error| format!("node {}: {error}", place + 1))
+    cluster.node_indices().try_for_each(|node_index| {
+        let rows = cluster.servers[node_index].as_ref().and_then(|server| server.rows.get());
+        let rows = rows.ok_or_else(|| format!("node {} doesn't run", node_index + 1))?;
+        check(rows).map_err(|error| format!("node {}: {error}", node_index + 1))
     })
 }
 

@@ -5,17 +5,17 @@ use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::{AuditFinding, AuditScope, CatalogAudit};
 use blockraft_types::LogIndex;
 
-use crate::invariant::{Invariant, Verdict, demand};
 use crate::coverage::CoveragePoint;
-use crate::oracle::Oracle;
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::node_index::node_at;
+use crate::oracle::Oracle;
 use crate::upkeep::client::Client;
 
 pub(crate) async fn serve(client: Client, corrupts: bool) {
     loop {
         let is_active = client.pause(PAUSE_MILLIS_MAX).await;
         let Ok(audit) = client.node.catalog_audit().await else { continue };
-        client.judge(judge_audit(&audit, corrupts));
+        client.check(check_audit(&audit, corrupts));
         let is_read = audit.members.iter().any(|(_, finding)| matches!(finding, AuditFinding::Read { .. }));
         let is_raised = client.rows.is_suspect().unwrap_or(false);
         if is_raised {
@@ -33,7 +33,7 @@ pub(crate) async fn serve(client: Client, corrupts: bool) {
 }
 
 /// Demands equal and intact catalogs, apart from falsified reports, and no alarm in a run without those.
-pub(crate) fn judge_audit(audit: &CatalogAudit, corrupts: bool) -> Verdict {
+pub(crate) fn check_audit(audit: &CatalogAudit, corrupts: bool) -> Verdict {
     let mut first = None;
     let are_equal = audit.members.iter().all(|(_, finding)| match *finding {
         CORRUPT => true,
@@ -44,7 +44,7 @@ pub(crate) fn judge_audit(audit: &CatalogAudit, corrupts: bool) -> Verdict {
 }
 
 async fn corrupt_report(client: &Client, round: LogIndex) -> Option<()> {
-    let name = Label::new(format!("{AUDIT_REFERENCES}{}", node_at(client.boot.place).0)).ok()?;
+    let name = Label::new(format!("{AUDIT_REFERENCES}{}", node_at(client.boot.node_index).0)).ok()?;
     let expected = Some(client.rows.reference(&name).ok()?.value?.target);
     let target = Some(ReferenceTarget::of_record(&(round, CORRUPT)).ok()?);
     client.node.change_reference(ReferenceChange { name, expected, target }).await.ok().map(drop)

@@ -3,11 +3,11 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::{PinId, PinPhase, DagNodeId};
+use blockraft_catalog::{DagNodeId, PinId, PinPhase};
 use blockraft_types::LogIndex;
 
-use crate::invariant::{Invariant, Verdict, demand};
 use crate::coverage::CoveragePoint;
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::{Oracle, Presence};
 use crate::upkeep::library::WorkloadData;
 
@@ -22,17 +22,17 @@ pub(crate) struct Checker {
 }
 
 impl Checker {
-    pub(crate) fn judge_written(&self, file: DagNodeId) -> Verdict {
-        demand(self.written.contains(&file), Invariant::FoldersKeepChanges, || {
+    pub(crate) fn check_written(&self, file: DagNodeId) -> Verdict {
+        demand(self.written.contains(&file), Invariant::MfsKeepsChanges, || {
             format!("the write of {file:?} was acknowledged, and no MFS root has had it")
         })
     }
 
     /// A repeated write, or a commit on an old root, brings overwritten content back or loses a file.
-    pub(crate) fn judge_roots(&mut self, oracle: &mut Oracle) -> Verdict {
-        for files in core::mem::take(&mut oracle.folders_entries) {
+    pub(crate) fn check_roots(&mut self, oracle: &mut Oracle) -> Verdict {
+        for files in core::mem::take(&mut oracle.mfs_entries) {
             let is_newer = files.iter().all(|file| self.files.contains(file) || self.written.insert(*file));
-            demand(is_newer && self.files.len() <= files.len(), Invariant::FoldersKeepChanges, || {
+            demand(is_newer && self.files.len() <= files.len(), Invariant::MfsKeepsChanges, || {
                 format!("the MFS root goes back from {:?} to {files:?}", self.files)
             })?;
             self.files = files;
@@ -41,10 +41,10 @@ impl Checker {
     }
 
     /// A node that selects garbage knows the pins and blocks of all entries that it has applied.
-    pub(crate) fn judge_gc(&mut self, oracle: &mut Oracle, library: &WorkloadData, now: Duration) -> Verdict {
+    pub(crate) fn check_gc(&mut self, oracle: &mut Oracle, library: &WorkloadData, now: Duration) -> Verdict {
         let mut is_spared = false;
         for (id, pin) in oracle.pins().all().iter().filter(|(_, pin)| pin.phase == PinPhase::Filling) {
-            let (last, root) = (LogIndex(oracle.len() as u64), pin.request.root.vertex());
+            let (last, root) = (LogIndex(oracle.len() as u64), pin.request.root.dag_node());
             let progress = self.progress.entry(*id).or_default();
             progress.entry(pin.held.len()).or_insert((last, now));
             for (names, unseen) in oracle.last_collections() {
@@ -53,29 +53,31 @@ impl Checker {
                     continue;
                 }
                 let stable = BTreeMap::from_iter(oracle.unchanged(unseen.previous(), last.previous()));
-                let needed = Vec::from_iter(library.graph(root).iter().map(|vertex| vertex.multihash));
+                let needed = Vec::from_iter(library.dag(root).iter().map(|dag_node| dag_node.multihash));
                 if needed.iter().all(|name| stable.get(name) == Some(&Presence::Present)) {
                     let lost = needed.iter().find(|name| names.as_slice().contains(name));
-                    demand(lost.is_none(), Invariant::CollectionSparesPins, || {
+                    demand(lost.is_none(), Invariant::GcSparesPins, || {
                         format!("GC takes {lost:?}, which {id:?} has yet to hold")
                     })?;
                     is_spared = true;
                 }
             }
         }
-        oracle.marks.extend(is_spared.then_some(CoveragePoint::SparedForPin));
+        oracle.coverage.extend(is_spared.then_some(CoveragePoint::SparedForPin));
         Ok(())
     }
 }
 
 /// Adds an MFS name to those that can't exist any more. Only one rename can take a name away.
-pub(crate) fn judge_gone(gone: &mut BTreeSet<String>, name: &str) -> Verdict {
-    demand(gone.insert(name.to_owned()), Invariant::FoldersKeepChanges, || format!("/{name} is renamed although it is gone"))
+pub(crate) fn check_gone(gone: &mut BTreeSet<String>, name: &str) -> Verdict {
+    demand(gone.insert(name.to_owned()), Invariant::MfsKeepsChanges, || {
+        format!("/{name} is renamed although it is gone")
+    })
 }
 
 /// Demands that an MFS request finds no name that was `gone` when the request began.
-pub(crate) fn judge_found(gone: &BTreeSet<String>, name: &str) -> Verdict {
-    demand(!gone.contains(name), Invariant::FoldersKeepChanges, || format!("a request finds /{name}, which is gone"))
+pub(crate) fn check_found(gone: &BTreeSet<String>, name: &str) -> Verdict {
+    demand(!gone.contains(name), Invariant::MfsKeepsChanges, || format!("a request finds /{name}, which is gone"))
 }
 
 /// The standstill after which GC may give a pin up, less a second for rounding.

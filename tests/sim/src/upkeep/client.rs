@@ -4,17 +4,19 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{CommandAuthor, GradualPin, DagOutcome, ListedPin, NewPin, PinId, PinPhase, RequestCommand, DagNodeId};
-use blockraft_node::{QuotaAccount, Node, PinSet};
+use blockraft_catalog::{
+    CommandAuthor, DagNodeId, DagOutcome, GradualPin, ListedPin, NewPin, PinId, PinPhase, RequestCommand,
+};
+use blockraft_node::{Node, PinSet, QuotaAccount};
 use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_types::RequestSequencer;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::rng::SeededRng;
-use crate::invariant::{Invariant, Verdict, demand};
 use crate::coverage::CoveragePoint;
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::real::host::Boot;
+use crate::rng::SeededRng;
 use crate::upkeep::library::WorkloadData;
 
 #[derive(Clone, Debug)]
@@ -23,7 +25,7 @@ pub(crate) struct Client {
     pub(crate) node: Node,
     pub(crate) rows: KeeperCatalog,
     pub(crate) library: WorkloadData,
-    pub(crate) chance: Arc<Mutex<SeededRng>>,
+    pub(crate) rng: Arc<Mutex<SeededRng>>,
     /// The author of requests, who pays for puts.
     pub(crate) author: Option<CommandAuthor>,
 }
@@ -33,11 +35,11 @@ impl Client {
     pub(crate) async fn pause(&self, millis_max: usize) -> bool {
         let members = self.node.memberships().borrow().membership.members().count().max(1);
         sleep(Duration::from_millis(100 + self.below(members * millis_max) as u64)).await;
-        self.boot.stage(|stage| stage.has_users()) == Some(true)
+        self.boot.env(|env| env.has_users()) == Some(true)
     }
 
     pub(crate) fn below(&self, end: usize) -> usize {
-        self.chance.lock().below(end as u64) as usize
+        self.rng.lock().below(end as u64) as usize
     }
 
     pub(crate) fn permille(&self, parts: usize) -> bool {
@@ -45,15 +47,15 @@ impl Client {
     }
 
     pub(crate) fn meet(&self, mark: CoveragePoint) {
-        self.boot.stage(|stage| stage.meet(mark));
+        self.boot.env(|env| env.meet(mark));
     }
 
-    pub(crate) fn judge(&self, verdict: Verdict) {
-        self.boot.stage(|stage| stage.judge(verdict));
+    pub(crate) fn check(&self, verdict: Verdict) {
+        self.boot.env(|env| env.check(verdict));
     }
 
-    pub(crate) fn has(&self, vertex: DagNodeId) -> bool {
-        self.rows.visible(&vertex.multihash).is_ok_and(|row| row.value.is_some())
+    pub(crate) fn has(&self, dag_node: DagNodeId) -> bool {
+        self.rows.visible(&dag_node.multihash).is_ok_and(|row| row.value.is_some())
     }
 
     /// The users' pins in the local catalog, without MFS pins and removed pins.
@@ -63,7 +65,7 @@ impl Client {
             ListedPin::Gradual { id, pin } if pin.phase != PinPhase::Releasing => Some((id, *pin)),
             ListedPin::Gradual { .. } | ListedPin::Immediate { .. } => None,
         });
-        pins.filter(|(_, pin)| self.library.has(&pin.root.multihash) && !pin.is_of_folders()).collect()
+        pins.filter(|(_, pin)| self.library.has(&pin.root.multihash) && !pin.is_mfs_pin()).collect()
     }
 
     pub(crate) fn pin_set(&self) -> PinSet {
@@ -72,14 +74,16 @@ impl Client {
     }
 
     /// Puts a block. An owner's request sometimes fails afterwards, so that the node refunds it.
-    pub(crate) async fn put(&self, vertex: DagNodeId) -> Option<()> {
-        let block = self.library.block(vertex)?;
+    pub(crate) async fn put(&self, dag_node: DagNodeId) -> Option<()> {
+        let block = self.library.block(dag_node)?;
         let Some(owner) = self.pin_set().owner().cloned() else { return self.node.put(block).await.ok().map(drop) };
         let account = QuotaAccount::of_owner(&self.node, owner);
         let request = async {
             account.put_many(vec![block]).await.map_err(drop)?.remove(0).map_err(drop)?;
-            let is_charged = self.boot.stage(|stage| stage.oracle.accounts().accepted.contains(&vertex.multihash));
-            self.judge(demand(is_charged.ok_or(())?, Invariant::UsageIsTrue, || format!("{vertex:?} was stored for free")));
+            let is_charged = self.boot.env(|env| env.oracle.accounts().accepted.contains(&dag_node.multihash));
+            self.check(demand(is_charged.ok_or(())?, Invariant::UsageIsTrue, || {
+                format!("{dag_node:?} was stored for free")
+            }));
             if self.permille(100) { Err(()) } else { Ok(()) }
         };
         QuotaAccount::refund_on_failure(Some(Arc::clone(&account)), request).await.ok()
@@ -87,13 +91,13 @@ impl Client {
 
     /// Submits a command without the API's own checks, sometimes in a session. The catalog has to enforce its rules.
     pub(crate) async fn request(&self, command: RequestCommand) -> Option<DagOutcome> {
-        let (command, mut turn) = (self.author.iter().cloned().fold(command, RequestCommand::by), None);
+        let (command, mut request_id) = (self.author.iter().cloned().fold(command, RequestCommand::by), None);
         if self.permille(250) {
-            let mut turns = RequestSequencer::new(self.node.open_session().await.ok()?);
-            let sequence = turns.begin(1).expect("no other turn is open");
-            turn = Some(turns.turn(sequence));
+            let mut sequencer = RequestSequencer::new(self.node.open_session().await.ok()?);
+            let sequence = sequencer.begin(1).expect("no other turn is open");
+            request_id = Some(sequencer.request_id(sequence));
         }
-        self.node.submit(turn, command.into()).await.ok()?.graph
+        self.node.submit(request_id, command.into()).await.ok()?.dag
     }
 
     /// Opens or joins a pin, like a request that gets no further.

@@ -2,9 +2,9 @@
 
 use blockraft_types::Membership;
 
-use crate::rng::SeededRng;
 use crate::invariant::{Invariant, Verdict, demand};
-use crate::node_index::place_of;
+use crate::node_index::index_of;
+use crate::rng::SeededRng;
 use crate::shadow::is_quorum;
 use crate::time::Time;
 
@@ -18,27 +18,27 @@ pub(crate) struct WallClocks {
 }
 
 impl WallClocks {
-    pub(crate) fn truth(self, now: Time) -> u64 {
+    pub(crate) fn model(self, now: Time) -> u64 {
         FIRST_DAY + now.0 * u64::from(self.speed) / 1_000
     }
 
-    pub(crate) fn of(self, place: usize, now: Time) -> u64 {
-        let (since, error) = self.error(place);
-        self.truth(now).saturating_add_signed(if (since..self.healed).contains(&now) { error } else { 0 })
+    pub(crate) fn of(self, node_index: usize, now: Time) -> u64 {
+        let (since, error) = self.error(node_index);
+        self.model(now).saturating_add_signed(if (since..self.healed).contains(&now) { error } else { 0 })
     }
 
     /// Judges an expiry that takes effect now. It may be early only if the clocks of a whole quorum are ahead.
-    pub(crate) fn judge(self, expiry: u64, now: Time, members: &Membership) -> Verdict {
-        let is_excused = is_quorum(members, |node| 0 < self.error(place_of(node)).1);
-        demand(is_excused || expiry <= self.truth(now), Invariant::NoEarlyExpiry, || {
-            format!("a pin expires {} ms early", expiry - self.truth(now))
+    pub(crate) fn check(self, expiry: u64, now: Time, members: &Membership) -> Verdict {
+        let is_excused = is_quorum(members, |node| 0 < self.error(index_of(node)).1);
+        demand(is_excused || expiry <= self.model(now), Invariant::NoEarlyExpiry, || {
+            format!("a pin expires {} ms early", expiry - self.model(now))
         })
     }
 
     /// Since when a node's clock is wrong, and by how much.
-    fn error(self, place: usize) -> (Time, i64) {
-        let mut chance = SeededRng::new(self.seed, place as u64);
-        (Time(chance.below(self.healed.0 / 3)), chance.pick(&[0, 0, 0, 0, 20_000, DAY, -DAY]).unwrap_or(0))
+    fn error(self, node_index: usize) -> (Time, i64) {
+        let mut rng = SeededRng::new(self.seed, node_index as u64);
+        (Time(rng.below(self.healed.0 / 3)), rng.pick(&[0, 0, 0, 0, 20_000, DAY, -DAY]).unwrap_or(0))
     }
 }
 

@@ -50,13 +50,13 @@ impl WorkloadData {
         self.contents.lock().get(name).is_some_and(|(_, links)| !links.is_empty())
     }
 
-    pub(crate) fn block(&self, vertex: DagNodeId) -> Option<Block> {
-        Some(self.contents.lock().get(&vertex.multihash)?.0.clone())
+    pub(crate) fn block(&self, dag_node: DagNodeId) -> Option<Block> {
+        Some(self.contents.lock().get(&dag_node.multihash)?.0.clone())
     }
 
     /// A vertex and all below it.
-    pub(crate) fn graph(&self, root: DagNodeId) -> BTreeSet<DagNodeId> {
+    pub(crate) fn dag(&self, root: DagNodeId) -> BTreeSet<DagNodeId> {
         let links = self.contents.lock().get(&root.multihash).map(|(_, links)| links.clone());
-        links.into_iter().flatten().flat_map(|link| self.graph(link)).chain([root]).collect()
+        links.into_iter().flatten().flat_map(|link| self.dag(link)).chain([root]).collect()
     }
 }

@@ -4,9 +4,9 @@ use core::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_catalog::{FOLDERS_PIN, Label, PinRoot, ReferenceChange, ReferenceTarget, DagNodeId};
+use blockraft_catalog::{DagNodeId, Label, MFS_PIN, PinRoot, ReferenceChange, ReferenceTarget};
 use blockraft_files::dag::dag_pb::PbNode;
-use blockraft_files::mfs::{Change, MfsDraft, MfsError, CopySource, MfsStat, WriteOptions};
+use blockraft_files::mfs::{Change, CopySource, MfsDraft, MfsError, MfsStat, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{Consistency, Mfs, NodeMfsError, PinOptions};
@@ -14,7 +14,7 @@ use futures::future::{Either, join, join3, select};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::fault::Fault;
-use crate::upkeep::checker::{judge_found, judge_gone};
+use crate::upkeep::checker::{check_found, check_gone};
 use crate::upkeep::client::Client;
 use crate::upkeep::library::WorkloadData;
 use crate::upkeep::user::SHARED_MAX;
@@ -23,7 +23,7 @@ use crate::upkeep::user::SHARED_MAX;
 pub(crate) async fn serve(client: Client) {
     while client.pause(PAUSE_MILLIS_MAX).await {
         let mut roots = client.pins().into_iter().map(|(_, pin)| pin.root);
-        let shared = roots.find(|root| client.permille(500) && client.library.graph(*root).len() < SHARED_MAX);
+        let shared = roots.find(|root| client.permille(500) && client.library.dag(*root).len() < SHARED_MAX);
         if client.permille(600) {
             write(&client, shared).await
         } else {
@@ -43,18 +43,18 @@ async fn write(client: &Client, shared: Option<DagNodeId>) -> Option<()> {
     let from = CopySource::Content(MfsStat::read(client, &PinRoot::any(file).cid()).await.ok()?);
     let (name, change) = (token(client).await?, Change::Copy { from, to, parents: false, force: true });
     // A repeated write has no effect, but a rename in the same commit reveals the repetition.
-    let folders = folders(client);
-    join(folders.change(client, &change), rename(client, &folders, name)).await.0.ok()?;
-    client.judge(client.boot.stage(|stage| Some(stage.upkeep.as_ref()?.checker.judge_written(file)))??);
+    let mfs = mfs(client);
+    join(mfs.change(client, &change), rename(client, &mfs, name)).await.0.ok()?;
+    client.check(client.boot.env(|env| Some(env.upkeep.as_ref()?.checker.check_written(file)))??);
     Some(())
 }
 
 /// Renames the token, which can succeed only once for each name.
-async fn rename(client: &Client, folders: &Mfs, from: String) -> Option<()> {
+async fn rename(client: &Client, mfs: &Mfs, from: String) -> Option<()> {
     let to = format!("{:x}", client.below(1 << 31));
-    let dead = if moves(client, folders, &from, &to).await? { from } else { to };
-    let verdict = judge_gone(&mut client.library.dead_names.lock(), &dead);
-    client.judge(verdict);
+    let dead = if moves(client, mfs, &from, &to).await? { from } else { to };
+    let verdict = check_gone(&mut client.library.dead_names.lock(), &dead);
+    client.check(verdict);
     client.library.renamed.notify_waiters();
     Some(())
 }
@@ -62,19 +62,19 @@ async fn rename(client: &Client, folders: &Mfs, from: String) -> Option<()> {
 /// Makes changes without effect. After a rename at another node, a further one joins a commit that may have an old root.
 async fn look(client: &Client) -> Option<()> {
     let began = Instant::now();
-    let (name, folders) = (&token(client).await?, &client.node.folders().sharing_commits(true));
-    if !client.node.is_leader() && client.boot.stage(|stage| stage.weather.faults.has(Fault::Pause))? {
+    let (name, mfs) = (&token(client).await?, &client.node.folders().sharing_commits(true));
+    if !client.node.is_leader() && client.boot.env(|env| env.parameters.faults.has(Fault::Pause))? {
         let delay = began.elapsed() * client.below(100) as u32 / 100;
         SimulatedProcess::new(0).spawn(pause_until_rename(client.library.clone(), SimulatedProcess::current()?, delay));
     }
     let early = Box::pin(async {
         for _ in 0..LOOKS {
-            moves(client, folders, name, name).await.filter(|is_found| *is_found)?;
+            moves(client, mfs, name, name).await.filter(|is_found| *is_found)?;
         }
         Some(())
     });
     if let Either::Right(((), early)) = select(early, Box::pin(client.library.renamed.notified())).await {
-        join3(early, moves(client, folders, name, name), token(client)).await;
+        join3(early, moves(client, mfs, name, name), token(client)).await;
     }
     Some(())
 }
@@ -88,13 +88,13 @@ async fn pause_until_rename(library: WorkloadData, process: SimulatedProcess, de
 }
 
 /// Whether `from` was found and moved; `None` if that is unknown.
-async fn moves(client: &Client, folders: &Mfs, from: &str, to: &str) -> Option<bool> {
-    let if_found = judge_found(&client.library.dead_names.lock(), from);
+async fn moves(client: &Client, mfs: &Mfs, from: &str, to: &str) -> Option<bool> {
+    let if_found = check_found(&client.library.dead_names.lock(), from);
     let change = Change::Move { from: format!("/{from}").parse().ok()?, to: format!("/{to}").parse().ok()? };
-    if let Err(error) = folders.change(client, &change).await {
+    if let Err(error) = mfs.change(client, &change).await {
         return matches!(error, NodeMfsError::Change(MfsError::Absent)).then_some(false);
     }
-    client.judge(if_found);
+    client.check(if_found);
     Some(true)
 }
 
@@ -102,26 +102,26 @@ async fn token(client: &Client) -> Option<String> {
     let dead = client.library.dead_names.lock().clone();
     let block = client.node.get(*root(client).await?.multihash()?, Consistency::Local).await.ok()?.value?;
     let name = String::from_utf8(PbNode::decode(block.bytes()).ok()?.links.remove(0).name?.into()).ok()?;
-    client.judge(judge_found(&dead, &name));
+    client.check(check_found(&dead, &name));
     Some(name)
 }
 
 /// The MFS root. The first one is set by a compare-and-swap, so that there is only one token.
 async fn root(client: &Client) -> Option<Cid> {
-    if let Some(root) = client.node.folders_root().await.ok()? {
+    if let Some(root) = client.node.mfs_root().await.ok()? {
         return Some(root);
     }
     let (mut draft, mut options) = (MfsDraft::new(client, None), WriteOptions::default());
     options.create = true;
     draft.write_in_place(&"/0".parse().ok()?, options, bytes::Bytes::new()).await.ok()?;
     let root = draft.store().await.ok()?.root;
-    client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await.ok()?;
+    client.pin_set().add(&root, &PinOptions::default().named(MFS_PIN).exact_cid()).await.ok()?;
     let first =
-        ReferenceChange { name: Label::folders_reference(), expected: None, target: Some(ReferenceTarget(root.clone())) };
+        ReferenceChange { name: Label::mfs_reference(), expected: None, target: Some(ReferenceTarget(root.clone())) };
     client.node.change_reference(first).await.ok().map(|_| root)
 }
 
-fn folders(client: &Client) -> Mfs {
+fn mfs(client: &Client) -> Mfs {
     client.node.folders().sharing_commits(client.permille(700))
 }
 

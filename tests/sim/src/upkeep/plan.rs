@@ -1,11 +1,11 @@
 //! The parameters of a world with a keeper.
 
+use crate::parameters::RunParameters;
 use crate::rng::SeededRng;
 use crate::time::Time;
 use crate::upkeep::checker::Checker;
 use crate::upkeep::clocks::WallClocks;
 use crate::upkeep::library::WorkloadData;
-use crate::parameters::RunParameters;
 
 #[derive(Debug)]
 pub(crate) struct Upkeep {
@@ -23,28 +23,28 @@ pub(crate) struct Upkeep {
 }
 
 impl Upkeep {
-    pub(crate) fn draw(chance: &mut SeededRng, weather: &RunParameters) -> Self {
-        let second = chance.between(40_000, 100_000) + weather.latency.min + weather.log_sync.min;
+    pub(crate) fn draw(rng: &mut SeededRng, parameters: &RunParameters) -> Self {
+        let second = rng.between(40_000, 100_000) + parameters.latency.min + parameters.log_sync.min;
         Self {
             speed: (1_000_000 / second).max(1) as u32,
-            users_end: Time(weather.trouble + chance.below(40) * second),
-            seed: chance.below(1 << 48),
+            users_end: Time(parameters.fault_duration + rng.below(40) * second),
+            seed: rng.below(1 << 48),
             checker: Checker::default(),
             library: WorkloadData::default(),
-            has_alarms: chance.permille(250),
+            has_alarms: rng.permille(250),
             clocks: None,
         }
     }
 
     /// Adds owners, expiry, a kept reference and a setting of the cluster.
-    pub(crate) fn with_owners(self, chance: &mut SeededRng, weather: &RunParameters) -> Self {
-        let clocks = Some(WallClocks { seed: chance.draw(), speed: self.speed, healed: Time(weather.trouble) });
+    pub(crate) fn with_owners(self, rng: &mut SeededRng, parameters: &RunParameters) -> Self {
+        let clocks = Some(WallClocks { seed: rng.draw(), speed: self.speed, healed: Time(parameters.fault_duration) });
         Self { clocks, ..self }
     }
 }
 
 /// The share of the worlds with a keeper, among those without a client of gradual pins.
-pub(crate) const WORLDS_PERMILLE: u64 = 200;
+pub(crate) const RUNS_PERMILLE: u64 = 200;
 
 /// The share of the runs with owners, among those that have drawn a keeper.
 pub(crate) const OWNERS_PERMILLE: u64 = 333;

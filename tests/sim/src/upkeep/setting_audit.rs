@@ -9,14 +9,15 @@ use crate::invariant::{Invariant, Verdict, demand};
 use crate::upkeep::library::WorkloadData;
 
 /// Demands that a catalog has the whole value of the writer that its head names.
-pub(crate) fn judge_setting(library: &WorkloadData, rows: &KeeperCatalog) -> Verdict {
+pub(crate) fn check_setting(library: &WorkloadData, rows: &KeeperCatalog) -> Verdict {
     let head = below(rows, SETTINGS).pop().and_then(|(_, head)| ReferenceTarget(head).record::<KeyRecord>().ok());
     let runs = head.and_then(|head| head.value).unwrap_or_default();
-    let text = |run: &StoredChunk| run.join(below(rows, &run.prefix(KEY)).into_iter().map(|(_, part)| ReferenceTarget(part)));
-    judge_text(library, &runs, runs.iter().map(text).collect::<Option<String>>().as_ref())
+    let text =
+        |run: &StoredChunk| run.join(below(rows, &run.prefix(KEY)).into_iter().map(|(_, part)| ReferenceTarget(part)));
+    check_text(library, &runs, runs.iter().map(text).collect::<Option<String>>().as_ref())
 }
 
-pub(crate) fn judge_text(library: &WorkloadData, runs: &[StoredChunk], text: Option<&String>) -> Verdict {
+pub(crate) fn check_text(library: &WorkloadData, runs: &[StoredChunk], text: Option<&String>) -> Verdict {
     let Some(last) = runs.last() else { return Ok(()) };
     let written = library.settings.lock().get(&last.generation).cloned();
     demand(text.is_some() && text == written.as_ref(), Invariant::SettingsAreWhole, || {

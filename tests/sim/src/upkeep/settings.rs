@@ -11,10 +11,10 @@ use blockraft_node_core::member::settings_store::{SettingChange, SettingsError, 
 use blockraft_types::LogIndex;
 use futures::future::join;
 
-use crate::invariant::{Invariant, demand};
 use crate::coverage::CoveragePoint;
+use crate::invariant::{Invariant, demand};
 use crate::upkeep::client::Client;
-use crate::upkeep::setting_audit::{KEY, judge_text};
+use crate::upkeep::setting_audit::{KEY, check_text};
 
 /// Puts settings in force slowly, and checks that requests wait for that.
 pub(crate) async fn obey(client: Client) {
@@ -32,7 +32,7 @@ pub(crate) async fn obey(client: Client) {
             && let Ok(found) = watch.look()
         {
             let has_waited = client.node.until_settings_hold().await.is_err() || found.changed <= obeyed.get();
-            client.judge(demand(has_waited, Invariant::SettingsAreInForce, || format!("a request ignores {found:?}")));
+            client.check(demand(has_waited, Invariant::SettingsAreInForce, || format!("a request ignores {found:?}")));
         }
     };
     join(server, requests).await;
@@ -52,7 +52,7 @@ async fn act(client: &Client) -> Result<(), SettingsError<anyhow::Error>> {
     let found = read(&store, KEY).await?;
     let old = found.texts.as_ref().map(|texts| texts.concat());
     let runs = found.claim.value.as_deref().unwrap_or_default();
-    client.judge(judge_text(&client.library, runs, old.as_ref()));
+    client.check(check_text(&client.library, runs, old.as_ref()));
     let line = format!("{:09}\n", client.below(1_000_000_000));
     store.value = match client.below(8) {
         _ if store.is_local => return Ok(()),
@@ -97,7 +97,8 @@ impl SettingsStore for References {
     async fn change(&self, SettingChange { name, expected, target }: SettingChange) -> Result<bool, anyhow::Error> {
         let (expected, target) = (expected.map(ReferenceTarget), target.map(ReferenceTarget));
         if name.starts_with(SETTINGS)
-            && let Some(Ok(KeyRecord { claimed, value: Some(runs) })) = target.as_ref().map(ReferenceTarget::record::<KeyRecord>)
+            && let Some(Ok(KeyRecord { claimed, value: Some(runs) })) =
+                target.as_ref().map(ReferenceTarget::record::<KeyRecord>)
             && runs.last().is_some_and(|run| run.generation == claimed)
         {
             self.client.library.settings.lock().insert(claimed, self.value.clone());

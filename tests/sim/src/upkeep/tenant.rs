@@ -1,8 +1,9 @@
 //! The owners at a node, and their operator. Each owner aims at the ids, roots and references of all.
 
 use blockraft_catalog::{
-    CommandAuthor, Label, LifetimeCommand, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, PinMode, PinModes, PinNames,
-    PinPhase, PinRoot, PinSelection, PinUpdate, ReferenceChange, RequestCommand, ReferenceTarget, Uploads, DagNodeId,
+    CommandAuthor, DagNodeId, Label, LifetimeCommand, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, PinMode,
+    PinModes, PinNames, PinPhase, PinRoot, PinSelection, PinUpdate, ReferenceChange, ReferenceTarget, RequestCommand,
+    Uploads,
 };
 
 use crate::upkeep::client::Client;
@@ -17,9 +18,9 @@ pub(crate) async fn serve(client: Client, clocks: WallClocks) {
         if let Some(owner) = owner.clone().filter(|owner| is_absent(owner) || client.permille(100)) {
             change_owner(&client, owner).await;
         }
-        let Some(now) = client.boot.stage(|stage| stage.now) else { return };
-        let mut author = CommandAuthor::new(owner, clocks.of(client.boot.place, now));
-        author.expires = client.permille(500).then(|| clocks.truth(now) + client.below(LIFE_MILLIS_MAX) as u64);
+        let Some(now) = client.boot.env(|env| env.now) else { return };
+        let mut author = CommandAuthor::new(owner, clocks.of(client.boot.node_index, now));
+        author.expires = client.permille(500).then(|| clocks.model(now) + client.below(LIFE_MILLIS_MAX) as u64);
         act(&Client { author: Some(author), ..client.clone() }).await;
     }
 }
@@ -39,7 +40,7 @@ async fn change_owner(client: &Client, owner: Owner) {
 async fn act(client: &Client) -> Option<()> {
     let pins = client.pins();
     let pick = || pins.get(client.below(pins.len()));
-    let shared = pick().map(|(_, pin)| pin.root).filter(|root| client.library.graph(*root).len() < SHARED_MAX);
+    let shared = pick().map(|(_, pin)| pin.root).filter(|root| client.library.dag(*root).len() < SHARED_MAX);
     let command = match (client.below(18), pick()) {
         (0, Some((id, _))) => RequestCommand::ReleasePin(*id),
         (1, Some((id, pin))) => RequestCommand::AbandonPin { pin: *id, notes: pin.notes.clone() },
@@ -105,7 +106,8 @@ async fn deploy(client: &Client, root: DagNodeId) -> Option<()> {
         drop(client.pin_set().fill(client.add(pin).await?).await);
     }
     let expected = client.rows.reference(&site()).ok()?.value.map(|reference| reference.target);
-    let change = ReferenceChange { name: site(), expected, target: client.permille(930).then_some(ReferenceTarget(cid)) };
+    let change =
+        ReferenceChange { name: site(), expected, target: client.permille(930).then_some(ReferenceTarget(cid)) };
     client.request(RequestCommand::ChangeReference(change)).await.map(drop)
 }
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{
-    DagCommand, Label, NewPin, Notes, ORDER_NOTE, PinId, PinMode, PinModes, PinNames, PinRoot, PinSelection,
-    RequestCommand, DagNodeId,
+    DagCommand, DagNodeId, Label, NewPin, Notes, PIN_REQUEST_NOTE, PinId, PinMode, PinModes, PinNames, PinRoot,
+    PinSelection, RequestCommand,
 };
-use blockraft_node::{CollectError, PinRequest, PinOptions, UnpinOptions};
+use blockraft_node::{CollectError, PinOptions, PinRequest, UnpinOptions};
 
 use crate::coverage::CoveragePoint;
 use crate::upkeep::client::Client;
@@ -25,12 +25,12 @@ pub(crate) async fn serve(client: Client) {
 async fn act(client: &Client) -> Option<()> {
     let pins = client.pins();
     let pick = || pins.get(client.below(pins.len()));
-    let shared = pick().map(|(_, pin)| pin.root).filter(|root| client.library.graph(*root).len() < SHARED_MAX);
+    let shared = pick().map(|(_, pin)| pin.root).filter(|root| client.library.dag(*root).len() < SHARED_MAX);
     match (client.below(14), pick()) {
         (0 | 1, _) => collect(client).await,
         (2, Some((old, _))) => {
-            let order = pin_request(upload(client, shared).await?)?;
-            finish(client, client.pin_set().place_instead(*old, order).await.ok()?).await
+            let request = pin_request(upload(client, shared).await?)?;
+            finish(client, client.pin_set().replace_pin_request(*old, request).await.ok()?).await
         }
         (3, Some((_, pin))) => {
             // The request ends after one step, so the keeper has to measure the pin.
@@ -83,8 +83,8 @@ async fn act(client: &Client) -> Option<()> {
 
 /// Puts the missing blocks of a graph.
 async fn supply(client: &Client, root: DagNodeId) -> Option<()> {
-    for vertex in client.library.graph(root).into_iter().filter(|vertex| !client.has(*vertex)) {
-        client.put(vertex).await?;
+    for dag_node in client.library.dag(root).into_iter().filter(|dag_node| !client.has(*dag_node)) {
+        client.put(dag_node).await?;
     }
     Some(())
 }
@@ -94,7 +94,7 @@ async fn collect(client: &Client) -> Option<()> {
     loop {
         let page = client.node.collect(after, COLLECTED_MAX as usize).await;
         if let Err(CollectError::Pinning) = page {
-            client.meet(CoveragePoint::CollectionPaused);
+            client.meet(CoveragePoint::GcPaused);
         }
         after = Some(page.ok()?.next.filter(|_| client.permille(700))?);
     }
@@ -113,10 +113,10 @@ pub(super) async fn upload(client: &Client, shared: Option<DagNodeId>) -> Option
 /// Opens or joins a pin that waits for its blocks.
 pub(super) async fn order(client: &Client, root: DagNodeId, replaced: Option<PinId>) -> Option<PinId> {
     if replaced.is_none() && client.permille(500) {
-        return client.pin_set().place(pin_request(root)?).await.ok();
+        return client.pin_set().submit_pin_request(pin_request(root)?).await.ok();
     }
     let note = replaced.map_or_else(|| "0 cid".to_owned(), |old| format!("0 cid {old}"));
-    let notes = Notes::new([(Label::new(ORDER_NOTE).ok()?, Label::new(note).ok()?)].into()).ok()?;
+    let notes = Notes::new([(Label::new(PIN_REQUEST_NOTE).ok()?, Label::new(note).ok()?)].into()).ok()?;
     let mut pin = NewPin::new(PinRoot::any(root), PinMode::Recursive, name(), notes);
     pin.waits = true;
     client.add(pin).await
@@ -130,7 +130,7 @@ fn pin_request(root: DagNodeId) -> Option<PinRequest> {
 pub(super) async fn finish(client: &Client, pin: PinId) -> Option<()> {
     if client.permille(600) {
         client.pin_set().fill(pin).await.ok()?;
-        client.judge(client.boot.stage(|stage| stage.oracle.acknowledge_pin(pin))?);
+        client.check(client.boot.env(|env| env.oracle.acknowledge_pin(pin))?);
     }
     Some(())
 }

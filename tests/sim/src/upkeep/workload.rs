@@ -7,22 +7,22 @@ use blockraft_node::{GcMode, GcPolicy};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::rng::SeededRng;
 use crate::real::host::Host;
+use crate::rng::SeededRng;
 use crate::upkeep::client::Client;
 use crate::upkeep::clocks::WallClocks;
 use crate::upkeep::{alarm, mfs, settings, tenant, user};
 
 pub(crate) fn start(host: &Host) -> Option<()> {
     let Host { boot, node, process, rows } = host.clone();
-    let (seed, library, clocks, corrupts) = boot.stage(|stage| {
-        let upkeep = stage.upkeep.as_ref().filter(|_| stage.forked() != Some(boot.place))?;
-        Some((upkeep.seed, upkeep.library.clone(), upkeep.clocks, upkeep.has_alarms && stage.bucket.is_none()))
+    let (seed, library, clocks, corrupts) = boot.env(|env| {
+        let upkeep = env.upkeep.as_ref().filter(|_| env.forked() != Some(boot.node_index))?;
+        Some((upkeep.seed, upkeep.library.clone(), upkeep.clocks, upkeep.has_alarms && env.bucket.is_none()))
     })??;
     let (mode, grace) = (GcMode::Continuous, Duration::from_secs(1 + seed % 4));
-    node.set_collection_policy(GcPolicy { mode, grace, blocks_per_second: user::COLLECTED_MAX });
-    let chance = Arc::new(Mutex::new(SeededRng::new(seed + boot.number, boot.place as u64)));
-    let client = Client { boot, node, rows, library, chance, author: None };
+    node.set_gc_policy(GcPolicy { mode, grace, blocks_per_second: user::COLLECTED_MAX });
+    let rng = Arc::new(Mutex::new(SeededRng::new(seed + boot.number, boot.node_index as u64)));
+    let client = Client { boot, node, rows, library, rng, author: None };
     process.spawn(user::serve(client.clone()));
     process.spawn(mfs::serve(client.clone()));
     process.spawn(alarm::serve(client.clone(), corrupts));
@@ -34,8 +34,8 @@ pub(crate) fn start(host: &Host) -> Option<()> {
 }
 
 async fn set_clock(host: Host, clocks: WallClocks) {
-    while let Some(now) = host.boot.stage(|stage| stage.now) {
-        host.process.set_wall_clock(Duration::from_millis(clocks.of(host.boot.place, now)));
+    while let Some(now) = host.boot.env(|env| env.now) {
+        host.process.set_wall_clock(Duration::from_millis(clocks.of(host.boot.node_index, now)));
         sleep(PERIOD).await;
     }
 }

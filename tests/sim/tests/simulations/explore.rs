@@ -12,7 +12,7 @@ fn closes(bounds: Bounds) -> Census {
 }
 
 #[test]
-fn no_law_is_broken_in_any_state_of_the_small_spaces() {
+fn no_invariant_is_broken_in_any_state_of_the_small_spaces() {
     for Space { name, bounds, .. } in Space::ALL.iter().filter(|space| space.size == Size::Small).step_by(sized(3, 1)) {
         let census = closes(*bounds);
         println!("{name}: {census:?}");
@@ -57,6 +57,6 @@ fn where_the_limit_comes_first_the_census_says_so() {
 fn a_disk_that_lies_is_found_out() {
     let bounds = Bounds { disk: Disk::Lies, ..Bounds::SMALL };
     let example = explore(bounds, 1_000_000, |config| config).expect_err("somebody believed the disk");
-    assert_eq!(example.broken.law, "persist before reply");
+    assert_eq!(example.broken.invariant, "persist before reply");
     assert!(!example.steps.is_empty());
 }

@@ -5,12 +5,12 @@ mod core_alone;
 #[cfg(test)]
 mod explore;
 
+use blockraft_sim::active_mutation::ActiveMutation;
 use blockraft_sim::campaign::{Campaign, Times};
 use blockraft_sim::catch_up::{Backlog, catch_up};
+use blockraft_sim::coverage::CoveragePoint;
 use blockraft_sim::fault::Fault;
 use blockraft_sim::limits::Limits;
-use blockraft_sim::coverage::CoveragePoint;
-use blockraft_sim::active_mutation::ActiveMutation;
 use blockraft_sim::run::run;
 use blockraft_sim::setbacks;
 use blockraft_sim::trace::Lines;
@@ -19,8 +19,8 @@ use blockraft_sim::trace::Lines;
 const OF_POINTS: [CoveragePoint; 2] = [CoveragePoint::PointsExpired, CoveragePoint::TakenOverFromIncrement];
 
 fn campaign(from: u64, to: u64, times: Times) -> Campaign {
-    let (limits, planted) = (Limits::default(), ActiveMutation::default());
-    Campaign { from, to, within: None, threads: 2, limits, planted, times }
+    let (limits, mutation) = (Limits::default(), ActiveMutation::default());
+    Campaign { from, to, within: None, threads: 2, limits, mutation, times }
 }
 
 #[test]
@@ -42,12 +42,18 @@ fn sixty_more_seeds_violate_no_invariant_and_meet_most_situations() {
 }
 
 #[test]
-fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() {
+fn no_invariant_is_broken_in_runs_with_a_bucket_and_each_takes_the_same_way_twice() {
     let limits = Limits { bucket: true, ..Limits::default() };
     let sum = Campaign { limits, ..campaign(0, 14, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
-    for mark in [CoveragePoint::Packed, CoveragePoint::Evicted, CoveragePoint::ColdRead, CoveragePoint::PackRemoved, CoveragePoint::Purged] {
-        assert!(0 < sum.marks.count(mark), "{mark:?}");
+    for mark in [
+        CoveragePoint::Packed,
+        CoveragePoint::Evicted,
+        CoveragePoint::ColdRead,
+        CoveragePoint::PackRemoved,
+        CoveragePoint::Purged,
+    ] {
+        assert!(0 < sum.coverage.count(mark), "{mark:?}");
     }
 }
 
@@ -58,12 +64,12 @@ fn each_restore_point_has_the_state_at_its_position() {
     let sum = Campaign { limits: Limits { plain: true, ..limits }, ..campaign(26, 27, Times::Once) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in OF_POINTS {
-        assert!(0 < sum.marks.count(mark), "{mark:?}");
+        assert!(0 < sum.coverage.count(mark), "{mark:?}");
     }
 }
 
 #[test]
-fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() {
+fn no_invariant_is_broken_in_runs_with_a_keeper_and_each_takes_the_same_way_twice() {
     let limits = Limits { keeper: true, ..Limits::default() };
     let sum = Campaign { limits, ..campaign(20, 30, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
@@ -73,14 +79,14 @@ fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() 
         CoveragePoint::KeeperReplaced,
         CoveragePoint::KeeperMeasured,
         CoveragePoint::SparedForPin,
-        CoveragePoint::FoldersCommitted,
+        CoveragePoint::MfsCommitted,
     ] {
-        assert!(0 < sum.marks.count(mark), "{mark:?}");
+        assert!(0 < sum.coverage.count(mark), "{mark:?}");
     }
 }
 
 #[test]
-fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
+fn no_invariant_is_broken_in_runs_with_owners_and_each_takes_the_same_way_twice() {
     let limits = Limits { owners: true, ..Limits::default() };
     // Busy runs, and one with a refund.
     let sums = [13, 11, 1].map(|seed| Campaign { limits, ..campaign(seed, seed + 1, Times::Twice) }.run(|_| {}));
@@ -88,7 +94,7 @@ fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
         assert_eq!(sum.failures, []);
     }
     for mark in CoveragePoint::ALL.iter().filter(|mark| mark.needs_owners()) {
-        assert!(sums.iter().any(|sum| 0 < sum.marks.count(*mark)), "{mark:?}");
+        assert!(sums.iter().any(|sum| 0 < sum.coverage.count(*mark)), "{mark:?}");
     }
 }
 
@@ -105,7 +111,7 @@ fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
         CoveragePoint::DeposedChangedBucket,
         CoveragePoint::DeposedChangedPin,
     ] {
-        assert!(sums.iter().any(|sum| 0 < sum.marks.count(mark)), "{mark:?}");
+        assert!(sums.iter().any(|sum| 0 < sum.coverage.count(mark)), "{mark:?}");
     }
 }
 
@@ -152,29 +158,34 @@ fn faults_that_are_left_out_dont_strike() {
         ..Limits::default()
     };
     let report = run(3, &limits, ActiveMutation::default(), Lines::Dropped);
-    assert_eq!(report.breach, None);
+    assert_eq!(report.violation, None);
     assert!(report.struck.iter().all(|count| *count == 0), "{:?}", report.struck);
 }
 
 /// Negative controls: these checkers report a bug even before any damage.
 #[cfg(mutations)]
 #[test]
-fn a_proof_of_a_contradiction_or_an_early_receipt_is_a_breach() {
+fn a_proof_of_a_contradiction_or_an_early_receipt_is_a_violation() {
     use blockraft_sim::invariant::Invariant;
 
     let limits = Limits { plain: true, ..Limits::default() };
-    for (bug, law, text) in [
+    for (bug, invariant, text) in [
         ("CommitBeyondProof", Invariant::NoAlarm, ""),
         ("ReceiptBeforeDurability", Invariant::PromisesAreDurable, "gives a receipt"),
     ] {
-        let breach = |seed| run(seed, &limits, ActiveMutation::bug(bug), Lines::Dropped).breach;
-        assert!((0..20).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
+        let violation = |seed| run(seed, &limits, ActiveMutation::bug(bug), Lines::Dropped).violation;
+        assert!(
+            (0..20)
+                .filter_map(violation)
+                .any(|violation| violation.invariant == invariant && violation.what.contains(text)),
+            "{bug}"
+        );
     }
 }
 
 /// Runs that spend little time before their scenario.
 fn short_runs() -> Limits {
-    Limits { trouble: Some(1_000), clients: Some(1), plain: true, ..Limits::default() }
+    Limits { fault_duration: Some(1_000), clients: Some(1), plain: true, ..Limits::default() }
 }
 
 #[test]
@@ -185,7 +196,7 @@ fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
         assert!(0 < sum.struck[fault as usize], "{fault}");
     }
     for mark in [CoveragePoint::RefusedAsRemoved, CoveragePoint::StopAllowed, CoveragePoint::StopRefused] {
-        assert!(0 < sum.marks.count(mark), "{mark:?}");
+        assert!(0 < sum.coverage.count(mark), "{mark:?}");
     }
 }
 
@@ -195,7 +206,7 @@ fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
 fn an_ignored_fence_a_wrong_permission_to_stop_or_an_admitted_clone_is_a_violation() {
     use blockraft_sim::invariant::Invariant;
 
-    for (bug, law, text) in [
+    for (bug, invariant, text) in [
         ("FenceIgnored", Invariant::RemovedAcknowledgesNothing, "acknowledges a new write"),
         ("FenceNotStored", Invariant::RemovedAcknowledgesNothing, "acknowledges a new write"),
         ("StopIgnoresMissingCopies", Invariant::AllowedStopIsSafe, "a block can't be read"),
@@ -203,8 +214,13 @@ fn an_ignored_fence_a_wrong_permission_to_stop_or_an_admitted_clone_is_a_violati
         ("StartSkipsSearch", Invariant::NothingLost, "is called healthy"),
         ("CloneAdmitted", Invariant::CloneExits, ""),
     ] {
-        let breach = |seed| run(seed, &short_runs(), ActiveMutation::bug(bug), Lines::Dropped).breach;
-        assert!((0..200).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
+        let violation = |seed| run(seed, &short_runs(), ActiveMutation::bug(bug), Lines::Dropped).violation;
+        assert!(
+            (0..200)
+                .filter_map(violation)
+                .any(|violation| violation.invariant == invariant && violation.what.contains(text)),
+            "{bug}"
+        );
     }
 }
 
@@ -219,7 +235,7 @@ fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twic
     let sum = Campaign { limits: runs_with_uploads(), ..campaign(0, 10, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in CoveragePoint::ALL.iter().filter(|mark| mark.needs_uploads()) {
-        assert!(0 < sum.marks.count(*mark), "{mark:?}");
+        assert!(0 < sum.coverage.count(*mark), "{mark:?}");
     }
 }
 
@@ -229,13 +245,18 @@ fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twic
 fn a_missing_refund_a_missing_acknowledgement_or_a_refusal_for_delayed_garbage_is_a_violation() {
     use blockraft_sim::invariant::Invariant;
 
-    for (bug, law, text) in [
+    for (bug, invariant, text) in [
         ("AbandonedUploadStaysCharged", Invariant::UsageIsTrue, "pays too much"),
         ("UploadNotAcknowledged", Invariant::UsageIsTrue, "pays too little"),
         ("DelayedGarbageRefusesUpload", Invariant::UploadWithinQuotaIsAccepted, ""),
     ] {
-        let breach = |seed| run(seed, &runs_with_uploads(), ActiveMutation::bug(bug), Lines::Dropped).breach;
-        assert!((0..20).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
+        let violation = |seed| run(seed, &runs_with_uploads(), ActiveMutation::bug(bug), Lines::Dropped).violation;
+        assert!(
+            (0..20)
+                .filter_map(violation)
+                .any(|violation| violation.invariant == invariant && violation.what.contains(text)),
+            "{bug}"
+        );
     }
 }
 

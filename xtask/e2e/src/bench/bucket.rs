@@ -55,17 +55,17 @@ impl BucketBench {
     /// Adds rows as they are measured, so that a late failure keeps the earlier rows.
     pub(crate) fn measure(&self, stage: &mut Stage, seconds: u64, repeats: u32, rows: &mut Vec<Row>) -> Result<()> {
         ensure_curl()?;
-        let folder = stage.folder().join("bucket");
-        fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
-        let server = Server::start(self.server, &folder.join("server"))?;
+        let dir = stage.dir().join("bucket");
+        fs::create_dir(&dir).with_context(|| format!("can't create {}", dir.display()))?;
+        let server = Server::start(self.server, &dir.join("server"))?;
         let proxy = &server.proxy;
         let settings = format!("local_bytes = {}\nbucket_pack_delay_seconds = 5\n", self.local_mib << 20);
-        let with = Side::open(stage, &folder.join("with"), &settings, proxy.address())?;
+        let with = Side::open(stage, &dir.join("with"), &settings, proxy.address())?;
         with.tenant.attach()?;
-        let mut sides = [with, Side::open(stage, &folder.join("without"), "", proxy.address())?];
+        let mut sides = [with, Side::open(stage, &dir.join("without"), "", proxy.address())?];
 
         eprintln!("a file of {} MiB, then {} MiB of ballast", self.cold_mib, self.local_mib);
-        let file = folder.join("file");
+        let file = dir.join("file");
         let (content, end, mut writer) = (Content::new(0), blocks(self.cold_mib), File::create(&file)?);
         (0..end).try_for_each(|number| content.write(number, &mut writer))?;
         Objects(server.address()).upload(PLAIN, &file)?;
@@ -84,7 +84,7 @@ impl BucketBench {
             let mut pair = [0.0; 2];
             for side in order(round) {
                 sides[0].tenant.drain()?;
-                await_idle(&sides[0].ids(), &folder)?;
+                await_idle(&sides[0].ids(), &dir)?;
                 pair[side] = sides[side].run(stage, Kind::Get, PutLoad { seconds: Some(seconds), ..LOAD })?;
             }
             gets.0.push(pair);
@@ -114,7 +114,7 @@ impl BucketBench {
             Row::new("peak memory of the largest node: bucket - none", with - without, "MiB").within(MORE_MIB_MAX),
         );
         drop((sides, server));
-        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))
+        fs::remove_dir_all(&dir).with_context(|| format!("can't remove {}", dir.display()))
     }
 
     /// Reads the file through a node with an empty cache, in turn with a download of the same bytes as a single object.
@@ -130,8 +130,8 @@ impl BucketBench {
         for round in 0..repeats {
             let before = self.cool(side, ballast)?;
             let (mut commands, mut pair) = ([read(side), plain.download(PLAIN)], [0.0; 2]);
-            for place in order(round) {
-                pair[place] = self.pace(&mut commands[place])?;
+            for index in order(round) {
+                pair[index] = self.pace(&mut commands[index])?;
             }
             let fetched = side.tenant.status(0)?.traffic.read_bytes - before;
             ensure!(self.cold_mib << 20 <= fetched, "the file wasn't cold: the node fetched {fetched} bytes");
@@ -146,7 +146,7 @@ impl BucketBench {
         side.restart()?;
         for _ in 0..BALLAST_READS_MAX {
             self.pace(&mut side.readers(ballast)[1])?;
-            await_idle(&side.ids(), side.members.folder())?;
+            await_idle(&side.ids(), side.members.dir())?;
             let traffic = side.tenant.status(0)?.traffic;
             // Returning blocks take less than 3/4 of the room.
             if traffic.evicted_bytes == 0 || self.cold_mib.min(self.local_mib * 3 / 4) << 20 <= traffic.evicted_bytes {
@@ -163,13 +163,13 @@ impl BucketBench {
 }
 
 impl Side {
-    fn open(stage: &Stage, folder: &Path, settings: &str, endpoint: SocketAddr) -> Result<Self> {
-        let mut members = Members::form(&stage.programs, folder, 3, Lifetime::Ours)?;
+    fn open(stage: &Stage, dir: &Path, settings: &str, endpoint: SocketAddr) -> Result<Self> {
+        let mut members = Members::form(&stage.programs, dir, 3, Lifetime::Ours)?;
         members.settings(settings)?;
         members.configure_http(0, &[GATEWAY], settings)?;
         let gateway = members.http(GATEWAY, 0)?;
-        (0..members.count()).try_for_each(|place| give_keys(&members.data(place), endpoint))?;
-        let tenant = Tenant { program: stage.programs.blockraft.clone(), client: folder.join("client"), bucket: None };
+        (0..members.count()).try_for_each(|index| give_keys(&members.data(index), endpoint))?;
+        let tenant = Tenant { program: stage.programs.blockraft.clone(), client: dir.join("client"), bucket: None };
         let mut side = Self { members, tenant, gateway, peak: 0.0 };
         side.restart()?;
         Ok(side)
@@ -180,15 +180,15 @@ impl Side {
         self.peak = self.peak()?;
         self.members.stop(0)?;
         self.members.gather(START_TIME_MAX)?;
-        await_idle(&self.ids(), self.members.folder())
+        await_idle(&self.ids(), self.members.dir())
     }
 
     /// Runs a load without failures, and returns the MB per second.
     fn run(&self, stage: &mut Stage, kind: Kind, load: PutLoad) -> Result<f64> {
         let events =
-            stage.run_on(&["--cluster".into(), self.members.folder().into()], kind, load)?.finish(LOAD_TIME_MAX)?;
+            stage.run_on(&["--cluster".into(), self.members.dir().into()], kind, load)?.finish(LOAD_TIME_MAX)?;
         let failed = value_of(&events, "puts without acknowledgement")?;
-        ensure!(failed == 0.0, "{failed} {}s failed in {}", kind.name(), self.members.folder().display());
+        ensure!(failed == 0.0, "{failed} {}s failed in {}", kind.name(), self.members.dir().display());
         value_of(&events, "payload throughput")
     }
 
@@ -198,7 +198,7 @@ impl Side {
     }
 
     fn cold_reads(&self) -> Result<u64> {
-        (0..self.members.count()).map(|place| Ok(self.tenant.status(place)?.traffic.cold_reads)).sum()
+        (0..self.members.count()).map(|index| Ok(self.tenant.status(index)?.traffic.cold_reads)).sum()
     }
 
     fn ids(&self) -> Vec<u32> {

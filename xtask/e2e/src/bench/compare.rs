@@ -1,30 +1,30 @@
 //! Compares puts and other operations on several systems, measured in turn.
 
 pub(crate) mod block_store;
-pub(crate) mod system_under_test;
 pub(crate) mod etcd;
 mod method;
 pub(crate) mod nodes;
 mod plan;
 mod plot;
+mod resource_cost;
 mod rounds;
 mod score;
-mod resource_cost;
+pub(crate) mod system_under_test;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::Args;
-use xtask::live::programs::Programs;
 use xtask::live::number_format;
+use xtask::live::programs::Programs;
 
-use crate::bench::compare::system_under_test::SystemUnderTest;
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::nodes::Nodes;
 use crate::bench::compare::plan::{Cell, Plan};
 use crate::bench::compare::rounds::Rounds;
 use crate::bench::compare::score::Compared;
+use crate::bench::compare::system_under_test::SystemUnderTest;
 use crate::bench::kind::Kind;
 use crate::bench::stage::Stage;
 
@@ -91,18 +91,18 @@ impl Compare {
     pub(crate) fn measure(&self, stage: &mut Stage, seconds_max: u64, rounds: u32) -> Result<Compared> {
         let limit = Duration::from_secs(60 * self.minutes);
         let end = Instant::now() + limit;
-        let contestants = self.contestants(stage)?;
-        let contestants: Vec<&dyn SystemUnderTest> = contestants.iter().map(Box::as_ref).collect();
+        let systems = self.systems(stage)?;
+        let systems: Vec<&dyn SystemUnderTest> = systems.iter().map(Box::as_ref).collect();
         if self.hosts {
-            return self.measure_filled(stage, &contestants, seconds_max, rounds);
+            return self.measure_filled(stage, &systems, seconds_max, rounds);
         }
-        let count = u32::try_from(contestants.len()).context("contestants are few")?;
+        let count = u32::try_from(systems.len()).context("contestants are few")?;
         let mut plan = Plan::new(self.cells(), count, rounds, seconds_max);
         let seconds = plan.seconds(plan.cells.len(), limit.saturating_sub(SPARE_TIME)).with_context(|| {
             let least = number_format::time(plan.time(plan.cells.len(), 1));
             format!("this takes {least} at least: give more --minutes, or fewer --repeats, --operations, lengths or --clients")
         })?;
-        let names: Vec<&str> = contestants.iter().map(|contestant| contestant.name()).collect();
+        let names: Vec<&str> = systems.iter().map(|system| system.name()).collect();
         eprintln!(
             "comparing {}: kinds of load: {}, {rounds} rounds of {seconds} s for each, about {}, at most {}",
             names.join(", "),
@@ -120,8 +120,13 @@ impl Compare {
                 compared.failed.push(format!("{cell}: no time was left"));
                 continue;
             };
-            eprintln!("{} of {}: {cell}, {seconds} s each; {} left", number + 1, plan.cells.len(), number_format::time(left));
-            let mut measured = Rounds::begin(stage, &contestants, cell, end)?;
+            eprintln!(
+                "{} of {}: {cell}, {seconds} s each; {} left",
+                number + 1,
+                plan.cells.len(),
+                number_format::time(left)
+            );
+            let mut measured = Rounds::begin(stage, &systems, cell, end)?;
             (0..rounds).for_each(|_| measured.measure(seconds));
             let (scores, failed) = measured.end()?;
             plan.took(seconds, begun.elapsed());
@@ -140,7 +145,7 @@ impl Compare {
     fn measure_filled(
         &self,
         stage: &mut Stage,
-        contestants: &[&dyn SystemUnderTest],
+        systems: &[&dyn SystemUnderTest],
         seconds: u64,
         rounds: u32,
     ) -> Result<Compared> {
@@ -150,7 +155,7 @@ impl Compare {
             self.fill_blocks
         );
         let warm_up = Cell { kind: Kind::Put, block_bytes: SMALL_BYTES, clients: 16 };
-        let mut measured = Rounds::begin(stage, contestants, warm_up, Instant::now() + FILLED_TIME_MAX)?;
+        let mut measured = Rounds::begin(stage, systems, warm_up, Instant::now() + FILLED_TIME_MAX)?;
         measured.fill(self.fill_blocks);
         let mut compared = Compared::default();
         for cell in self.cells() {
@@ -172,7 +177,7 @@ impl Compare {
 
     /// The current program, and the older ones.
     pub(crate) fn releases(&self, programs: &Programs) -> Result<Vec<Nodes>> {
-        let older = self.beside.iter().map(|folder| Nodes::beside(folder, programs));
+        let older = self.beside.iter().map(|dir| Nodes::beside(dir, programs));
         [Ok(Nodes::present(programs))].into_iter().chain(older).collect()
     }
 
@@ -192,16 +197,16 @@ impl Compare {
     }
 
     /// All contestants, in the order of the tables.
-    fn contestants(&self, stage: &Stage) -> Result<Vec<Box<dyn SystemUnderTest>>> {
+    fn systems(&self, stage: &Stage) -> Result<Vec<Box<dyn SystemUnderTest>>> {
         let programs = &stage.programs;
-        let mut contestants: Vec<Box<dyn SystemUnderTest>> = vec![Box::new(Nodes::present(programs))];
-        for folder in &self.beside {
-            contestants.push(Box::new(Nodes::beside(folder, programs)?));
+        let mut systems: Vec<Box<dyn SystemUnderTest>> = vec![Box::new(Nodes::present(programs))];
+        for dir in &self.beside {
+            systems.push(Box::new(Nodes::beside(dir, programs)?));
         }
         if self.peers {
-            contestants.push(Box::new(Etcd::find_or_fetch()?));
+            systems.push(Box::new(Etcd::find_or_fetch()?));
         }
-        Ok(contestants)
+        Ok(systems)
     }
 }
 

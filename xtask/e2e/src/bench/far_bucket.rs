@@ -63,11 +63,11 @@ impl FarBucket {
     /// Each case has its own server, whose files go before the next case. A failed case goes to `failed`.
     pub(crate) fn measure(&self, stage: &Stage, server: Kind, failed: &mut Vec<String>) -> Result<Vec<Row>> {
         ensure_curl()?;
-        let (folder, mut rows) = (stage.folder().join("far-bucket"), Vec::new());
+        let (dir, mut rows) = (stage.dir().join("far-bucket"), Vec::new());
         let (mut small, mut large) = (None, None);
         for case in Case::value_variants().iter().filter(|case| self.cases.is_empty() || self.cases.contains(case)) {
             eprintln!("{case:?}");
-            let (rig, known) = (Rig::new(&stage.programs, server, &folder)?, rows.len());
+            let (rig, known) = (Rig::new(&stage.programs, server, &dir)?, rows.len());
             let measured = match case {
                 Case::Site => reads::site(&rig, self.site_mib, &mut rows),
                 Case::Ranges => reads::ranges(&rig, self.ranges, &mut rows),
@@ -85,7 +85,7 @@ impl FarBucket {
                 failed.push(format!("{case:?}: {error:#}"));
             }
             drop(rig);
-            fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
+            fs::remove_dir_all(&dir).with_context(|| format!("can't remove {}", dir.display()))?;
         }
         if let Some((small, large)) = small.zip(large) {
             print!("\n{}", sizes::table(small, large));

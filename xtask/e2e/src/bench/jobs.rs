@@ -40,7 +40,7 @@ pub(crate) struct Jobs {
 #[derive(Debug)]
 struct Contest {
     load: PathBuf,
-    folder: PathBuf,
+    dir: PathBuf,
     systems: Vec<System>,
     round: u32,
     /// Each job with its unit, and the samples of each system.
@@ -56,15 +56,15 @@ struct Measured {
 impl Jobs {
     /// Does every job on every system in turn, once in each round, with new content.
     pub(crate) fn measure(self, stage: &Stage, compare: &Compare, seconds: u64, rounds: u32) -> Result<Vec<Row>> {
-        let (folder, network) = (stage.folder().join("jobs"), stage.network);
-        fs::create_dir(&folder)?;
-        let kubo = Kubo::prepare(&folder.join("kubo"))?.context(kubo::LACKING)?;
+        let (dir, network) = (stage.dir().join("jobs"), stage.network);
+        fs::create_dir(&dir)?;
+        let kubo = Kubo::prepare(&dir.join("kubo"))?.context(kubo::LACKING)?;
         let releases = compare.releases(&stage.programs)?;
         let mut systems = Vec::new();
-        for (place, release) in releases.iter().enumerate() {
-            systems.push(System::nodes(network, release, &folder.join(place.to_string()), 1)?);
+        for (index, release) in releases.iter().enumerate() {
+            systems.push(System::nodes(network, release, &dir.join(index.to_string()), 1)?);
         }
-        systems.insert(1, System::nodes(network, &releases[0], &folder.join("three"), 3)?);
+        systems.insert(1, System::nodes(network, &releases[0], &dir.join("three"), 3)?);
         systems.extend(compare.peers.then(|| System::kubo(network, &kubo)).transpose()?);
         println!(
             "Jobs on {}: medians of {rounds} rounds; only the dataset is imported and first pinned once. A system is one node \
@@ -72,13 +72,8 @@ impl Jobs {
              CPU time includes the background work after a job; beside a rate, it is per file.",
             network.words()
         );
-        let mut contest = Contest {
-            load: stage.programs.load.clone(),
-            folder: folder.clone(),
-            systems,
-            round: 0,
-            results: Vec::new(),
-        };
+        let mut contest =
+            Contest { load: stage.programs.load.clone(), dir: dir.clone(), systems, round: 0, results: Vec::new() };
         contest.versions(&kubo, self.dataset_files, rounds)?;
         for round in 1..=rounds {
             contest.round = round;
@@ -93,14 +88,14 @@ impl Jobs {
             contest.uploads(seconds)?;
         }
         let rows = contest.into_rows();
-        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
+        fs::remove_dir_all(&dir).with_context(|| format!("can't remove {}", dir.display()))?;
         Ok(rows)
     }
 }
 
 impl Contest {
     fn versions(&mut self, kubo: &Kubo, files: u64, rounds: u32) -> Result<()> {
-        let car = self.folder.join(INPUT);
+        let car = self.dir.join(INPUT);
         let import = |system: &System| {
             process::capture(kubo.client_of(system.api).args(["dag", "import", "--pin-roots=false"]).arg(&car))
                 .map(drop)
@@ -122,7 +117,7 @@ impl Contest {
     }
 
     fn small_files(&mut self, kubo: &Kubo) -> Result<()> {
-        let (root, car) = (self.write_dataset(self.round, SMALL_FILES, SMALL_BYTES, 0)?, self.folder.join(INPUT));
+        let (root, car) = (self.write_dataset(self.round, SMALL_FILES, SMALL_BYTES, 0)?, self.dir.join(INPUT));
         self.time(&format!("ipfs dag import, {SMALL_FILES} files of 4 KiB"), |system| {
             let said = process::capture(kubo.client_of(system.api).args(["dag", "import"]).arg(&car))?;
             ensure!(said.contains(&root) && said.contains("success"), "the root isn't pinned: {said}");
@@ -137,7 +132,7 @@ impl Contest {
 
     /// Adds a new file with this command of `ipfs`, and returns the root.
     fn add_large_file(&mut self, kubo: &Kubo, mib: u64, command: &str) -> Result<String> {
-        let (file, mut roots) = (self.folder.join(INPUT), BTreeSet::new());
+        let (file, mut roots) = (self.dir.join(INPUT), BTreeSet::new());
         io::copy(&mut File::open("/dev/urandom")?.take(mib << 20), &mut File::create(&file)?)?;
         self.time(&format!("ipfs {command}, {mib} MiB"), |system| {
             roots.insert(process::capture(kubo.client_of(system.api).args(command.split(' ')).arg("-Q").arg(&file))?);
@@ -165,7 +160,7 @@ impl Contest {
     /// Writes [`INPUT`], and returns the root.
     fn write_dataset(&self, seed: u32, files: u64, bytes: u64, revision: u32) -> Result<String> {
         let words = format!("dataset --seed {seed} --blocks {files} --block-bytes {bytes} --revision {revision}");
-        let root = process::capture(Command::new(&self.load).args(words.split(' ')).arg(self.folder.join(INPUT)))?;
+        let root = process::capture(Command::new(&self.load).args(words.split(' ')).arg(self.dir.join(INPUT)))?;
         Ok(root.trim().to_owned())
     }
 
@@ -198,16 +193,16 @@ impl Contest {
             self.results.len() - 1
         });
         let ids: Vec<u32> = self.systems.iter().flat_map(System::processes).collect();
-        await_idle(&ids, &self.folder)?;
-        for (place, system) in self.systems.iter().enumerate().cycle().skip(self.round as usize).take(count) {
+        await_idle(&ids, &self.dir)?;
+        for (index, system) in self.systems.iter().enumerate().cycle().skip(self.round as usize).take(count) {
             let nodes = system.processes();
             let spent = || nodes.iter().copied().map(cpu_seconds).sum::<Result<f64>>();
             let before = spent()?;
             let (value, operations) = measure(system).with_context(|| format!("{job}, {}", system.name))?;
-            await_idle(&ids, &self.folder)?;
+            await_idle(&ids, &self.dir)?;
             let cpu_ms = (spent()? - before) * 1e3 / nodes.len() as f64 / operations.max(1.0);
             eprintln!("{job}, {}: {value:.0} {unit}, {cpu_ms:.2} ms of CPU per node", system.name);
-            let measured = &mut self.results[line].2[place];
+            let measured = &mut self.results[line].2[index];
             measured.values.push(value);
             measured.cpu_ms_per_node.push(cpu_ms);
         }

@@ -50,8 +50,8 @@ pub(crate) fn own_cpu_seconds() -> Option<f64> {
 }
 
 /// Waits until the processes take less than a fifth of a core, for at most half a minute. Then syncs the disk of
-/// `folder`.
-pub(crate) fn await_idle(ids: &[u32], folder: &Path) -> Result<()> {
+/// `dir`.
+pub(crate) fn await_idle(ids: &[u32], dir: &Path) -> Result<()> {
     let spent = || ids.iter().copied().map(cpu_seconds).sum::<Result<f64>>();
     let (look, end) = (Duration::from_millis(200), Instant::now() + Duration::from_secs(30));
     loop {
@@ -65,7 +65,7 @@ pub(crate) fn await_idle(ids: &[u32], folder: &Path) -> Result<()> {
             break;
         }
     }
-    process::capture(Command::new("sync").arg("-f").arg(folder)).map(drop)
+    process::capture(Command::new("sync").arg("-f").arg(dir)).map(drop)
 }
 
 /// The time in user mode and in the kernel. The program's name, which may have spaces, ends with the last bracket.

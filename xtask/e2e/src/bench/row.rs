@@ -53,13 +53,13 @@ impl Row {
     }
 
     /// Adds the floor.
-    pub(crate) fn beside(self, floor: &Samples) -> Self {
-        match floor.spread() {
-            Some(floor) if 0.0 < floor.median => Self {
-                ratio: Some(self.value / floor.median),
-                floor: Some(floor.median),
-                floor_min: Some(floor.min),
-                floor_max: Some(floor.max),
+    pub(crate) fn beside(self, baseline: &Samples) -> Self {
+        match baseline.spread() {
+            Some(baseline) if 0.0 < baseline.median => Self {
+                ratio: Some(self.value / baseline.median),
+                floor: Some(baseline.median),
+                floor_min: Some(baseline.min),
+                floor_max: Some(baseline.max),
                 ..self
             },
             _ => self,
@@ -92,13 +92,26 @@ pub(crate) fn table(rows: &[Row]) -> String {
     let width = rows.iter().map(|row| row.name.len()).max().unwrap_or(0);
     let mut text = String::new();
     for row in rows {
-        let Row { name, value, unit, min, max, floor, floor_min, floor_max, ratio, limit, goal, .. } = row;
+        let Row {
+            name,
+            value,
+            unit,
+            min,
+            max,
+            floor: baseline,
+            floor_min: baseline_min,
+            floor_max: baseline_max,
+            ratio,
+            limit,
+            goal,
+            ..
+        } = row;
         let mut beside = row.cpu_ms_per_node.map(|ms| format!("  CPU per node {ms:>9.2} ms")).unwrap_or_default();
         if let (Some(min), Some(max)) = (min, max) {
             beside.push_str(&format!("  {min:.2} to {max:.2}"));
         }
-        if let (Some(floor), Some(min), Some(max), Some(ratio)) = (floor, floor_min, floor_max, ratio) {
-            beside.push_str(&format!("  {ratio:.3} of {floor:.0} ({min:.0} to {max:.0})"));
+        if let (Some(baseline), Some(min), Some(max), Some(ratio)) = (baseline, baseline_min, baseline_max, ratio) {
+            beside.push_str(&format!("  {ratio:.3} of {baseline:.0} ({min:.0} to {max:.0})"));
         }
         if let Some(limit) = limit {
             let verdict = if value <= limit { "within" } else { "OVER" };
@@ -118,7 +131,7 @@ mod tests {
     use super::{Row, Samples, table};
 
     #[test]
-    fn a_row_has_floor_and_ratio_together_or_neither() {
+    fn a_row_has_baseline_and_ratio_together_or_neither() {
         let bare = Row::new("a", 3.0, "ms");
         assert_eq!(serde_json::to_string(&bare).unwrap(), r#"{"name":"a","value":3.0,"unit":"ms"}"#);
         assert_eq!(bare.clone().beside(&Samples::default()), bare);

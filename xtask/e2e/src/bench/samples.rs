@@ -14,8 +14,8 @@ pub(crate) struct Spread {
 
 impl Samples {
     pub(crate) fn push(&mut self, value: f64) {
-        let place = self.0.partition_point(|sample| *sample < value);
-        self.0.insert(place, value);
+        let index = self.0.partition_point(|sample| *sample < value);
+        self.0.insert(index, value);
     }
 
     /// `None` without measurements. For an even number of measurements, the median is the mean of the two in the

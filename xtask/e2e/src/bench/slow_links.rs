@@ -58,15 +58,15 @@ impl Lines {
         let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
         let scratch = Scratch::claim(self.dir.as_deref(), "lines")?;
         let lines = LINES.iter().filter(|line| self.only.as_ref().is_none_or(|word| line.name.contains(word)));
-        let places = [Between::ClientAndNodes, Between::Nodes].into_iter();
-        let places = places.filter(|place| self.between.is_none_or(|between| between == *place));
-        let rows = places.flat_map(|between| lines.clone().map(move |line| (between, line)));
+        let locations = [Between::ClientAndNodes, Between::Nodes].into_iter();
+        let locations = locations.filter(|index| self.between.is_none_or(|between| between == *index));
+        let rows = locations.flat_map(|between| lines.clone().map(move |line| (between, line)));
         let mut passages = Vec::new();
         let mut failed = Vec::new();
         for (number, (between, line)) in rows.enumerate() {
             eprintln!("{} {}", line.name, between.words());
-            let folder = scratch.path().join(number.to_string());
-            match cross(&programs, &folder, between, line, self.at_once) {
+            let directory = scratch.path().join(number.to_string());
+            match cross(&programs, &directory, between, line, self.at_once) {
                 Ok(passage) => passages.push(passage),
                 Err(error) => failed.push(format!("{} {}: {error:#}", line.name, between.words())),
             }
@@ -81,10 +81,10 @@ impl Lines {
 }
 
 /// Forms a cluster with `line` in it, and puts and gets first a single block, then `at_once` blocks.
-fn cross(programs: &Programs, folder: &Path, between: Between, line: &Line, at_once: u16) -> Result<Passage> {
-    fs::create_dir_all(folder).context("can't make a folder")?;
-    let mut members = Members::form(programs, &folder.join("cluster"), NODES, Lifetime::Ours)?;
-    let client = members.folder().join("client");
+fn cross(programs: &Programs, directory: &Path, between: Between, line: &Line, at_once: u16) -> Result<Passage> {
+    fs::create_dir_all(directory).context("can't make a folder")?;
+    let mut members = Members::form(programs, &directory.join("cluster"), NODES, Lifetime::Ours)?;
+    let client = members.dir().join("client");
     let told = user::told_addresses(&client)?;
     let others = free_addresses(NODES)?;
     let _relays = match between {
@@ -93,15 +93,15 @@ fn cross(programs: &Programs, folder: &Path, between: Between, line: &Line, at_o
             vec![line.lay(programs, &routes)?]
         }
         Between::Nodes => {
-            let lay = |(place, (told, listens)): (usize, (SocketAddr, &SocketAddr))| {
-                members.configure(place, &format!("listen = \"{listens}\"\n"))?;
+            let lay = |(index, (told, listens)): (usize, (SocketAddr, &SocketAddr))| {
+                members.configure(index, &format!("listen = \"{listens}\"\n"))?;
                 line.lay(programs, &[(told, *listens)])
             };
             told.into_iter().zip(&others).enumerate().map(lay).collect::<Result<_>>()?
         }
     };
     members.start_all()?;
-    let user = User::new(programs, &folder.join("user"), &client, &others)?;
+    let user = User::new(programs, &directory.join("user"), &client, &others)?;
     user.begin()?;
     let mut passage = Passage::new(between, line);
     for (seed, count) in (1..).zip([1, at_once]) {

@@ -22,7 +22,7 @@ use crate::bench::kind::Kind;
 pub(crate) struct Stage {
     pub(crate) programs: Programs,
     pub(crate) network: Network,
-    folder: PathBuf,
+    dir: PathBuf,
     loads: u64,
 }
 
@@ -37,37 +37,37 @@ pub(crate) struct PutLoad {
 }
 
 impl Stage {
-    pub(crate) fn new(programs: Programs, folder: &Path) -> Self {
-        Self { programs, network: Network::Loopback, folder: folder.to_owned(), loads: 0 }
+    pub(crate) fn new(programs: Programs, dir: &Path) -> Self {
+        Self { programs, network: Network::Loopback, dir: dir.to_owned(), loads: 0 }
     }
 
     /// The folder for temporary files, removed after the run.
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
     }
 
     /// Three nodes that don't run yet.
     pub(crate) fn form(&self) -> Result<Members> {
-        let folder = self.folder.join("cluster");
+        let dir = self.dir.join("cluster");
         // A failed part leaves the folder behind.
-        if folder.exists() {
-            fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
+        if dir.exists() {
+            fs::remove_dir_all(&dir).with_context(|| format!("can't remove {}", dir.display()))?;
         }
-        Members::form(&self.programs, &folder, 3, Lifetime::Ours)
+        Members::form(&self.programs, &dir, 3, Lifetime::Ours)
     }
 
     /// Three running nodes with HTTP servers and further `settings`.
     pub(crate) fn serve_http(&self, settings: &str) -> Result<Members> {
         let mut members = self.form()?;
-        (0..members.count()).try_for_each(|place| members.configure_http(place, &[API, GATEWAY], settings))?;
+        (0..members.count()).try_for_each(|index| members.configure_http(index, &[API, GATEWAY], settings))?;
         members.gather(START_TIME_MAX).map(|()| members)
     }
 
     /// Ends the cluster and makes room for the next.
     pub(crate) fn clear(&self, members: Members) -> Result<()> {
-        let folder = members.folder().to_owned();
+        let dir = members.dir().to_owned();
         drop(members);
-        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))
+        fs::remove_dir_all(&dir).with_context(|| format!("can't remove {}", dir.display()))
     }
 
     /// Writes [`CAR`], and returns the CIDs of the root and of a leaf.
@@ -75,21 +75,21 @@ impl Stage {
         let mut command = Command::new(&self.programs.load);
         // The seeds of the stage begin at 1.
         command.args(format!("car --seed 0 --blocks {blocks} --block-bytes {block_bytes}").split(' '));
-        let cids = process::capture(command.arg(self.folder().join(CAR)))?;
+        let cids = process::capture(command.arg(self.dir().join(CAR)))?;
         serde_json::from_str(&cids).context("the load generator names no root and leaf")
     }
 
     /// `blockraft` in the folder of the stage, without input or output, as a client of the cluster in `cluster`.
     pub(crate) fn command(&self, cluster: &Path) -> Command {
         let mut command = signal::bound_to_parent(&self.programs.blockraft);
-        command.current_dir(&self.folder).env("BLOCKRAFT_CLIENT", cluster.join("client"));
+        command.current_dir(&self.dir).env("BLOCKRAFT_CLIENT", cluster.join("client"));
         command.stdin(Stdio::null()).stdout(Stdio::null());
         command
     }
 
     /// Starts putting new blocks.
     pub(crate) fn put(&mut self, members: &Members, load: PutLoad) -> Result<Run> {
-        self.put_on(&["--cluster".into(), members.folder().into()], load)
+        self.put_on(&["--cluster".into(), members.dir().into()], load)
     }
 
     /// Starts putting new blocks on the servers that `target` names to the load generator.

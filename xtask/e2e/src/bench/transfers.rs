@@ -108,7 +108,7 @@ fn start(programs: &Programs, protocol: Protocol, budget_mib: u32, directory: &P
     let mut members = Members::form(programs, &directory.join("cluster"), NODES, Lifetime::Ours)?;
     let budget = format!("transfer_memory_bytes = {}\n", u64::from(budget_mib) << 20);
     let settings = format!("{budget}http_public_reads = true\nhttp_trusted_proxies = ['127.0.0.1']\n");
-    (0..NODES).try_for_each(|place| members.configure_http(place, &[API, GATEWAY], &settings))?;
+    (0..NODES).try_for_each(|index| members.configure_http(index, &[API, GATEWAY], &settings))?;
     if protocol == Protocol::Http2 {
         tls::write_certificate(directory)?;
         // A loopback listener would have no TLS. These listeners require a token.
@@ -126,7 +126,7 @@ fn start(programs: &Programs, protocol: Protocol, budget_mib: u32, directory: &P
 /// Debian 12's curl spins while HTTP/2 flow control holds back an upload, which would starve the nodes.
 fn install_curl() -> Result<PathBuf> {
     let _lock = cache::lock("curl")?;
-    let prefix = cache::folder()?.join(format!("curl-{CURL_VERSION}"));
+    let prefix = cache::dir()?.join(format!("curl-{CURL_VERSION}"));
     let program = prefix.join("bin/curl");
     if !program.is_file() {
         ensure!(process::exists("micromamba"), "micromamba is needed to install curl from conda-forge");
@@ -278,9 +278,9 @@ fn random(bytes: usize) -> Result<Vec<u8>> {
 
 fn peak_memory(members: &Members) -> Result<Vec<Row>> {
     let mut rows = Vec::new();
-    for (place, id) in members.ids().into_iter().enumerate() {
+    for (index, id) in members.ids().into_iter().enumerate() {
         let peak = resident_mib_max(id.context("a node isn't running")?)?;
-        rows.push(Row::new(format!("peak resident memory of node {}", place + 1), peak, "MiB").within(MEMORY_MIB_MAX));
+        rows.push(Row::new(format!("peak resident memory of node {}", index + 1), peak, "MiB").within(MEMORY_MIB_MAX));
     }
     Ok(rows)
 }

@@ -10,7 +10,7 @@ use encoding_rs::UTF_8;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
     /// The file and the line's number.
-    pub(crate) place: String,
+    pub(crate) location: String,
     pub(crate) kind: Kind,
     /// Kubo's outcome: `ok`, `fail` or a status.
     pub(crate) expected: String,
@@ -37,16 +37,16 @@ impl Kind {
 }
 
 /// The cases of all paragraphs that have `only` in a line or in the file's name.
-pub(crate) fn read(folder: &Path, only: &str) -> Result<Vec<Case>> {
-    let entries = fs::read_dir(folder).with_context(|| format!("can't read {}", folder.display()))?;
+pub(crate) fn read(dir: &Path, only: &str) -> Result<Vec<Case>> {
+    let entries = fs::read_dir(dir).with_context(|| format!("can't read {}", dir.display()))?;
     let mut names = entries.map(|entry| Ok(entry?.file_name().display().to_string())).collect::<Result<Vec<_>>>()?;
     names.sort();
     let mut cases = Vec::new();
     for name in names.iter().filter(|name| name.ends_with(".txt")) {
-        let bytes = fs::read(folder.join(name)).with_context(|| format!("can't read {name}"))?;
+        let bytes = fs::read(dir.join(name)).with_context(|| format!("can't read {name}"))?;
         cases.extend(parse(name, &UTF_8.decode(&bytes).0, only)?);
     }
-    ensure!(!cases.is_empty(), "no case in {} has the text {only:?}", folder.display());
+    ensure!(!cases.is_empty(), "no case in {} has the text {only:?}", dir.display());
     Ok(cases)
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn parse(name: &str, text: &str, only: &str) -> Result<Vec<Case>> {
         .collect()
 }
 
-fn case(place: String, line: &str) -> Option<Case> {
+fn case(location: String, line: &str) -> Option<Case> {
     let (expected, rest) = line.split_once(' ')?;
     let kind = match expected {
         "ok" | "fail" => Kind::Command,
@@ -73,10 +73,10 @@ fn case(place: String, line: &str) -> Option<Case> {
         Some(marked) => marked.split_once("] ").map(|(reason, text)| (Some(reason.to_owned()), text))?,
         None => (None, rest),
     };
-    Some(Case { place, kind, expected: expected.to_owned(), reason, text: text.to_owned() })
+    Some(Case { location, kind, expected: expected.to_owned(), reason, text: text.to_owned() })
 }
 
-pub(crate) const FOLDER: &str = "tests/clients/table";
+pub(crate) const DIRECTORY: &str = "tests/clients/table";
 
 #[cfg(test)]
 mod tests {
@@ -102,8 +102,9 @@ mod tests {
 
     #[test]
     fn a_text_chooses_whole_paragraphs_or_files() {
-        let places = |only| parse("a.txt", TEXT, only).unwrap().into_iter().map(|case| case.place).collect::<Vec<_>>();
-        assert_eq!(places("cat"), ["a.txt:2", "a.txt:3"]);
-        assert_eq!(places("a.txt").len(), 3);
+        let locations =
+            |only| parse("a.txt", TEXT, only).unwrap().into_iter().map(|case| case.location).collect::<Vec<_>>();
+        assert_eq!(locations("cat"), ["a.txt:2", "a.txt:3"]);
+        assert_eq!(locations("a.txt").len(), 3);
     }
 }

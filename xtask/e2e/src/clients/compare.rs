@@ -25,27 +25,27 @@ pub(crate) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// Prints the differences and the counts. `folder` must not exist yet.
-    pub(crate) fn check(self, workspace: &Workspace, programs: &Programs, client: &Kubo, folder: &Path) -> Result<()> {
-        let table = workspace.root().join(cases::FOLDER);
+    /// Prints the differences and the counts. `dir` must not exist yet.
+    pub(crate) fn check(self, workspace: &Workspace, programs: &Programs, client: &Kubo, dir: &Path) -> Result<()> {
+        let table = workspace.root().join(cases::DIRECTORY);
         let cases = cases::read(&table, self.only.unwrap_or_default())?;
         let script = |name| fs::read_to_string(table.join(name)).with_context(|| format!("can't read {name}"));
-        let (functions, fixtures) = (script("functions.sh")?, folder.join("fixtures"));
+        let (functions, fixtures) = (script("functions.sh")?, dir.join("fixtures"));
         fs::create_dir_all(&fixtures).context("can't create the folder for fixtures")?;
         let side = |name, servers, variables| {
-            let folder = folder.join(name);
-            Side { client, functions: &functions, fixtures: &fixtures, folder, servers, variables }
+            let dir = dir.join(name);
+            Side { client, functions: &functions, fixtures: &fixtures, dir, servers, variables }
         };
 
-        let daemon = KuboDaemon::start(&folder.join("repository"))?;
-        let mut members = Members::open(programs, &folder.join("cluster"), SETTINGS)?;
+        let daemon = KuboDaemon::start(&dir.join("repository"))?;
+        let mut members = Members::open(programs, &dir.join("cluster"), SETTINGS)?;
         let mut kubo = side("kubo", vec![Addresses { api: daemon.api, gateway: daemon.gateway }], BTreeMap::new());
         let printed = kubo.prepare(&script("fixtures.sh")?).context("can't make the fixtures")?;
         let variables = printed.lines().filter_map(|line| line.split_once('='));
         kubo.variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         ensure!(kubo.variables.values().all(|value| !value.is_empty()), "a fixture is missing:\n{printed}");
         let addresses =
-            |place| Ok(Addresses { api: members.api_address(place)?, gateway: members.gateway_address(place)? });
+            |index| Ok(Addresses { api: members.api_address(index)?, gateway: members.gateway_address(index)? });
         let mut nodes = side("nodes", (0..NODES).map(addresses).collect::<Result<_>>()?, kubo.variables.clone());
         if self.control {
             nodes.variables.insert("HELLO".to_owned(), kubo.variables.get("BIG").context("no $BIG")?.clone());
@@ -64,10 +64,10 @@ impl Comparison<'_> {
         for (case, (theirs, ours)) in cases.iter().zip(theirs.iter().zip(&ours)) {
             tally.add(case, theirs, ours);
         }
-        self.judge(&tally, members.fallen())
+        self.check_tally(&tally, members.fallen())
     }
 
-    fn judge(self, tally: &Tally, mut failures: Vec<String>) -> Result<()> {
+    fn check_tally(self, tally: &Tally, mut failures: Vec<String>) -> Result<()> {
         for remark in &tally.remarks {
             println!("{remark}");
         }
@@ -78,7 +78,7 @@ impl Comparison<'_> {
             }
         }
         if 0 < tally.failed() {
-            failures.push(format!("{} cases of {} failed, see above", tally.failed(), cases::FOLDER));
+            failures.push(format!("{} cases of {} failed, see above", tally.failed(), cases::DIRECTORY));
         }
         ensure!(failures.is_empty(), "{}", failures.join("; "));
         Ok(())

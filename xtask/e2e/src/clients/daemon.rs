@@ -36,11 +36,11 @@ impl KuboDaemon {
                 fs::read_to_string(repository.join(file)).ok()?.trim().rsplit(['/', ':']).next()?.parse().ok()?;
             Some(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
         };
-        let (api, gateway) = wait::until(PATIENCE, || address("api").zip(address("gateway"))).with_context(|| {
+        let (api, gateway) = wait::until(TIMEOUT, || address("api").zip(address("gateway"))).with_context(|| {
             format!("Kubo doesn't listen: {}", fs::read_to_string(repository.join("daemon.log")).unwrap_or_default())
         })?;
         Ok(Self { api, gateway, server })
     }
 }
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);

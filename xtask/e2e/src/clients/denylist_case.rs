@@ -33,7 +33,7 @@ struct Subject {
 impl DenylistCase {
     /// `root` holds [`FILES`], and `directory` is its entry `d`.
     pub(crate) fn new(seed: u64, root: Cid, directory: Cid) -> Result<Self> {
-        let (mut dice, domain) = (SeededRng::new(seed), domain(seed));
+        let (mut rng, domain) = (SeededRng::new(seed), domain(seed));
         let subjects = match &domain {
             Some(domain) => vec![Subject::of_domain(domain)],
             None => {
@@ -42,11 +42,11 @@ impl DenylistCase {
             }
         };
         let (mut rules, mut names_directory) = (Vec::new(), false);
-        for place in 0..=dice.below(4) {
-            let sign = if 0 < place && dice.below(2) == 0 { "!" } else { "" };
-            let subject = pick(&mut dice, &subjects);
+        for index in 0..=rng.below(4) {
+            let sign = if 0 < index && rng.below(2) == 0 { "!" } else { "" };
+            let subject = pick(&mut rng, &subjects);
             names_directory |= subject.hashed == directory.to_string();
-            rules.push(format!("{sign}{}", subject.rule(&mut dice)?));
+            rules.push(format!("{sign}{}", subject.rule(&mut rng)?));
         }
         let has = |part: &str| rules.iter().any(|rule| rule.contains(part));
         let has_hash = rules.iter().any(|rule| rule.trim_start_matches('!').starts_with("//"));
@@ -93,25 +93,24 @@ impl Subject {
         Self { plain: [name.clone(), name.clone()], hashed: name, legacy: domain.to_owned(), paths: &PATHS }
     }
 
-    fn rule(&self, dice: &mut SeededRng) -> Result<String> {
-        let path = *pick(dice, self.paths);
+    fn rule(&self, rng: &mut SeededRng) -> Result<String> {
+        let path = *pick(rng, self.paths);
         let (name, slash) = (path.replace("%20", " "), if path.is_empty() { "" } else { "/" });
         let hash = |text: String| Code::Sha2_256.digest(text.as_bytes());
-        Ok(match dice.below(6) {
+        Ok(match rng.below(6) {
             0 => format!("//{}", Cid::new_v0(hash(format!("{}{slash}{name}", self.hashed)))?),
             1 => format!("//{}", HEXLOWER.encode(hash(format!("{}/{name}", self.legacy)).digest())),
             _ => {
-                let start = pick(dice, &self.plain);
-                let end =
-                    if path.is_empty() { pick(dice, &["", "/", "/*"]) } else { pick(dice, &["", "/", "*", "/*"]) };
+                let start = pick(rng, &self.plain);
+                let end = if path.is_empty() { pick(rng, &["", "/", "/*"]) } else { pick(rng, &["", "/", "*", "/*"]) };
                 format!("{start}{slash}{path}{end}")
             }
         })
     }
 }
 
-fn pick<'a, T>(dice: &mut SeededRng, items: &'a [T]) -> &'a T {
-    &items[dice.below(items.len() as u64) as usize]
+fn pick<'a, T>(rng: &mut SeededRng, items: &'a [T]) -> &'a T {
+    &items[rng.below(items.len() as u64) as usize]
 }
 
 /// The kinds of difference, as the compatibility page lists them.

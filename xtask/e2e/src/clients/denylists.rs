@@ -38,13 +38,13 @@ pub(crate) struct Denylists {
 }
 
 impl Denylists {
-    /// `folder` must not exist yet.
-    pub(crate) fn check(&self, programs: &Programs, folder: &Path, control: bool) -> Result<()> {
+    /// `dir` must not exist yet.
+    pub(crate) fn check(&self, programs: &Programs, dir: &Path, control: bool) -> Result<()> {
         let seeds = self.first_rule_set..self.first_rule_set.saturating_add(self.rule_sets);
-        let (tree, repository) = (folder.join("tree"), folder.join("repository"));
+        let (tree, repository) = (dir.join("tree"), dir.join("repository"));
         write_trees(&tree, seeds.clone())?;
         let kubo = Kubo::prepare(&repository)?.context(LACKING)?;
-        let members = Members::open_each(programs, &folder.join("cluster"), 1, |_| String::new())?;
+        let members = Members::open_each(programs, &dir.join("cluster"), 1, |_| String::new())?;
         // Kubo refuses to add denied content, so its list comes later.
         let cids = add(kubo.offline(), &tree)?;
         ensure!(add(kubo.client_of(members.api_address(0)?), &tree)? == cids, "the node computes other CIDs than Kubo");
@@ -65,7 +65,7 @@ impl Denylists {
             Daemon::start(kubo.offline().env("IPFS_NS_MAP", links).arg("daemon"), repository.join("daemon.log"))?;
         let daemon = KuboDaemon::listening(server, &repository)?;
 
-        let list = folder.join("generated.deny");
+        let list = dir.join("generated.deny");
         write_list(&list, rules().filter(|rule| !(control && rule.starts_with("//"))))?;
         let sites = Vec::from_iter(domains.iter().map(|domain| format!("{domain}=www"))).join(",");
         members.blockraft(["ref", "set", "www", site.as_str()])?;

@@ -46,8 +46,8 @@ impl Kit {
         let read = |name| fs::read_to_string(self.scripts.join(name)).with_context(|| format!("can't read {name}"));
         check_lock(&read("package.json")?, &read("package-lock.json")?)?;
         runtimes::check_node()?;
-        self.install(&["package.json", "package-lock.json"], "", "node_modules", |folder| {
-            NPM.install(|| command_in(folder, "npm"))
+        self.install(&["package.json", "package-lock.json"], "", "node_modules", |dir| {
+            NPM.install(|| command_in(dir, "npm"))
         })
     }
 
@@ -55,9 +55,9 @@ impl Kit {
     ///
     /// A virtual environment would take several seconds to install its own pip, so the packages get a plain directory.
     pub(crate) fn install_python(&self, dependencies: Dependencies) -> Result<PathBuf> {
-        self.install(&["requirements.txt"], &runtimes::check_python()?, PYTHON_PACKAGES, |folder| {
+        self.install(&["requirements.txt"], &runtimes::check_python()?, PYTHON_PACKAGES, |dir| {
             PYPI.install(|| {
-                let mut python = command_in(folder, "python3");
+                let mut python = command_in(dir, "python3");
                 python.envs(PIP_SETTINGS).envs((dependencies == Dependencies::Omitted).then_some(("PIP_NO_DEPS", "1")));
                 python
             })
@@ -79,20 +79,20 @@ impl Kit {
             fs::read(self.scripts.join(name)).with_context(|| format!("can't read {name}"))?.hash(&mut hasher);
         }
         let _lock = cache::lock("clients")?;
-        let folder = cache::folder()?.join(format!("clients-{:016x}", hasher.finish()));
-        let complete = folder.join("complete");
+        let dir = cache::dir()?.join(format!("clients-{:016x}", hasher.finish()));
+        let complete = dir.join("complete");
         if !complete.is_file() {
-            if folder.exists() {
-                fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
+            if dir.exists() {
+                fs::remove_dir_all(&dir).with_context(|| format!("can't remove {}", dir.display()))?;
             }
-            fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
+            fs::create_dir(&dir).with_context(|| format!("can't create {}", dir.display()))?;
             for name in pins {
-                fs::copy(self.scripts.join(name), folder.join(name)).with_context(|| format!("can't copy {name}"))?;
+                fs::copy(self.scripts.join(name), dir.join(name)).with_context(|| format!("can't copy {name}"))?;
             }
-            create(&folder)?;
+            create(&dir)?;
             fs::write(&complete, "").context("can't mark the packages as complete")?;
         }
-        symlink(folder.join(packages), self.scripts.join(packages)).context("can't link the packages")
+        symlink(dir.join(packages), self.scripts.join(packages)).context("can't link the packages")
     }
 
     /// Changes the expected CID of a known file to a wrong one.
@@ -130,9 +130,9 @@ fn check_lock(manifest: &str, lock: &str) -> Result<()> {
     Ok(())
 }
 
-fn command_in(folder: &Path, program: &str) -> Command {
+fn command_in(dir: &Path, program: &str) -> Command {
     let mut command = Command::new(program);
-    command.current_dir(folder);
+    command.current_dir(dir);
     command
 }
 

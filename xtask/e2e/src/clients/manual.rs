@@ -5,11 +5,11 @@ use std::fs;
 
 use xtask::workspace::Workspace;
 
-use crate::clients::response::{HEADERS_OF_ALL, HEADERS_OF_CONTENT};
 use crate::clients::cases::{self, Case, Kind};
 use crate::clients::compare::SETTINGS;
 use crate::clients::denylist_case::LABELS;
 use crate::clients::options;
+use crate::clients::response::{HEADERS_OF_ALL, HEADERS_OF_CONTENT};
 use crate::clients::tally::EQUAL_PERCENT_MIN;
 
 /// The page, and the sources of its facts.
@@ -30,7 +30,7 @@ impl Manual {
     fn read() -> Self {
         let workspace = Workspace::find().unwrap();
         let text = |path| fs::read_to_string(workspace.root().join(path)).unwrap();
-        let cases = cases::read(&workspace.root().join(cases::FOLDER), "").unwrap();
+        let cases = cases::read(&workspace.root().join(cases::DIRECTORY), "").unwrap();
         Self { page: text(PAGE), options: text(options::TABLE), cases }
     }
 

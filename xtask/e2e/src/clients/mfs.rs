@@ -36,21 +36,21 @@ pub(crate) struct MfsChecks {
 
 impl MfsChecks {
     /// Needs Kubo.
-    pub(crate) fn check_sequences(&self, programs: &Programs, folder: &Path, control: bool) -> Row {
-        let ended = Ended::of(|| self.play(programs, folder, control));
-        Row { scenario: "random sequences of ipfs files", client: "RPC", place: 0, ended }
+    pub(crate) fn check_sequences(&self, programs: &Programs, dir: &Path, control: bool) -> Row {
+        let ended = Ended::of(|| self.play(programs, dir, control));
+        Row { scenario: "random sequences of ipfs files", client: "RPC", node_index: 0, ended }
     }
 
-    pub(crate) fn check_writers(&self, programs: &Programs, folder: &Path, control: bool) -> Row {
+    pub(crate) fn check_writers(&self, programs: &Programs, dir: &Path, control: bool) -> Row {
         let time = Duration::from_secs(self.seconds);
-        let ended = Ended::of(|| writers::check(programs, &folder.join("writers"), time, control));
-        Row { scenario: "three writers, nodes killed", client: "RPC", place: 0, ended }
+        let ended = Ended::of(|| writers::check(programs, &dir.join("writers"), time, control));
+        Row { scenario: "three writers, nodes killed", client: "RPC", node_index: 0, ended }
     }
 
-    fn play(&self, programs: &Programs, folder: &Path, control: bool) -> Result<()> {
-        let kubo = KuboDaemon::start(&folder.join("sequences-kubo"))?;
-        let members = Members::open(programs, &folder.join("sequences"), "")?;
-        let nodes = (0..NODES).map(|place| members.api_address(place).map(Rpc)).collect::<Result<_>>()?;
+    fn play(&self, programs: &Programs, dir: &Path, control: bool) -> Result<()> {
+        let kubo = KuboDaemon::start(&dir.join("sequences-kubo"))?;
+        let members = Members::open(programs, &dir.join("sequences"), "")?;
+        let nodes = (0..NODES).map(|index| members.api_address(index).map(Rpc)).collect::<Result<_>>()?;
         Sequences { kubo: Rpc(kubo.api), nodes, control }.check(self.seed..self.seed.saturating_add(self.sequences))
     }
 }

@@ -34,27 +34,21 @@ impl Manual {
     }
 }
 
-/// Runs `nginx.sh` against the first node of a new cluster in `folder`.
-pub(crate) fn check(
-    workspace: &Workspace,
-    programs: &Programs,
-    kubo: &Kubo,
-    program: &Path,
-    folder: &Path,
-) -> Result<()> {
+/// Runs `nginx.sh` against the first node of a new cluster in `dir`.
+pub(crate) fn check(workspace: &Workspace, programs: &Programs, kubo: &Kubo, program: &Path, dir: &Path) -> Result<()> {
     let manual = Manual::read(workspace)?;
-    let members = Members::open(programs, folder, &manual.settings)?;
+    let members = Members::open(programs, dir, &manual.settings)?;
     let token = members.blockraft(["token", "add", "nginx", "--scope", "admin"])?;
 
     let upstreams = [members.api(0)?, members.gateway(0)?];
     let locations = [manual.location.as_str(), DEFAULTS, BARE]
         .map(|text| upstreams.each_ref().map(|to| text.replace(MANUAL_API, to)));
     let addresses = free_addresses(locations.as_flattened().len())?;
-    let _nginx = start(program, folder, "", &addresses, locations.as_flattened())?;
+    let _nginx = start(program, dir, "", &addresses, locations.as_flattened())?;
     let mut script = kubo.shell(&workspace.root().join(SCRIPT));
-    script.current_dir(folder).arg(token.trim()).args(addresses.iter().map(|address| address.port().to_string()));
+    script.current_dir(dir).arg(token.trim()).args(addresses.iter().map(|address| address.port().to_string()));
     output(script).map(drop).with_context(|| {
-        format!("the log of nginx:\n{}the script", fs::read_to_string(folder.join(LOG)).unwrap_or_default())
+        format!("the log of nginx:\n{}the script", fs::read_to_string(dir.join(LOG)).unwrap_or_default())
     })
 }
 
@@ -68,7 +62,7 @@ pub(crate) fn fence<'a>(manual: &'a str, heading: &str, language: &str) -> Resul
 /// Starts nginx as a single process, with a server for each address and location.
 pub(crate) fn start(
     program: &Path,
-    folder: &Path,
+    dir: &Path,
     upstreams: &str,
     addresses: &[SocketAddr],
     locations: &[String],
@@ -77,11 +71,11 @@ pub(crate) fn start(
     lines.extend(["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|kind| format!("{kind}_temp_path {kind};")));
     lines.push(upstreams.to_owned());
     lines.extend(addresses.iter().zip(locations).map(|(at, location)| format!("server {{ listen {at}; {location} }}")));
-    fs::write(folder.join("nginx.conf"), lines.join("\n") + "}\n").context("can't write nginx.conf")?;
+    fs::write(dir.join("nginx.conf"), lines.join("\n") + "}\n").context("can't write nginx.conf")?;
     let mut command = signal::bound_to_parent(program);
-    command.arg("-p").arg(folder).args(["-c", "nginx.conf", "-e", LOG]);
+    command.arg("-p").arg(dir).args(["-c", "nginx.conf", "-e", LOG]);
     let nginx = Daemon::spawn(&mut command)?;
-    addresses.iter().try_for_each(|address| wait::for_listener(PATIENCE, *address)).map(|()| nginx)
+    addresses.iter().try_for_each(|address| wait::for_listener(TIMEOUT, *address)).map(|()| nginx)
 }
 
 pub(crate) const MANUAL: &str = "docs/setup/https.md";
@@ -98,4 +92,4 @@ const BARE: &str = "location / { proxy_pass http://127.0.0.1:5001; proxy_http_ve
 
 const SCRIPT: &str = "tests/clients/rpc/nginx.sh";
 const LOG: &str = "nginx.log";
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);

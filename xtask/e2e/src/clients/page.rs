@@ -43,16 +43,16 @@ impl Page {
         programs: &Programs,
         members: &Members,
         browser: &Browser,
-        folder: &Path,
+        dir: &Path,
     ) -> Result<Command> {
         let run = |line: &str| members.blockraft(line.split(' '));
         run("ref set www bafkqaaa")?;
-        let note = folder.join("kept.txt");
+        let note = dir.join("kept.txt");
         fs::write(&note, "kept")?;
         members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
         run("ref keep www 3")?;
         run("config set http_sites www.localhost=www")?;
-        members.blockraft(["backup", "create", &folder.join("page-backups").to_string_lossy()])?;
+        members.blockraft(["backup", "create", &dir.join("page-backups").to_string_lossy()])?;
         let mut command = token_script(programs, members, browser)?;
         command.env("PINS", self.pins.to_string());
         if let Some(picture) = &self.picture {
@@ -74,38 +74,38 @@ impl Page {
     }
 }
 
-/// Runs the script's steps with tokens over HTTPS, against a new cluster in `folder` behind the manual's nginx. `None` without
+/// Runs the script's steps with tokens over HTTPS, against a new cluster in `dir` behind the manual's nginx. `None` without
 /// nginx.
 pub(crate) fn behind_nginx(
     workspace: &Workspace,
     programs: &Programs,
     browser: &Browser,
-    folder: &Path,
+    dir: &Path,
 ) -> Result<Option<Row>> {
     let program = stage::timed("installing nginx", tools::nginx);
     let Some(program) = or_skip(program, "the web console test over HTTPS")? else { return Ok(None) };
     let manual = Manual::read(workspace)?;
-    let members = Members::open(programs, folder, &manual.settings)?;
-    tls::write_certificate(folder)?;
+    let members = Members::open(programs, dir, &manual.settings)?;
+    tls::write_certificate(dir)?;
     // `start` waits for a plain address, which the server has beside the secure one.
     let addresses = free_addresses(2)?;
     let (plain, secure) = (&addresses[..1], addresses[1]);
     let location = manual.location.replace(MANUAL_API, &members.api(0)?);
     let server = format!("listen {secure} ssl; ssl_certificate tls.crt; ssl_certificate_key tls.key; {location}");
-    let _nginx = nginx::start(&program, folder, "", plain, &[server])?;
+    let _nginx = nginx::start(&program, dir, "", plain, &[server])?;
 
     let mut command = token_script(programs, &members, browser)?;
-    command.env("NODE_EXTRA_CA_CERTS", folder.join("tls.crt"));
-    command.arg(format!("https://{secure}")).arg(&browser.chromium).arg(folder.join("page"));
+    command.env("NODE_EXTRA_CA_CERTS", dir.join("tls.crt"));
+    command.arg(format!("https://{secure}")).arg(&browser.chromium).arg(dir.join("page"));
     let ended = script::run(command, TIME_MAX, |_| {})?;
-    Ok(Some(Row { scenario: "web page over HTTPS, behind nginx", client: "Chromium", place: 0, ended }))
+    Ok(Some(Row { scenario: "web page over HTTPS, behind nginx", client: "Chromium", node_index: 0, ended }))
 }
 
 /// The script, with what its steps with tokens need. It creates the tokens itself, since the first one closes loopback.
 fn token_script(programs: &Programs, members: &Members, browser: &Browser) -> Result<Command> {
     members.blockraft("owner set ann --quota 1MiB --ref ann-site".split(' '))?;
     let mut command = browser.script("page.js");
-    command.env("BLOCKRAFT", &programs.blockraft).env("BLOCKRAFT_CLIENT", members.folder().join("client"));
+    command.env("BLOCKRAFT", &programs.blockraft).env("BLOCKRAFT_CLIENT", members.dir().join("client"));
     Ok(command)
 }
 

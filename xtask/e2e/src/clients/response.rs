@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn content_has_to_match_in_status_headers_and_body_but_not_in_spelling() {
+    fn content_has_to_match_in_status_headers_and_body_but_not_in_formatting() {
         let kubo = reply(200, "Etag: a\nCache-Control: public, immutable", "x");
         assert!(equal(&kubo, &reply(200, "etag: a\ncache-control: immutable,Public\nDate: now", "x")));
         assert!(!equal(&kubo, &reply(206, "Etag: a\nCache-Control: public, immutable", "x")));
@@ -239,7 +239,8 @@ mod tests {
 
     #[test]
     fn an_unknown_command_is_not_the_failure_that_a_case_expects() {
-        let failed = |errors: &str| CaseResponse::Command { succeeded: false, output: Vec::new(), errors: errors.to_owned() };
+        let failed =
+            |errors: &str| CaseResponse::Command { succeeded: false, output: Vec::new(), errors: errors.to_owned() };
         assert!(equal(&failed("Error: no such file"), &failed("Error: absent")));
         assert!(!equal(&failed("Error: no such file"), &failed("Error: command not found")));
         assert_ne!(failed("bash: X: unbound variable").outcome(), "fail");

@@ -11,7 +11,7 @@ pub(crate) struct Row {
     pub(crate) scenario: &'static str,
     pub(crate) client: &'static str,
     /// The place of the client's node.
-    pub(crate) place: usize,
+    pub(crate) node_index: usize,
     pub(crate) ended: Ended,
 }
 
@@ -19,17 +19,17 @@ impl Row {
     /// The whole output of the script, if it failed.
     pub(crate) fn complaint(&self) -> Option<String> {
         let failure = self.ended.failure.as_ref()?;
-        let Self { scenario, client, place, ended } = self;
-        Some(format!("{scenario}, {client} at node {}: {failure}\n{}", place + 1, ended.output))
+        let Self { scenario, client, node_index, ended } = self;
+        Some(format!("{scenario}, {client} at node {}: {failure}\n{}", node_index + 1, ended.output))
     }
 }
 
 /// The rows as text for people.
 pub(crate) fn table(rows: &[Row]) -> String {
     let mut text = format!("{:<36} {:<16} {:<5} {:>8}  result\n", "scenario", "client", "node", "time");
-    for Row { scenario, client, place, ended } in rows {
+    for Row { scenario, client, node_index, ended } in rows {
         let result = if ended.failure.is_none() { "ok" } else { "FAILED" };
-        let (node, took) = (place + 1, number_format::time(ended.took));
+        let (node, took) = (node_index + 1, number_format::time(ended.took));
         writeln!(text, "{scenario:<36} {client:<16} {node:<5} {took:>8}  {result}").expect("a string takes any text");
     }
     text
@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn a_failed_row_is_marked_and_quotes_the_script() {
         let ended = Ended { took: Duration::from_secs(2), output: "why\n".to_owned(), failure: None };
-        let good = Row { scenario: "all calls", client: "ipfshttpclient", place: 1, ended };
+        let good = Row { scenario: "all calls", client: "ipfshttpclient", node_index: 1, ended };
         let mut bad = good.clone();
         bad.ended.failure = Some("exit status: 1".to_owned());
         assert_eq!(good.complaint(), None);

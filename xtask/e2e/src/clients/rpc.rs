@@ -22,7 +22,7 @@ impl Rpc {
             (path.trim_end_matches('/').replace('/', "%2F"), Some(kind), bytes.as_slice())
         });
         let (header, body) = if files.is_empty() { Default::default() } else { (format!(" | {FORM}"), form(parts)) };
-        let mut reply = Reply::send(self.0, &format!("POST /api/v0/{command}{header}"), &body, PATIENCE)?;
+        let mut reply = Reply::send(self.0, &format!("POST /api/v0/{command}{header}"), &body, TIMEOUT)?;
         if let Some(message) = reply.headers.remove("x-stream-error") {
             return Ok(Err(message));
         }
@@ -51,11 +51,11 @@ impl Rpc {
     }
 
     /// The names in a mutable folder, each with whether the entry is a folder.
-    pub(crate) fn entries(self, folder: &str) -> Result<Vec<(String, bool)>> {
-        let listed = self.json(&format!("files/ls?arg={folder}&long=true"), &[])?;
+    pub(crate) fn entries(self, dir: &str) -> Result<Vec<(String, bool)>> {
+        let listed = self.json(&format!("files/ls?arg={dir}&long=true"), &[])?;
         let entries = listed["Entries"].as_array().into_iter().flatten();
         Ok(entries.map(|entry| (entry["Name"].as_str().unwrap_or_default().to_owned(), entry["Type"] == 1)).collect())
     }
 }
 
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);

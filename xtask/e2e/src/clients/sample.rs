@@ -55,10 +55,10 @@ impl Sample {
     pub(crate) fn small_tree(kubo: &Kubo, path: &Path) -> Result<Self> {
         fs::create_dir_all(path.join("empty"))?;
         for name in [&b"plain"[..], b".hidden/a b+c%41", b"\xe9t\xe9"] {
-            let folder = path.join(OsStr::from_bytes(name));
-            fs::create_dir_all(&folder)?;
-            write_random(&folder.join(OsStr::from_bytes(b"caf\xe9")), 1)?;
-            (0..100).try_for_each(|number| write_random(&folder.join(number.to_string()), number * 1500))?;
+            let dir = path.join(OsStr::from_bytes(name));
+            fs::create_dir_all(&dir)?;
+            write_random(&dir.join(OsStr::from_bytes(b"caf\xe9")), 1)?;
+            (0..100).try_for_each(|number| write_random(&dir.join(number.to_string()), number * 1500))?;
         }
         Self::of(kubo, path)
     }

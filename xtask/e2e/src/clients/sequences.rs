@@ -24,8 +24,8 @@ struct Command(String, Vec<File>);
 
 impl Sequences {
     pub(crate) fn check(&self, seeds: Range<u64>) -> Result<()> {
-        let wide = self.kubo.hash(ADD, &wide_folder())?;
-        self.node(0).hash(ADD, &wide_folder())?;
+        let wide = self.kubo.hash(ADD, &wide_dir())?;
+        self.node(0).hash(ADD, &wide_dir())?;
         let (count, mut outcomes) = (seeds.end - seeds.start, [0, 0]);
         for seed in seeds {
             let mut played = Vec::new();
@@ -38,12 +38,13 @@ impl Sequences {
         Ok(())
     }
 
-    fn node(&self, turn: usize) -> Rpc {
-        self.nodes[turn % self.nodes.len()]
+    fn node(&self, step: usize) -> Rpc {
+        self.nodes[step % self.nodes.len()]
     }
 
     fn play(&self, seed: u64, wide: &str, played: &mut Vec<String>, outcomes: &mut [u64; 2]) -> Result<()> {
-        let mut chooser = Chooser { dice: SeededRng::new(seed), writes_whole: seed.is_multiple_of(2), known: Vec::new() };
+        let mut chooser =
+            Chooser { rng: SeededRng::new(seed), writes_whole: seed.is_multiple_of(2), known: Vec::new() };
         for side in [self.kubo, self.node(0)] {
             for (name, _) in side.entries("/")? {
                 side.call(&format!("files/rm?arg=/{name}&force=true"), &[])?;
@@ -52,12 +53,12 @@ impl Sequences {
                 side.call(&format!("files/cp?arg=/ipfs/{wide}&arg=/a"), &[])?;
             }
         }
-        for turn in 0..COMMANDS {
+        for step in 0..COMMANDS {
             chooser.known = paths(self.kubo)?;
             let Command(line, mut files) = chooser.next();
             let theirs = files.clone();
             files.iter_mut().filter(|_| self.control).for_each(|(_, bytes)| bytes.insert(0, b'!'));
-            let ours = self.node(turn).ask(&line, &files)?;
+            let ours = self.node(step).ask(&line, &files)?;
             // Kubo loses a folder that is moved into itself.
             if ours.as_ref().is_err_and(|message| message.contains("into itself")) {
                 continue;
@@ -72,7 +73,7 @@ impl Sequences {
             );
             ensure!(!line.starts_with("files/read") || ours.as_ref().ok() == theirs.as_ref().ok(), "other bytes");
             outcomes[usize::from(ours.is_ok())] += 1;
-            let [ours, theirs] = [self.node(turn + 1), self.kubo].map(|side| side.hash("files/stat?arg=/", &[]));
+            let [ours, theirs] = [self.node(step + 1), self.kubo].map(|side| side.hash("files/stat?arg=/", &[]));
             let (ours, theirs) = (ours?, theirs?);
             ensure!(ours == theirs, "the root is {ours}, and Kubo's is {theirs}");
         }
@@ -83,15 +84,15 @@ impl Sequences {
 
 /// Each path that commands have made, with whether a folder is there. The wide folder's own files have longer names.
 fn paths(side: Rpc) -> Result<Vec<(String, bool)>> {
-    let (mut found, mut folders) = (Vec::new(), vec![String::new()]);
-    while let Some(folder) = folders.pop() {
+    let (mut found, mut dirs) = (Vec::new(), vec![String::new()]);
+    while let Some(dir) = dirs.pop() {
         // After a long listing, the point at which Kubo shards a folder depends on Kubo's cache.
-        let listed = side.json(&format!("files/ls?arg={folder}/"), &[])?;
+        let listed = side.json(&format!("files/ls?arg={dir}/"), &[])?;
         let names = listed["Entries"].as_array().into_iter().flatten().filter_map(|entry| entry["Name"].as_str());
-        for path in names.filter(|name| name.len() == 1).map(|name| format!("{folder}/{name}")) {
-            let is_folder = side.json(&format!("files/stat?arg={path}"), &[])?["Type"] == "directory";
-            folders.extend(is_folder.then(|| path.clone()));
-            found.push((path, is_folder));
+        for path in names.filter(|name| name.len() == 1).map(|name| format!("{dir}/{name}")) {
+            let is_dir = side.json(&format!("files/stat?arg={path}"), &[])?["Type"] == "directory";
+            dirs.extend(is_dir.then(|| path.clone()));
+            found.push((path, is_dir));
         }
     }
     found.sort();
@@ -100,8 +101,8 @@ fn paths(side: Rpc) -> Result<Vec<(String, bool)>> {
 
 /// The listing of each folder, and the bytes of each file, by path.
 fn contents(side: Rpc) -> Result<BTreeMap<String, Vec<u8>>> {
-    let content = |(path, is_folder): (String, bool)| {
-        let content = match is_folder {
+    let content = |(path, is_dir): (String, bool)| {
+        let content = match is_dir {
             true => format!("{:?}", BTreeMap::from_iter(side.entries(&path)?)).into_bytes(),
             false => side.call(&format!("files/read?arg={path}"), &[])?,
         };
@@ -111,7 +112,7 @@ fn contents(side: Rpc) -> Result<BTreeMap<String, Vec<u8>>> {
 }
 
 struct Chooser {
-    dice: SeededRng,
+    rng: SeededRng,
     /// Otherwise, writes begin at any offset.
     writes_whole: bool,
     /// What [`paths`] has found.
@@ -121,7 +122,7 @@ struct Chooser {
 impl Chooser {
     fn next(&mut self) -> Command {
         let (mut files, kind) =
-            (Vec::new(), if self.known.is_empty() { self.dice.below(8) } else { self.dice.below(20) });
+            (Vec::new(), if self.known.is_empty() { self.rng.below(8) } else { self.rng.below(20) });
         let line = match kind {
             0..=2 => format!("files/mkdir?arg={}{}{}", self.new_path(), self.maybe(2, "&parents=true"), self.naming()),
             3 if self.writes_whole => {
@@ -135,12 +136,12 @@ impl Chooser {
                 let create =
                     self.pick(&["", "&create=true", "&create=true", "&create=true", "&create=true&parents=true"]);
                 let create = if self.known.contains(&(path.clone(), true)) { "&create=true" } else { create };
-                let place = match self.writes_whole {
+                let index = match self.writes_whole {
                     true => "&truncate=true".to_owned(),
                     false => format!("&offset={}{}", self.offset(), self.maybe(6, "&truncate=true")),
                 };
                 let leaves = self.pick(&["", "", "", "", "&raw-leaves=true", "&raw-leaves=false", "&count=7"]);
-                format!("files/write?arg={path}{create}{place}{leaves}{}", self.naming())
+                format!("files/write?arg={path}{create}{index}{leaves}{}", self.naming())
             }
             12..=14 => {
                 let (from, to) = (self.known_path(), self.destination());
@@ -153,8 +154,8 @@ impl Chooser {
             15 | 16 => {
                 let (from, to) = (self.known_path(), self.destination());
                 // Between two folders of the same name, Kubo copies.
-                let folder = from.rsplit('/').nth(1).unwrap_or_default();
-                if !folder.is_empty() && to.trim_end_matches('/').rsplit('/').take(2).any(|name| name == folder) {
+                let dir = from.rsplit('/').nth(1).unwrap_or_default();
+                if !dir.is_empty() && to.trim_end_matches('/').rsplit('/').take(2).any(|name| name == dir) {
                     return self.next();
                 }
                 format!("files/mv?arg={from}&arg={to}")
@@ -162,34 +163,34 @@ impl Chooser {
             17 | 18 => {
                 format!("files/rm?arg={}{}", self.known_path(), self.pick(&["", "&recursive=true", "&force=true"]))
             }
-            _ => format!("files/read?arg={}&offset={}&count=300000", self.known_as(false), self.dice.below(9)),
+            _ => format!("files/read?arg={}&offset={}&count=300000", self.known_as(false), self.rng.below(9)),
         };
         Command(line, files)
     }
 
     fn known_path(&mut self) -> String {
-        let is_folder = self.dice.below(2) == 0;
-        self.known_as(is_folder)
+        let is_dir = self.rng.below(2) == 0;
+        self.known_as(is_dir)
     }
 
     /// Mostly the path of a folder or of a file, as asked. Sometimes a path of the other kind, or of nothing.
-    fn known_as(&mut self, is_folder: bool) -> String {
-        let is_any = self.dice.below(10) == 0 || self.known.iter().all(|known| known.1 != is_folder);
+    fn known_as(&mut self, is_dir: bool) -> String {
+        let is_any = self.rng.below(10) == 0 || self.known.iter().all(|known| known.1 != is_dir);
         let fitting: Vec<&String> =
-            self.known.iter().filter(|known| is_any || known.1 == is_folder).map(|known| &known.0).collect();
-        let place = self.dice.below(fitting.len() as u64 + u64::from(is_any)) as usize;
-        fitting.get(place).map_or_else(|| "/g".to_owned(), |path| (*path).clone())
+            self.known.iter().filter(|known| is_any || known.1 == is_dir).map(|known| &known.0).collect();
+        let index = self.rng.below(fitting.len() as u64 + u64::from(is_any)) as usize;
+        fitting.get(index).map_or_else(|| "/g".to_owned(), |path| (*path).clone())
     }
 
     fn new_path(&mut self) -> String {
-        let has_folders = self.known.iter().any(|known| known.1);
-        let is_nested = self.dice.below(10) < if has_folders { 7 } else { 2 };
-        let folder = if is_nested { self.known_as(true) } else { String::new() };
-        format!("{folder}/{}", self.pick(&["a", "b", "c", "d", "e", "f"]))
+        let has_dirs = self.known.iter().any(|known| known.1);
+        let is_nested = self.rng.below(10) < if has_dirs { 7 } else { 2 };
+        let dir = if is_nested { self.known_as(true) } else { String::new() };
+        format!("{dir}/{}", self.pick(&["a", "b", "c", "d", "e", "f"]))
     }
 
     fn destination(&mut self) -> String {
-        match self.dice.below(5) {
+        match self.rng.below(5) {
             0 => self.known_path(),
             1 => self.known_as(true) + "/",
             _ => self.new_path(),
@@ -202,29 +203,29 @@ impl Chooser {
 
     fn offset(&mut self) -> u64 {
         let end = self.pick(&[1, 20, 20, 5_000, 300_000]);
-        self.dice.below(end)
+        self.rng.below(end)
     }
 
     fn bytes(&mut self) -> Vec<u8> {
         let length = self.pick(&[0, 1, 9, 9, 9, 40, 40, 40, 700, 700, 700, 700, 700, 700, 262_144, 600_000]);
-        let start = self.dice.below(251) as usize;
-        (start..start + length).map(|place| (place % 251) as u8).collect()
+        let start = self.rng.below(251) as usize;
+        (start..start + length).map(|index| (index % 251) as u8).collect()
     }
 
     /// The option in one of so many cases.
     fn maybe(&mut self, cases: u64, option: &'static str) -> &'static str {
-        if self.dice.below(cases) == 0 { option } else { "" }
+        if self.rng.below(cases) == 0 { option } else { "" }
     }
 
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.dice.below(choices.len() as u64) as usize]
+        choices[self.rng.below(choices.len() as u64) as usize]
     }
 }
 
 /// A folder that is sharded from its second further entry on: 256 KiB of names and CIDs are the limit, less 50 bytes.
-fn wide_folder() -> Vec<File> {
-    let name_bytes = |place: usize| if place < 974 { 228 } else { 231 } + usize::from(place < 16);
-    let files = (0..1_000).map(|place| (format!("wide/{place:0width$}", width = name_bytes(place)), b"same".to_vec()));
+fn wide_dir() -> Vec<File> {
+    let name_bytes = |index: usize| if index < 974 { 228 } else { 231 } + usize::from(index < 16);
+    let files = (0..1_000).map(|index| (format!("wide/{index:0width$}", width = name_bytes(index)), b"same".to_vec()));
     [("wide/".to_owned(), Vec::new())].into_iter().chain(files).collect()
 }
 

@@ -11,9 +11,9 @@ use anyhow::{Context, Result, bail};
 use xtask::live::reply::Reply;
 use xtask::process;
 
-use crate::clients::response::CaseResponse;
 use crate::clients::cases::{Case, Kind};
 use crate::clients::kubo::Kubo;
+use crate::clients::response::CaseResponse;
 
 #[derive(Debug)]
 pub(crate) struct Side<'a> {
@@ -24,7 +24,7 @@ pub(crate) struct Side<'a> {
     /// The folder that command lines run in.
     pub(crate) fixtures: &'a Path,
     /// The side's own folder.
-    pub(crate) folder: PathBuf,
+    pub(crate) dir: PathBuf,
     /// The servers take turns.
     pub(crate) servers: Vec<Addresses>,
     pub(crate) variables: BTreeMap<String, String>,
@@ -47,16 +47,16 @@ impl Side<'_> {
 
     /// The answers, in the order of the cases.
     pub(crate) fn play(mut self, cases: &[Case]) -> Vec<CaseResponse> {
-        let turns = cases.iter().zip(self.servers.clone().into_iter().cycle());
-        let answers = turns.map(|(case, server)| match case.kind {
+        let assignments = cases.iter().zip(self.servers.clone().into_iter().cycle());
+        let responses = assignments.map(|(case, server)| match case.kind {
             Kind::Command => self.shell(server.api, &case.text),
             Kind::Request => self.request(server, &case.text),
         });
-        answers.map(|answer| answer.unwrap_or_else(|error| CaseResponse::None(format!("{error:#}")))).collect()
+        responses.map(|response| response.unwrap_or_else(|error| CaseResponse::None(format!("{error:#}")))).collect()
     }
 
     fn shell(&self, api: SocketAddr, script: &str) -> Result<CaseResponse> {
-        let [out, output, errors] = ["out", "output", "errors"].map(|name| self.folder.join(name));
+        let [out, output, errors] = ["out", "output", "errors"].map(|name| self.dir.join(name));
         if out.exists() {
             fs::remove_dir_all(&out).context("can't empty $OUT")?;
         }
@@ -74,7 +74,7 @@ impl Side<'_> {
         self.variables.insert("ETAG".to_owned(), reply.header("etag").to_owned());
         // A tar file has the time of the request in it, so its files are compared.
         if reply.header("content-type") == "application/x-tar" && !reply.body.is_empty() {
-            fs::write(self.folder.join("reply.tar"), &reply.body)?;
+            fs::write(self.dir.join("reply.tar"), &reply.body)?;
             reply.body = self.prepare(r#"cd "$OUT"; tar -xpf ../reply.tar; show"#)?.into_bytes();
         }
         Ok(CaseResponse::Reply(reply))

@@ -5,24 +5,24 @@ pub(crate) mod peer;
 pub(crate) mod plan;
 
 mod announce;
+mod bad_peers;
 mod bench;
 mod cache;
 mod compliance;
 mod content;
+mod fixture;
 mod load;
-mod single_node;
 mod migration;
 mod networks;
-mod bad_peers;
-mod pin_requests;
 mod owners;
+mod pin_requests;
 mod pins;
 mod privacy;
 mod readers;
 mod records;
 mod roots;
 mod router;
-mod fixture;
+mod single_node;
 mod sockets;
 mod sources;
 mod steps;
@@ -122,7 +122,7 @@ impl Swarm {
 
     /// These parts mostly wait, so two run at a time.
     fn small_round(&self, plan: &Plan<'_>, rows: &mut Vec<Row>) -> Result<()> {
-        let (beside, mut later) = (Plan { folder: plan.folder.with_extension("2"), ..*plan }, Vec::new());
+        let (beside, mut later) = (Plan { dir: plan.dir.with_extension("2"), ..*plan }, Vec::new());
         let ends = thread::scope(|scope| {
             let second =
                 scope.spawn(|| self.run(&beside, &[Part::Privacy, Part::Names, Part::Owners, Part::Move], &mut later));
@@ -134,7 +134,7 @@ impl Swarm {
 
     fn run(&self, plan: &Plan<'_>, parts: &[Part], rows: &mut Vec<Row>) -> Result<()> {
         for part in parts {
-            fs::create_dir(&plan.folder).with_context(|| format!("can't create {}", plan.folder.display()))?;
+            fs::create_dir(&plan.dir).with_context(|| format!("can't create {}", plan.dir.display()))?;
             let mut steps = Steps::new(rows);
             let ended = match part {
                 Part::Pins => pins::check(plan, &mut steps),
@@ -154,8 +154,8 @@ impl Swarm {
                 Part::Sources => sources::measure(plan, self.pairs.get(), &mut steps),
                 Part::Cache => cache::measure(plan, &mut steps),
             };
-            steps.close(ended.with_context(|| format!("{part:?}")), &plan.folder.join("cluster/logs"));
-            fs::remove_dir_all(&plan.folder).with_context(|| format!("can't remove {}", plan.folder.display()))?;
+            steps.close(ended.with_context(|| format!("{part:?}")), &plan.dir.join("cluster/logs"));
+            fs::remove_dir_all(&plan.dir).with_context(|| format!("can't remove {}", plan.dir.display()))?;
         }
         Ok(())
     }

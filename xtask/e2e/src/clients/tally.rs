@@ -1,7 +1,7 @@
 //! The counts of a comparison with Kubo, and its failures.
 
-use crate::clients::response::CaseResponse;
 use crate::clients::cases::{Case, Kind};
+use crate::clients::response::CaseResponse;
 
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
@@ -34,7 +34,7 @@ impl Tally {
         self.verdicts.push((case.kind, verdict));
         if verdict != Verdict::Equal {
             let word = if verdict == Verdict::Failed { "FAILED" } else { "on purpose" };
-            self.remarks.push(format!("{word} {}: {}\n{remark}", case.place, case.text));
+            self.remarks.push(format!("{word} {}: {}\n{remark}", case.location, case.text));
         }
     }
 
@@ -65,12 +65,13 @@ pub(crate) const EQUAL_PERCENT_MIN: usize = 95;
 #[cfg(test)]
 mod tests {
     use super::Tally;
-    use crate::clients::response::CaseResponse;
     use crate::clients::cases::{Kind, parse};
+    use crate::clients::response::CaseResponse;
 
     /// Kubo succeeds, and prints `a`.
     fn tally(lines: &[(&str, &str)]) -> Tally {
-        let printed = |text: &str| CaseResponse::Command { succeeded: true, output: text.into(), errors: String::new() };
+        let printed =
+            |text: &str| CaseResponse::Command { succeeded: true, output: text.into(), errors: String::new() };
         let mut tally = Tally::default();
         for (line, ours) in lines {
             tally.add(&parse("t.txt", line, "").unwrap()[0], &printed("a"), &printed(ours));
@@ -85,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_answers_fail_if_kubo_was_expected_to_do_otherwise() {
+    fn equal_responses_fail_if_kubo_was_expected_to_do_otherwise() {
         assert_eq!(tally(&[("fail x", "a")]).failed(), 1);
     }
 

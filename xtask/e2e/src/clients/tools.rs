@@ -46,10 +46,10 @@ fn unpacked(name: &str, package: &str) -> Result<PathBuf> {
         return Ok(PathBuf::from(name));
     }
     let _lock = cache::lock(name)?;
-    let folder = cache::folder()?.join(name);
-    let find = || ["usr/bin", "usr/sbin"].iter().map(|below| folder.join(below).join(name)).find(|path| path.is_file());
+    let dir = cache::dir()?.join(name);
+    let find = || ["usr/bin", "usr/sbin"].iter().map(|below| dir.join(below).join(name)).find(|path| path.is_file());
     if find().is_none()
-        && let Err(error) = apt::unpack(package, &folder)
+        && let Err(error) = apt::unpack(package, &dir)
     {
         eprintln!("can't fetch {package}: {error:#}");
     }

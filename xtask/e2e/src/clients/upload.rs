@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::members::{NodeRoles, Members};
+use xtask::live::members::{Members, NodeRoles};
 
 use crate::clients::kubo::{Kubo, output};
 use crate::clients::sample::{ADD, Sample};

@@ -12,8 +12,8 @@ use xtask::live::programs::Programs;
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
+use crate::cluster::files::GC_SETTINGS;
 use crate::cluster::rng::SeededRng;
-use crate::cluster::files::COLLECTION;
 
 /// What a writer was told. A name or a place with an unknown outcome is never used again, and isn't judged.
 #[derive(Debug, Default)]
@@ -27,11 +27,11 @@ struct WriterOutcomes {
 }
 
 /// With `control`, an acknowledged file is removed behind the back of its writer.
-pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control: bool) -> Result<()> {
-    let mut members = Members::open(programs, folder, COLLECTION)?;
-    let nodes = (0..NODES).map(|place| members.api_address(place).map(Rpc)).collect::<Result<Vec<_>>>()?;
+pub(crate) fn check(programs: &Programs, dir: &Path, time: Duration, control: bool) -> Result<()> {
+    let mut members = Members::open(programs, dir, GC_SETTINGS)?;
+    let nodes = (0..NODES).map(|index| members.api_address(index).map(Rpc)).collect::<Result<Vec<_>>>()?;
     let is_over = AtomicBool::new(false);
-    let (kills, told) = thread::scope(|scope| {
+    let (kills, outcomes) = thread::scope(|scope| {
         let is_over = &is_over;
         let writers: Vec<_> =
             (0..NODES).zip(nodes.clone()).map(|(own, node)| scope.spawn(move || write(node, own, is_over))).collect();
@@ -45,17 +45,19 @@ pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control:
                 .collect::<Result<Vec<_>>>(),
         )
     });
-    let ((kills, collected), told) = (kills?, told?);
+    let ((kills, collected), outcomes) = (kills?, outcomes?);
     members.recover()?;
-    if control && let Some((name, _)) = told[0].files.iter().find(|(_, bytes)| bytes.is_some()) {
-        nodes[0].call(&format!("files/rm?arg={FOLDER}/{name}"), &[])?;
+    if control && let Some((name, _)) = outcomes[0].files.iter().find(|(_, bytes)| bytes.is_some()) {
+        nodes[0].call(&format!("files/rm?arg={DIRECTORY}/{name}"), &[])?;
     }
     // An open import of a killed node spares younger blocks, so this collection may find little.
     let _refused_meanwhile = nodes[0].ask("repo/gc?silent=true", &[])?;
-    for (own, told) in told.iter().enumerate() {
-        judge(nodes[(own + 1) % NODES], told).with_context(|| format!("the changes through node {}", own + 1))?;
+    for (own, outcomes) in outcomes.iter().enumerate() {
+        check_outcomes(nodes[(own + 1) % NODES], outcomes)
+            .with_context(|| format!("the changes through node {}", own + 1))?;
     }
-    let counts: Vec<_> = told.iter().map(|told| format!("{} ({} failed)", told.acknowledged, told.failed)).collect();
+    let counts: Vec<_> =
+        outcomes.iter().map(|outcomes| format!("{} ({} failed)", outcomes.acknowledged, outcomes.failed)).collect();
     println!("no change of a mutable folder was lost in {kills} kills; acknowledged: {}", counts.join(", "));
     println!("of the unpinned blocks put before each kill, {collected} were collected while the writers went on");
     let fallen = members.fallen();
@@ -76,16 +78,16 @@ fn kill(members: &mut Members, nodes: &[Rpc], time: Duration) -> Result<(usize, 
     };
     let first = put_loose(nodes[0], "before the kills".to_owned())?;
     ensure!(!is_gone(nodes[0], &first), "the listing lacks a new block");
-    wait::until(COLLECTION_TIME_MAX, || is_gone(nodes[0], &first).then_some(()))
+    wait::until(GC_TIME_MAX, || is_gone(nodes[0], &first).then_some(()))
         .context("nothing is collected beside the writers")?;
-    let (begun, mut dice, mut loose) = (Instant::now(), SeededRng::new(0), Vec::new());
+    let (begun, mut rng, mut loose) = (Instant::now(), SeededRng::new(0), Vec::new());
     while begun.elapsed() < time || loose.len() < 2 {
-        wait::pause(Duration::from_millis(1_500 + dice.below(1_000)));
+        wait::pause(Duration::from_millis(1_500 + rng.below(1_000)));
         let cast = members.cast()?;
         let victim = if loose.len() % 2 == 0 { cast.leader } else { cast.own };
         loose.push(put_loose(nodes[cast.leader], format!("before kill {}", loose.len()))?);
         members.kill(victim);
-        wait::pause(Duration::from_millis(dice.below(3_000)));
+        wait::pause(Duration::from_millis(rng.below(3_000)));
         members.start_all()?;
         // The import of a killed node would spare all younger blocks. The imports of running changes end too.
         members.blockraft(["imports", "end", "--all"])?;
@@ -95,56 +97,58 @@ fn kill(members: &mut Members, nodes: &[Rpc], time: Duration) -> Result<(usize, 
 }
 
 fn write(node: Rpc, own: usize, is_over: &AtomicBool) -> WriterOutcomes {
-    let (mut told, mut dice) = (WriterOutcomes::default(), SeededRng::new(own as u64));
+    let (mut outcomes, mut rng) = (WriterOutcomes::default(), SeededRng::new(own as u64));
     for round in (0_usize..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
-        let (name, place) = (format!("{own}-{round}"), round * NODES + own);
-        let old = told.files.iter().rev().find_map(|(name, bytes)| Some((name.clone(), bytes.clone()?)));
-        let bytes = name.repeat(if dice.below(20) == 0 { 100_000 } else { 10 }).into_bytes();
+        let (name, index) = (format!("{own}-{round}"), round * NODES + own);
+        let old = outcomes.files.iter().rev().find_map(|(name, bytes)| Some((name.clone(), bytes.clone()?)));
+        let bytes = name.repeat(if rng.below(20) == 0 { 100_000 } else { 10 }).into_bytes();
         let create = "create=true&parents=true";
-        let (command, upload, after) = match (dice.below(6), old) {
-            (0, Some((old, _))) => (format!("rm?arg={FOLDER}/{old}"), None, vec![(old, None)]),
-            (1, Some((old, bytes))) => {
-                (format!("mv?arg={FOLDER}/{old}&arg={FOLDER}/{name}"), None, vec![(old, None), (name, Some(bytes))])
-            }
-            (2, _) => (format!("write?arg={FOLDER}/{MARKS}&offset={place}&{create}"), Some(vec![MARK]), Vec::new()),
-            _ => (format!("write?arg={FOLDER}/{name}&{create}"), Some(bytes.clone()), vec![(name, Some(bytes))]),
+        let (command, upload, after) = match (rng.below(6), old) {
+            (0, Some((old, _))) => (format!("rm?arg={DIRECTORY}/{old}"), None, vec![(old, None)]),
+            (1, Some((old, bytes))) => (
+                format!("mv?arg={DIRECTORY}/{old}&arg={DIRECTORY}/{name}"),
+                None,
+                vec![(old, None), (name, Some(bytes))],
+            ),
+            (2, _) => (format!("write?arg={DIRECTORY}/{MARKS}&offset={index}&{create}"), Some(vec![MARK]), Vec::new()),
+            _ => (format!("write?arg={DIRECTORY}/{name}&{create}"), Some(bytes.clone()), vec![(name, Some(bytes))]),
         };
         let upload = Vec::from_iter(upload.map(|bytes| (String::new(), bytes)));
         if let Ok(Ok(_)) = node.ask(&format!("files/{command}"), &upload) {
-            told.marks.extend(after.is_empty().then_some(place));
-            told.files.extend(after);
-            told.acknowledged += 1;
+            outcomes.marks.extend(after.is_empty().then_some(index));
+            outcomes.files.extend(after);
+            outcomes.acknowledged += 1;
         } else {
-            told.files.retain(|name, _| after.iter().all(|(changed, _)| changed != name));
-            told.failed += 1;
+            outcomes.files.retain(|name, _| after.iter().all(|(changed, _)| changed != name));
+            outcomes.failed += 1;
             wait::pause(Duration::from_millis(200));
         }
     }
-    told
+    outcomes
 }
 
-fn judge(node: Rpc, told: &WriterOutcomes) -> Result<()> {
-    ensure!(ACKNOWLEDGED_MIN <= told.acknowledged, "only {} changes were acknowledged", told.acknowledged);
-    let listed = BTreeMap::from_iter(node.entries(FOLDER)?);
-    for (name, bytes) in &told.files {
+fn check_outcomes(node: Rpc, outcomes: &WriterOutcomes) -> Result<()> {
+    ensure!(ACKNOWLEDGED_MIN <= outcomes.acknowledged, "only {} changes were acknowledged", outcomes.acknowledged);
+    let listed = BTreeMap::from_iter(node.entries(DIRECTORY)?);
+    for (name, bytes) in &outcomes.files {
         ensure!(listed.contains_key(name) == bytes.is_some(), "a change of {name} was lost");
         if let Some(bytes) = bytes {
-            ensure!(node.call(&format!("files/read?arg={FOLDER}/{name}"), &[])? == *bytes, "{name} has other bytes");
+            ensure!(node.call(&format!("files/read?arg={DIRECTORY}/{name}"), &[])? == *bytes, "{name} has other bytes");
         }
     }
-    if !told.marks.is_empty() {
-        let marks = node.call(&format!("files/read?arg={FOLDER}/{MARKS}"), &[])?;
-        let lost: Vec<_> = told.marks.iter().filter(|place| marks.get(**place) != Some(&MARK)).collect();
+    if !outcomes.marks.is_empty() {
+        let marks = node.call(&format!("files/read?arg={DIRECTORY}/{MARKS}"), &[])?;
+        let lost: Vec<_> = outcomes.marks.iter().filter(|index| marks.get(**index) != Some(&MARK)).collect();
         ensure!(lost.is_empty(), "the writes at the offsets {lost:?} were lost");
     }
     Ok(())
 }
 
-const FOLDER: &str = "/shared";
+const DIRECTORY: &str = "/shared";
 const MARKS: &str = "marks";
 const MARK: u8 = b'x';
 
-const COLLECTION_TIME_MAX: Duration = Duration::from_secs(60);
+const GC_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// A writer with fewer changes has starved.
 const ACKNOWLEDGED_MIN: usize = 10;

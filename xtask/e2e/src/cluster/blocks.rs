@@ -17,7 +17,7 @@ pub(crate) struct Blocks {
 
 impl Blocks {
     pub(crate) fn start(stage: &Stage, seed: u64, clients: u32, time: Duration) -> Result<Self> {
-        let history = format!("--history={}", stage.members.folder().join("history.jsonl").display());
+        let history = format!("--history={}", stage.members.dir().join("history.jsonl").display());
         let options =
             [format!("--seed={seed}"), format!("--clients={clients}"), format!("--seconds={}", time.as_secs())];
         let load = workload::started(stage.members.loader().start("workload", options.iter().chain([&history]))?)?;
@@ -30,7 +30,7 @@ impl Workload for Blocks {
         workload::watch(&self.load, time, outcome)
     }
 
-    fn judge(self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+    fn check(self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
         let members = &mut stage.members;
         let mut events = self.load.finish(self.time + SILENCE_MAX)?;
         if let Err(error) = members.level(LEVEL_TIME_MAX) {

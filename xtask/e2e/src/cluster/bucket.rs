@@ -2,11 +2,11 @@
 
 mod check;
 mod data;
+mod disk_usage;
 mod fill;
+mod fixture;
 mod join;
 mod restore;
-mod disk_usage;
-mod fixture;
 mod space;
 
 use std::fs;
@@ -20,7 +20,7 @@ use xtask::live::number_format;
 
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::Data;
-use crate::cluster::bucket::fixture::{LEVEL_TIME_MAX, BucketFixture, mib};
+use crate::cluster::bucket::fixture::{BucketFixture, LEVEL_TIME_MAX, mib};
 use crate::cluster::rng::SeededRng;
 use crate::s3::content::{BLOCK_BYTES, blocks};
 use crate::s3::objects::{Objects, ensure_curl};
@@ -74,27 +74,27 @@ impl BucketRun {
     /// Plays all stages on `members`, which don't run yet.
     pub(crate) fn run(&self, members: &mut Members, program: &Path, seed: u64) -> Result<()> {
         ensure_curl()?;
-        let server = Server::start(self.server, &members.folder().join("server"))?;
+        let server = Server::start(self.server, &members.dir().join("server"))?;
         let tenant = Tenant {
             program: program.to_owned(),
-            client: members.folder().join("client"),
+            client: members.dir().join("client"),
             bucket: Some(server.proxy.address()),
         };
-        let mut scene = BucketFixture {
+        let mut fixture = BucketFixture {
             members,
             data: Data::new(tenant, seed),
             proxy: &server.proxy,
             objects: Objects(server.address()),
-            dice: SeededRng::new(seed),
+            rng: SeededRng::new(seed),
             fresh: 0..,
             local_bytes: self.local_mib << 20,
             control: self.bucket_control,
             peaks: Vec::new(),
             begun: Instant::now(),
         };
-        let played = self.play(&mut scene);
-        let peaks: Vec<String> = scene.peaks.iter().map(|peak| mib(peak.bytes())).collect();
-        println!("the most bytes in segments, by node: {}; the bound: {}", peaks.join(", "), mib(scene.local_bytes));
+        let played = self.play(&mut fixture);
+        let peaks: Vec<String> = fixture.peaks.iter().map(|peak| mib(peak.bytes())).collect();
+        println!("the most bytes in segments, by node: {}; the bound: {}", peaks.join(", "), mib(fixture.local_bytes));
         match (self.bucket_control, played) {
             (None, Ok(())) => println!("Every byte came back, and every bound held."),
             (Some(_), Ok(())) => bail!("the fault went unnoticed: the check has no teeth"),
@@ -102,57 +102,64 @@ impl BucketRun {
                 println!("Found out, as it must be: {error:#}");
             }
             (_, Err(error)) => {
-                print_warnings(&scene.members.folder().join("logs"));
+                print_warnings(&fixture.members.dir().join("logs"));
                 return Err(error);
             }
         }
         Ok(())
     }
 
-    fn play(&self, scene: &mut BucketFixture<'_>) -> Result<()> {
-        scene.members.settings(&scene.settings())?;
-        (0..scene.members.count()).try_for_each(|place| scene.launch(place))?;
-        scene.members.level(LEVEL_TIME_MAX)?;
+    fn play(&self, fixture: &mut BucketFixture<'_>) -> Result<()> {
+        fixture.members.settings(&fixture.settings())?;
+        (0..fixture.members.count()).try_for_each(|index| fixture.launch(index))?;
+        fixture.members.level(LEVEL_TIME_MAX)?;
         let (blocks, early) = (blocks(self.data_mib), blocks(self.local_mib / 4));
-        let numbers = fill::next(scene, early);
-        scene.data.put(numbers).context("before the attachment")?;
-        if scene.control == Some(BucketControl::EarlyJoin) {
-            return join::check(scene);
+        let numbers = fill::next(fixture, early);
+        fixture.data.put(numbers).context("before the attachment")?;
+        if fixture.control == Some(BucketControl::EarlyJoin) {
+            return join::check(fixture);
         }
-        scene.data.tenant.attach()?;
-        scene.passed(&format!("put {} in blocks of 256 KiB, then attached the bucket", mib(scene.data.bytes())))?;
-        ensure!(scene.peaks.iter().all(|peak| scene.data.bytes() / 2 < peak.bytes()), "the samples miss the segments");
+        fixture.data.tenant.attach()?;
+        fixture.passed(&format!("put {} in blocks of 256 KiB, then attached the bucket", mib(fixture.data.bytes())))?;
+        ensure!(
+            fixture.peaks.iter().all(|peak| fixture.data.bytes() / 2 < peak.bytes()),
+            "the samples miss the segments"
+        );
 
-        fill::under_kills(scene, blocks / 4)?;
-        fill::beside_laggard(scene, blocks * 5 / 16)?;
-        fill::through_outage(scene, blocks - scene.fresh.start, Duration::from_secs(self.outage_seconds))?;
-        read_all(scene)?;
-        join::check(scene)?;
+        fill::under_kills(fixture, blocks / 4)?;
+        fill::beside_laggard(fixture, blocks * 5 / 16)?;
+        fill::through_outage(fixture, blocks - fixture.fresh.start, Duration::from_secs(self.outage_seconds))?;
+        read_all(fixture)?;
+        join::check(fixture)?;
 
-        let surplus: Vec<u64> = scene.data.live.keys().copied().skip(self::blocks(self.part_mib) as usize).collect();
-        scene.data.delete(&surplus)?;
-        scene.data.tenant.work("bucket purge")?;
-        scene.passed(&format!("deleted and purged all but {}, for the further stages", mib(scene.data.bytes())))?;
-        restore::check(scene)?;
-        space::check(scene)?;
-        let counts = scene.proxy.counts();
+        let surplus: Vec<u64> = fixture.data.live.keys().copied().skip(self::blocks(self.part_mib) as usize).collect();
+        fixture.data.delete(&surplus)?;
+        fixture.data.tenant.work("bucket purge")?;
+        fixture.passed(&format!("deleted and purged all but {}, for the further stages", mib(fixture.data.bytes())))?;
+        restore::check(fixture)?;
+        space::check(fixture)?;
+        let counts = fixture.proxy.counts();
         let (requests, up, down) = (number_format::count(counts.requests), mib(counts.up), mib(counts.down));
-        scene.passed(&format!("{requests} requests to the bucket in all, with {up} up and {down} down"))
+        fixture.passed(&format!("{requests} requests to the bucket in all, with {up} up and {down} down"))
     }
 }
 
-fn read_all(scene: &mut BucketFixture<'_>) -> Result<()> {
-    let status = scene.data.tenant.drain()?;
-    scene.passed(&format!("{} are cold, in {} packs", mib(status.cold_bytes), status.packs))?;
-    if scene.control == Some(BucketControl::LostPack) {
-        let mut packs = scene.objects.list(&format!("{}/packs", scene.data.tenant.folder()?))?;
-        scene.objects.delete(&packs.pop_first().context("the folder has no pack")?.0)?;
+fn read_all(fixture: &mut BucketFixture<'_>) -> Result<()> {
+    let status = fixture.data.tenant.drain()?;
+    fixture.passed(&format!("{} are cold, in {} packs", mib(status.cold_bytes), status.packs))?;
+    if fixture.control == Some(BucketControl::LostPack) {
+        let mut packs = fixture.objects.list(&format!("{}/packs", fixture.data.tenant.prefix()?))?;
+        fixture.objects.delete(&packs.pop_first().context("the folder has no pack")?.0)?;
     }
-    for place in 0..scene.members.count() {
+    for index in 0..fixture.members.count() {
         let begun = Instant::now();
-        let cold = scene.data.read_through(place, usize::MAX).context(Check::Reads)?;
-        let (all, time) = (mib(scene.data.bytes()), number_format::time(begun.elapsed()));
-        scene.passed(&format!("read {all} through node {} in {time}, {} cold", place + 1, mib(cold * BLOCK_BYTES)))?;
+        let cold = fixture.data.read_through(index, usize::MAX).context(Check::Reads)?;
+        let (all, time) = (mib(fixture.data.bytes()), number_format::time(begun.elapsed()));
+        fixture.passed(&format!(
+            "read {all} through node {} in {time}, {} cold",
+            index + 1,
+            mib(cold * BLOCK_BYTES)
+        ))?;
     }
     Ok(())
 }

@@ -10,8 +10,8 @@ use xtask::live::members::Members;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::cluster::model::endpoint::{first, unless};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{first, unless};
 use crate::cluster::model::model_checker;
 use crate::cluster::model::run_state::RunState;
 use crate::cluster::outcome::Outcome;
@@ -21,40 +21,40 @@ use crate::cluster::{operator, prefix};
 
 /// Stops all members under load, together and then one by one, and restores the bucket each time. The restored nodes are
 /// checked at the end, when the model knows all cases.
-pub(crate) fn shut_down(world: &RunState, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
-    let (places, violations) = (members.present(), outcome.violations.len());
-    for (name, at_once) in [("stopped-together", places.len()), ("stopped-in-turn", 1)] {
-        let_clients_work(world)?;
-        for (turn, places) in places.chunks(at_once).enumerate() {
-            let health = if turn == 0 { Health::Healthy } else { Health::Degraded };
-            stops::stop(Some(world), members, places, health, outcome)?;
+pub(crate) fn shut_down(run_state: &RunState, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
+    let (node_indices, violations) = (members.present(), outcome.violations.len());
+    for (name, at_once) in [("stopped-together", node_indices.len()), ("stopped-in-turn", 1)] {
+        let_clients_work(run_state)?;
+        for (wave, node_indices) in node_indices.chunks(at_once).enumerate() {
+            let health = if wave == 0 { Health::Healthy } else { Health::Degraded };
+            stops::stop(Some(run_state), members, node_indices, health, outcome)?;
         }
         if violations == outcome.violations.len() {
-            world.records().shutdowns.push((name, Instant::now()));
-            model_checker::restore(world, name, &[&world.bucket()])?;
+            run_state.records().shutdowns.push((name, Instant::now()));
+            model_checker::restore(run_state, name, &[&run_state.bucket()])?;
         }
         members.start_all()?;
-        world.ready()?;
+        run_state.ready()?;
     }
     Ok(())
 }
 
 /// Runs old copies of all data directories beside the newer bucket. Then the current directories return.
-pub(crate) fn run_old_cluster(world: &RunState, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
-    let (places, at) = (members.present(), world.any()?);
-    let copy = |place: &usize| world.folder.join(format!("old-node-{}", place + 1));
-    places.iter().for_each(|place| members.kill(*place));
-    places.iter().try_for_each(|place| operator::copy_folder(&members.data(*place), &copy(place)))?;
+pub(crate) fn run_old_cluster(run_state: &RunState, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
+    let (node_indices, at) = (members.present(), run_state.any()?);
+    let copy = |node_index: &usize| run_state.dir.join(format!("old-node-{}", node_index + 1));
+    node_indices.iter().for_each(|node_index| members.kill(*node_index));
+    node_indices.iter().try_for_each(|node_index| operator::copy_dir(&members.data(*node_index), &copy(node_index)))?;
     members.start_all()?;
-    world.ready()?;
-    let_clients_work(world)?;
+    run_state.ready()?;
+    let_clients_work(run_state)?;
     // The model would reject what the copies respond.
-    let _paused = world.pause_clients();
+    let _paused = run_state.pause_clients();
     // The first may have begun before the copy.
-    (0..2).try_for_each(|_| checkpoint(world))?;
-    stops::stop(Some(world), members, &places, Health::Healthy, outcome)?;
-    let before = prefix::list(world)?;
-    places.iter().try_for_each(|place| members.start_from(*place, copy(place)))?;
+    (0..2).try_for_each(|_| checkpoint(run_state))?;
+    stops::stop(Some(run_state), members, &node_indices, Health::Healthy, outcome)?;
+    let before = prefix::list(run_state)?;
+    node_indices.iter().try_for_each(|node_index| members.start_from(*node_index, copy(node_index)))?;
     let refused = eventually(|| {
         // Whether accepted or not, these requests must not lead to a delete.
         drop(at.cli("bucket purge --no-wait --timeout 5"));
@@ -63,31 +63,34 @@ pub(crate) fn run_old_cluster(world: &RunState, members: &mut Members, outcome: 
         Ok(())
     });
     wait::pause(OLD_CLUSTER_TIME);
-    places.iter().for_each(|place| members.kill(*place));
-    let deleted = &before - &prefix::list(world)?;
+    node_indices.iter().for_each(|node_index| members.kill(*node_index));
+    let deleted = &before - &prefix::list(run_state)?;
     ensure!(deleted.is_empty(), "old copies of all members deleted {deleted:?}");
     refused?;
-    places.iter().try_for_each(|place| fs::remove_dir_all(copy(place)))?;
+    node_indices.iter().try_for_each(|node_index| fs::remove_dir_all(copy(node_index)))?;
     members.start_all()?;
-    world.ready()
+    run_state.ready()
 }
 
 /// Deletes the newest catalog chunk, which a checkpoint must replace, and then a pack, which a scrub must get repacked.
-pub(crate) fn lose_objects(world: &RunState) -> Result<()> {
-    let at = world.any()?;
+pub(crate) fn lose_objects(run_state: &RunState) -> Result<()> {
+    let at = run_state.any()?;
     // A purge could put the marker into one pack with evicted blocks, and no cluster survives that loss.
-    let paused = world.pause_clients();
+    let paused = run_state.pause_clients();
     eventually(|| at.cli("bucket purge"))?;
-    checkpoint(world)?;
-    let known = prefix::list(world)?;
-    prefix::delete(world, known.iter().rfind(|key| key.contains("/catalogs/")).context("the bucket has no catalog")?)?;
-    let marker = marker(world, at.node - 1)?;
-    checkpoint(world)?;
-    ensure!(stops::is_saved(world, &marker)?, "the checkpoint after the loss of a chunk lacks a pin");
+    checkpoint(run_state)?;
+    let known = prefix::list(run_state)?;
+    prefix::delete(
+        run_state,
+        known.iter().rfind(|key| key.contains("/catalogs/")).context("the bucket has no catalog")?,
+    )?;
+    let marker = marker(run_state, at.node - 1)?;
+    checkpoint(run_state)?;
+    ensure!(stops::is_saved(run_state, &marker)?, "the checkpoint after the loss of a chunk lacks a pin");
 
-    let pack = || prefix::new_pack_with(world, &known, marker.bytes()).context("no pack has the pinned block");
-    world.records().excuses = &["packs are damaged"];
-    prefix::delete(world, &pack()?)?;
+    let pack = || prefix::new_pack_with(run_state, &known, marker.bytes()).context("no pack has the pinned block");
+    run_state.records().excuses = &["packs are damaged"];
+    prefix::delete(run_state, &pack()?)?;
     drop(paused);
     eventually(|| at.cli("scrub"))?;
     eventually(|| {
@@ -95,65 +98,70 @@ pub(crate) fn lose_objects(world: &RunState) -> Result<()> {
         ensure!(status["damaged_packs"] == 0, "the lost pack isn't repaired: {status}");
         pack()
     })?;
-    checkpoint(world)?;
-    world.records().excuses = &[];
+    checkpoint(run_state)?;
+    run_state.records().excuses = &[];
     Ok(())
 }
 
-/// Removes a record from the catalog at `place`, lets the clients work during the alarm, and rebuilds the catalog.
-pub(crate) fn raise_alarm(world: &RunState, stage: &mut Stage, place: usize, outcome: &mut Outcome) -> Result<()> {
+/// Removes a record from the catalog at `node_index`, lets the clients work during the alarm, and rebuilds the catalog.
+pub(crate) fn raise_alarm(
+    run_state: &RunState,
+    stage: &mut Stage,
+    node_index: usize,
+    outcome: &mut Outcome,
+) -> Result<()> {
     ensure!(stage.alarms().is_empty(), "a catalog was inconsistent before the injected damage");
-    let (at, members) = (world.any()?, &mut stage.members);
+    let (at, members) = (run_state.any()?, &mut stage.members);
     // If the member fell behind, a snapshot would undo the damage.
-    let paused = world.pause_clients();
-    let multihash = marker(world, place)?.root.hash().to_bytes();
-    stops::stop(Some(world), members, &[place], Health::Healthy, outcome)?;
+    let paused = run_state.pause_clients();
+    let multihash = marker(run_state, node_index)?.root.hash().to_bytes();
+    stops::stop(Some(run_state), members, &[node_index], Health::Healthy, outcome)?;
     let mut damage = Command::new(members.loader().program);
-    damage.arg(DAMAGE_COMMAND).arg(members.data(place).join("catalog")).args(multihash.iter().map(u8::to_string));
+    damage.arg(DAMAGE_COMMAND).arg(members.data(node_index).join("catalog")).args(multihash.iter().map(u8::to_string));
     process::capture(&mut damage)?;
-    members.start(place)?;
-    world.ready()?;
+    members.start(node_index)?;
+    run_state.ready()?;
     eventually(|| {
         let has_failed = at.run("scrub --holds", &[]).is_err();
-        ensure!(has_failed && members.output(place).contains("holds_miscounted"), "the scrub misses the damage");
+        ensure!(has_failed && members.output(node_index).contains("holds_miscounted"), "the scrub misses the damage");
         Ok(())
     })?;
     // Without the feature `gc`, the model expects unpinned blocks to stay.
-    let collectors = if world.collects() { world.endpoints() } else { Vec::new() };
+    let collectors = if run_state.collects() { run_state.endpoints() } else { Vec::new() };
     for at in &collectors {
         eventually(|| {
             ensure!(unless(ALARM, at.rpc("repo/gc"))?.is_none(), "garbage collection continues during the alarm");
             Ok(())
         })?;
     }
-    world.records().excuses = ALARM;
+    run_state.records().excuses = ALARM;
     drop(paused);
-    let_clients_work(world)?;
+    let_clients_work(run_state)?;
 
-    stops::stop(Some(world), members, &[place], Health::Degraded, outcome)?;
-    operator::rebuild(stage, place)?;
+    stops::stop(Some(run_state), members, &[node_index], Health::Degraded, outcome)?;
+    operator::rebuild(stage, node_index)?;
     eventually(|| at.run("scrub", &[]))?;
     for at in &collectors {
         eventually(|| unless(model_checker::PAUSED, at.rpc("repo/gc"))).context("the alarm stays after the rebuild")?;
     }
-    world.records().excuses = &[];
-    stage.expect_alarms_about(place);
+    run_state.records().excuses = &[];
+    stage.expect_alarms_about(node_index);
     Ok(())
 }
 
 /// Fails the syncs of all disks until a majority has exited, and restarts the nodes on the same page cache. Once the log
 /// no longer has the entries of that time, a remount shows what the disks really have.
-pub(crate) fn fail_syncs(world: &RunState, stage: &mut Stage) -> Result<()> {
-    let log_entries = stage.equipment.log_entries.context("the log has no limit")?;
+pub(crate) fn fail_syncs(run_state: &RunState, stage: &mut Stage) -> Result<()> {
+    let log_entries = stage.setup.log_entries.context("the log has no limit")?;
     let members = &mut stage.members;
-    let places = members.present();
-    let_clients_work(world)?;
-    world.records().excuses = disk::SYNC_ERRORS;
+    let node_indices = members.present();
+    let_clients_work(run_state)?;
+    run_state.records().excuses = disk::SYNC_ERRORS;
     stage.disks.values().try_for_each(Disk::fail_syncs)?;
     let mut exits = Vec::new();
     let has_no_quorum = wait::until(TIME_MAX, || {
         exits.extend(members.fallen());
-        (places.len() <= 2 * exits.len()).then_some(())
+        (node_indices.len() <= 2 * exits.len()).then_some(())
     });
     for exit in &exits {
         println!("{:>9}  {exit}", "");
@@ -161,12 +169,12 @@ pub(crate) fn fail_syncs(world: &RunState, stage: &mut Stage) -> Result<()> {
     }
     has_no_quorum.context("too few nodes exited: no sync failed, or a node ignored the error")?;
     // Without a quorum, the others have nothing to sync.
-    places.iter().for_each(|place| members.kill(*place));
+    node_indices.iter().for_each(|node_index| members.kill(*node_index));
     stage.disks.values().try_for_each(Disk::repair)?;
     members.start_all()?;
     members.leader(TIME_MAX)?;
-    world.ready()?;
-    world.records().excuses = &[];
+    run_state.ready()?;
+    run_state.records().excuses = &[];
 
     let applied = || members.status().map(|reports| reports.into_iter().map(|report| report.applied));
     let goal = applied()?.max().unwrap_or(0) + 2 * log_entries;
@@ -174,25 +182,25 @@ pub(crate) fn fail_syncs(world: &RunState, stage: &mut Stage) -> Result<()> {
     wait::until(COMPACTION_TIME_MAX, is_compacted).context("too few writes after the restart to compact the log")?;
     let exits = members.fallen();
     ensure!(exits.is_empty(), "the disks work again, but {}", exits.join("; "));
-    places.iter().for_each(|place| members.kill(*place));
+    node_indices.iter().for_each(|node_index| members.kill(*node_index));
     stage.disks.values().try_for_each(Disk::remount)?;
     members.start_all()?;
     members.leader(TIME_MAX)?;
-    world.ready()
+    run_state.ready()
 }
 
-fn marker(world: &RunState, place: usize) -> Result<Dag> {
-    eventually(|| world.pin_marker(place).with_context(|| format!("node {} accepts no pin", place + 1)))
+fn marker(run_state: &RunState, node_index: usize) -> Result<Dag> {
+    eventually(|| run_state.pin_marker(node_index).with_context(|| format!("node {} accepts no pin", node_index + 1)))
 }
 
-fn checkpoint(world: &RunState) -> Result<()> {
-    eventually(|| world.any()?.cli("bucket checkpoint")).map(drop)
+fn checkpoint(run_state: &RunState) -> Result<()> {
+    eventually(|| run_state.any()?.cli("bucket checkpoint")).map(drop)
 }
 
 /// Waits for some cases that no outage ends.
-fn let_clients_work(world: &RunState) -> Result<()> {
+fn let_clients_work(run_state: &RunState) -> Result<()> {
     let completed = || {
-        let records = world.records();
+        let records = run_state.records();
         records.histories.len() as u64 - records.unknown
     };
     let wanted = completed() + CASES_MIN;

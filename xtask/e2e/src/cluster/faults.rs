@@ -93,7 +93,7 @@ impl fmt::Display for Victim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Leader => f.write_str("the leader"),
-            Self::Node(place) => write!(f, "node {}", place + 1),
+            Self::Node(index) => write!(f, "node {}", index + 1),
             Self::All => f.write_str("all nodes"),
         }
     }

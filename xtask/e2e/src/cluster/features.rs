@@ -3,11 +3,11 @@
 mod backups;
 mod blocks;
 mod bucket;
-mod gc;
 mod eviction;
+mod gc;
 mod mfs;
-mod pin_requests;
 mod owners;
+mod pin_requests;
 mod pins;
 mod references;
 mod settings;

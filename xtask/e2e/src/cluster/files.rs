@@ -6,13 +6,13 @@ use anyhow::{Context, Result};
 use xtask::live::members::Members;
 use xtask::live::wait;
 
-use crate::cluster::model::endpoint::{Endpoint, text};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, text};
 use crate::cluster::model::run_state::RunState;
 
 /// Interrupts two uploads and removes all pins. Then imports must expire and every block must be deleted, without help.
-pub(crate) fn check_cleanup(world: &RunState, members: &mut Members) -> Result<()> {
-    let at = &world.any()?;
+pub(crate) fn check_cleanup(run_state: &RunState, members: &mut Members) -> Result<()> {
+    let at = &run_state.any()?;
     let imports = || Ok(at.cli("imports ls")?.len());
     let begin_upload = |label: &str| {
         let connection = at.begin_upload(&Dag::above(label, &[Dag::shared(2)]))?;
@@ -27,10 +27,10 @@ pub(crate) fn check_cleanup(world: &RunState, members: &mut Members) -> Result<(
     members.kill(at.node - 1);
     drop(connection);
     members.start(at.node - 1)?;
-    world.ready()?;
+    run_state.ready()?;
     unpin_all(at)?;
     until_zero(imports).context("the import of a killed node stays open")?;
-    for at in world.endpoints() {
+    for at in run_state.endpoints() {
         until_zero(|| Ok(at.stored()?.len())).with_context(|| format!("node {} keeps unpinned blocks", at.node))?;
     }
     Ok(())
@@ -68,7 +68,7 @@ fn until_zero(count: impl Fn() -> Result<usize>) -> Result<()> {
 pub(crate) const FEATURES: [&str; 3] = ["pins", "references", "gc"];
 
 /// The settings for continuous garbage collection.
-pub(crate) const COLLECTION: &str =
+pub(crate) const GC_SETTINGS: &str =
     "collect = \"continuous\"\ncollect_after_seconds = 1\ncollect_blocks_per_second = 10000\n";
 
 /// Above the two minutes that garbage collection waits for a stuck pin, and below the lease of a client's import.

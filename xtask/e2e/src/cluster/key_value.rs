@@ -1,9 +1,9 @@
 //! `cargo xtask cluster --key-value`: processes of the example `key_value`, used only through their input and output.
 
 mod cases;
+pub(crate) mod checker;
 mod failure;
 pub(crate) mod group;
-pub(crate) mod checker;
 pub(crate) mod member;
 mod presence;
 pub(crate) mod protocol;
@@ -37,13 +37,13 @@ pub(crate) struct KeyValueRun {
 
 impl KeyValueRun {
     /// Each case goes on with the group of the last, so that one compaction serves all.
-    pub(crate) fn play(&self, program: &Path, folder: &Path, seed: u64, time: Duration) -> Result<()> {
+    pub(crate) fn play(&self, program: &Path, dir: &Path, seed: u64, time: Duration) -> Result<()> {
         let begun = Instant::now();
         let report = |case: &'static str, result: Result<String>| {
             result.context(case).map(|seen| println!("{:>4} s  {case}: {seen}", begun.elapsed().as_secs()))
         };
-        report("control", races::control(Group::new(program, folder.join("control"))?))?;
-        let group = &mut Group::new(program, folder.join("group"))?;
+        report("control", races::control(Group::new(program, dir.join("control"))?))?;
+        let group = &mut Group::new(program, dir.join("group"))?;
         report("growth", cases::growth(group))?;
         report("large", cases::large(group))?;
         report("behind", cases::behind(group))?;
@@ -78,7 +78,7 @@ pub(crate) fn program(workspace: &Workspace, choice: &Choice, example: &str) -> 
 const FAULTS: [Fault; 6] = [
     Fault::CutReadingLeader,
     Fault::KillLeader,
-    Fault::CutAnswers,
+    Fault::CutResponses,
     Fault::KillFollower,
     Fault::CutLeader,
     Fault::KillAll,

@@ -23,20 +23,20 @@ pub(crate) struct Links {
 type Cuts = Mutex<BTreeMap<[SocketAddr; 2], u64>>;
 
 impl Links {
-    /// Relays from `front` to the member at `place`.
-    pub(crate) fn relay(&mut self, place: usize, front: UdpSocket, listener: SocketAddr) -> io::Result<()> {
-        self.listeners.insert(place, listener);
+    /// Relays from `front` to the member at `index`.
+    pub(crate) fn relay(&mut self, index: usize, front: UdpSocket, listener: SocketAddr) -> io::Result<()> {
+        self.listeners.insert(index, listener);
         nat::start(front, listener, Arc::downgrade(&self.cuts), Arc::downgrade(&self.cuts))
     }
 
     /// Drops all datagrams from the first place to the second.
     pub(crate) fn cut(&self, direction: [usize; 2]) {
-        lock(&self.cuts).entry(direction.map(|place| self.listeners[&place])).or_default();
+        lock(&self.cuts).entry(direction.map(|index| self.listeners[&index])).or_default();
     }
 
     /// Ends a cut, and returns the number of dropped datagrams.
-    pub(crate) fn mend(&self, direction: [usize; 2]) -> u64 {
-        lock(&self.cuts).remove(&direction.map(|place| self.listeners[&place])).unwrap_or(0)
+    pub(crate) fn heal(&self, direction: [usize; 2]) -> u64 {
+        lock(&self.cuts).remove(&direction.map(|index| self.listeners[&index])).unwrap_or(0)
     }
 }
 
@@ -84,7 +84,7 @@ mod tests {
         one.send_to(b"1", to_two).unwrap();
         client.send_to(b"22", to_two).unwrap();
         two.send_to(b"333", to_one).unwrap();
-        assert_eq!((length_at(&two), length_at(&one), links.mend([0, 1])), (2, 3, 1));
+        assert_eq!((length_at(&two), length_at(&one), links.heal([0, 1])), (2, 3, 1));
         one.send_to(b"4444", to_two).unwrap();
         assert_eq!(length_at(&two), 4);
     }

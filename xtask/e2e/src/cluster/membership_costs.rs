@@ -90,7 +90,13 @@ impl MembershipCosts {
                 0 => "under 100 ms".to_owned(),
                 ms => number_format::time(Duration::from_millis(ms)),
             };
-            line([&taken.words(), &number_format::time(taken.lasted), &gap, &refused.to_string(), &unknown.to_string()]);
+            line([
+                &taken.words(),
+                &number_format::time(taken.lasted),
+                &gap,
+                &refused.to_string(),
+                &unknown.to_string(),
+            ]);
         }
         text
     }
@@ -120,17 +126,17 @@ impl Taken {
 mod tests {
     use std::time::Duration;
 
-    use super::{MembershipCosts, Cost, Taken};
+    use super::{Cost, MembershipCosts, Taken};
     use crate::cluster::membership_plan::Step;
     use xtask::live::event::Event;
 
-    fn chronicle() -> MembershipCosts {
-        let mut chronicle = MembershipCosts::default();
+    fn membership_costs() -> MembershipCosts {
+        let mut membership_costs = MembershipCosts::default();
         for (step, begun_unix_ms) in [(Step::Election, 1_000), (Step::Add, 3_000)] {
             let (what, lasted) = ("node 1".to_owned(), Duration::from_secs(1));
-            chronicle.took(Taken { step, what, begun_unix_ms, lasted });
+            membership_costs.took(Taken { step, what, begun_unix_ms, lasted });
         }
-        chronicle
+        membership_costs
     }
 
     fn unwritten(from_unix_ms: u64, result: &str) -> Event {
@@ -139,24 +145,24 @@ mod tests {
 
     #[test]
     fn what_begins_before_the_next_step_is_the_cost_of_this_one() {
-        let mut chronicle = chronicle();
+        let mut membership_costs = membership_costs();
         for (from_unix_ms, ms) in [(100, 9_000), (1_100, 300), (2_900, 700), (3_500, 200)] {
-            chronicle.see(&Event::Gap { client: None, from_unix_ms, ms });
+            membership_costs.see(&Event::Gap { client: None, from_unix_ms, ms });
         }
-        chronicle.see(&unwritten(2_900, "unknown"));
-        chronicle.see(&unwritten(5_000, "refused"));
-        let costs: Vec<Cost> = chronicle.costs().map(|(_, cost)| cost).collect();
+        membership_costs.see(&unwritten(2_900, "unknown"));
+        membership_costs.see(&unwritten(5_000, "refused"));
+        let costs: Vec<Cost> = membership_costs.costs().map(|(_, cost)| cost).collect();
         let election = Cost { longest_gap_ms: 700, refused: 0, unknown: 1 };
         assert_eq!(costs, [election, Cost { longest_gap_ms: 200, refused: 1, unknown: 0 }]);
-        assert_eq!(chronicle.render().lines().count(), 3);
+        assert_eq!(membership_costs.render().lines().count(), 3);
     }
 
     #[test]
     fn a_write_may_fail_when_a_node_is_killed_and_in_no_other_step() {
-        let mut chronicle = chronicle();
-        chronicle.see(&unwritten(2_900, "unknown"));
-        assert!(chronicle.broken().is_empty());
-        chronicle.see(&unwritten(3_100, "unknown"));
-        assert!(chronicle.broken()[0].contains("add a node (node 1)"), "{:?}", chronicle.broken());
+        let mut membership_costs = membership_costs();
+        membership_costs.see(&unwritten(2_900, "unknown"));
+        assert!(membership_costs.broken().is_empty());
+        membership_costs.see(&unwritten(3_100, "unknown"));
+        assert!(membership_costs.broken()[0].contains("add a node (node 1)"), "{:?}", membership_costs.broken());
     }
 }

@@ -23,7 +23,7 @@ pub(crate) enum Step {
 /// An endless sequence of steps, each fit for the number of members at the time.
 #[derive(Clone, Debug)]
 pub(crate) struct MembershipPlan {
-    dice: SeededRng,
+    rng: SeededRng,
     members: usize,
     planned: std::slice::Iter<'static, Step>,
     is_alone: bool,
@@ -50,12 +50,12 @@ impl Step {
 impl MembershipPlan {
     /// The course of a cluster that begins with `members` members, at least three.
     pub(crate) fn draw(seed: u64, members: usize) -> Self {
-        Self { dice: SeededRng::new(seed), members, planned: PLANNED.iter(), is_alone: true }
+        Self { rng: SeededRng::new(seed), members, planned: PLANNED.iter(), is_alone: true }
     }
 
     /// Single steps between other faults, without a plan and without mere elections.
     pub(crate) fn between_faults(seed: u64, members: usize) -> Self {
-        Self { dice: SeededRng::new(seed), members, planned: [].iter(), is_alone: false }
+        Self { rng: SeededRng::new(seed), members, planned: [].iter(), is_alone: false }
     }
 
     /// Whether the steps are the run's only faults.
@@ -77,7 +77,7 @@ impl MembershipPlan {
             4..=5 => &[Step::Add, Step::RemoveLeader, Step::RemoveFollower, Step::Election, Step::ReplaceWiped],
             _ => &[Step::RemoveLeader, Step::RemoveFollower],
         };
-        let step = self.planned.next().or_else(|| fit.get(self.dice.below(fit.len() as u64) as usize));
+        let step = self.planned.next().or_else(|| fit.get(self.rng.below(fit.len() as u64) as usize));
         let step = step.copied().unwrap_or(Step::Election);
         self.members = step.members_after(self.members);
         step
@@ -85,7 +85,7 @@ impl MembershipPlan {
 
     /// A random number below `count`.
     pub(crate) fn any(&mut self, count: usize) -> usize {
-        self.dice.below(count as u64) as usize
+        self.rng.below(count as u64) as usize
     }
 }
 
@@ -109,10 +109,10 @@ mod tests {
     use super::{MembershipPlan, PLANNED, Step};
 
     #[test]
-    fn every_course_begins_as_planned_and_goes_on_as_its_seed_says() {
+    fn every_plan_begins_as_planned_and_goes_on_as_its_seed_says() {
         let steps = |seed| {
-            let mut course = MembershipPlan::draw(seed, 3);
-            (0..40).map(|_| course.next()).collect::<Vec<Step>>()
+            let mut plan = MembershipPlan::draw(seed, 3);
+            (0..40).map(|_| plan.next()).collect::<Vec<Step>>()
         };
         assert_eq!(steps(7), steps(7));
         assert_ne!(steps(7), steps(8));
@@ -121,12 +121,12 @@ mod tests {
     }
 
     #[test]
-    fn no_course_leaves_fewer_than_three_members_or_more_than_six() {
+    fn no_plan_leaves_fewer_than_three_members_or_more_than_six() {
         for seed in 0..50 {
-            let mut course = MembershipPlan::draw(seed, 3);
+            let mut plan = MembershipPlan::draw(seed, 3);
             for _ in 0..100 {
-                course.next();
-                assert!((3..=6).contains(&course.members), "seed {seed}");
+                plan.next();
+                assert!((3..=6).contains(&plan.members), "seed {seed}");
             }
         }
     }

@@ -2,10 +2,10 @@
 
 pub(crate) mod clients;
 pub(crate) mod clock;
-pub(crate) mod endpoint;
 pub(crate) mod dag;
+pub(crate) mod endpoint;
 pub(crate) mod history;
 pub(crate) mod model_checker;
 pub(crate) mod pin;
-pub(crate) mod unknowns;
 pub(crate) mod run_state;
+pub(crate) mod unknowns;

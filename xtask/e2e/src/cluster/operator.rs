@@ -11,38 +11,43 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail, ensure};
 use xtask::live::members::Members;
-use xtask::live::wait;
 use xtask::live::number_format;
+use xtask::live::wait;
 use xtask::process;
 
 use crate::cluster::membership_costs::{MembershipCosts, Taken};
 use crate::cluster::membership_plan::{MembershipPlan, Step};
 use crate::cluster::stage::Stage;
 
-/// Takes the next step of `course` and records the step.
-pub(crate) fn step(course: &mut MembershipPlan, stage: &mut Stage, chronicle: &mut MembershipCosts) -> Result<()> {
-    perform(course.next(), course, stage, chronicle)
+/// Takes the next step of `membership_plan` and records the step.
+pub(crate) fn step(membership_plan: &mut MembershipPlan, stage: &mut Stage, costs: &mut MembershipCosts) -> Result<()> {
+    perform(membership_plan.next(), membership_plan, stage, costs)
 }
 
-/// Takes `step` and records it. `course` chooses the member.
-pub(crate) fn perform(step: Step, course: &mut MembershipPlan, stage: &mut Stage, chronicle: &mut MembershipCosts) -> Result<()> {
+/// Takes `step` and records it. `membership_plan` chooses the member.
+pub(crate) fn perform(
+    step: Step,
+    membership_plan: &mut MembershipPlan,
+    stage: &mut Stage,
+    costs: &mut MembershipCosts,
+) -> Result<()> {
     let (begun, begun_unix_ms) = (Instant::now(), unix_ms());
-    let what = take(step, course, stage).with_context(|| format!("can't {step}"))?;
+    let what = take(step, membership_plan, stage).with_context(|| format!("can't {step}"))?;
     let lasted = begun.elapsed();
     // Running clients have learnt of the change; clients that start later read the file.
     stage.members.blockraft(["members", "save"])?;
     println!("{:>9}  {step}: {what}", number_format::time(lasted));
-    chronicle.took(Taken { step, what, begun_unix_ms, lasted });
+    costs.took(Taken { step, what, begun_unix_ms, lasted });
     // Writes flow between two steps, to give every step a gap of its own.
     wait::pause(REST);
     Ok(())
 }
 
-fn take(step: Step, course: &mut MembershipPlan, stage: &mut Stage) -> Result<String> {
+fn take(step: Step, membership_plan: &mut MembershipPlan, stage: &mut Stage) -> Result<String> {
     let members = &mut stage.members;
     let leader = members.leader(LEADER_TIME_MAX)?;
-    let followers: Vec<usize> = members.present().into_iter().filter(|place| *place != leader).collect();
-    let drawn = course.any(followers.len());
+    let followers: Vec<usize> = members.present().into_iter().filter(|index| *index != leader).collect();
+    let drawn = membership_plan.any(followers.len());
     let follower = || followers.get(drawn).copied().context("the leader is alone");
     match step {
         Step::Election => {
@@ -52,83 +57,83 @@ fn take(step: Step, course: &mut MembershipPlan, stage: &mut Stage) -> Result<St
             Ok(format!("node {} led, node {} leads", leader + 1, next + 1))
         }
         Step::Add => {
-            let place = stage.take_in()?;
-            stage.members.promote(place, CHANGE_TIME_MAX)?;
-            Ok(format!("node {}", place + 1))
+            let index = stage.take_in()?;
+            stage.members.promote(index, CHANGE_TIME_MAX)?;
+            Ok(format!("node {}", index + 1))
         }
         Step::RemoveLeader => remove(stage, leader),
         Step::RemoveFollower => remove(stage, follower()?),
         Step::ReplaceWiped => {
-            let place = follower()?;
-            stage.apis.lock().remove(&place);
-            roll_back(stage, place)?;
+            let index = follower()?;
+            stage.apis.lock().remove(&index);
+            roll_back(stage, index)?;
             let members = &mut stage.members;
-            ends(members, place, ROLLED_BACK, "is behind its own past")?;
-            fs::remove_dir_all(members.data(place)).context("can't wipe a data directory")?;
-            members.start(place)?;
-            ends(members, place, FAILED, "is no data directory")?;
+            ends(members, index, ROLLED_BACK, "is behind its own past")?;
+            fs::remove_dir_all(members.data(index)).context("can't wipe a data directory")?;
+            members.start(index)?;
+            ends(members, index, FAILED, "is no data directory")?;
             let newcomer = stage.take_in()?;
             let members = &mut stage.members;
-            changed(&members.blockraft(["members", "replace", &id(place), "--with", &id(newcomer), "--json"])?)?;
-            members.let_go(place);
-            Ok(format!("node {} by node {}", place + 1, newcomer + 1))
+            changed(&members.blockraft(["members", "replace", &id(index), "--with", &id(newcomer), "--json"])?)?;
+            members.let_go(index);
+            Ok(format!("node {} by node {}", index + 1, newcomer + 1))
         }
     }
 }
 
 /// Kills a node, and has it rebuild its catalog.
-pub(crate) fn rebuild(stage: &mut Stage, place: usize) -> Result<()> {
+pub(crate) fn rebuild(stage: &mut Stage, index: usize) -> Result<()> {
     stage.members.leader(LEADER_TIME_MAX)?;
     let before = stage.said("catalog_rebuilt").len();
-    stage.members.kill(place);
-    fs::write(stage.members.data(place).join("catalog.damaged"), "").context("can't ask for a rebuild")?;
-    stage.members.start(place)?;
+    stage.members.kill(index);
+    fs::write(stage.members.data(index).join("catalog.damaged"), "").context("can't ask for a rebuild")?;
+    stage.members.start(index)?;
     let rebuilt = wait::until(2 * CHANGE_TIME_MAX, || (before < stage.said("catalog_rebuilt").len()).then_some(()));
-    rebuilt.with_context(|| format!("node {} doesn't rebuild its catalog", place + 1))
+    rebuilt.with_context(|| format!("node {} doesn't rebuild its catalog", index + 1))
 }
 
-fn remove(stage: &mut Stage, place: usize) -> Result<String> {
-    stage.apis.lock().remove(&place);
+fn remove(stage: &mut Stage, index: usize) -> Result<String> {
+    stage.apis.lock().remove(&index);
     let members = &mut stage.members;
-    changed(&members.blockraft(["members", "remove", &id(place), "--json"])?)?;
-    ends(members, place, REMOVED, "was removed from the cluster")?;
-    members.start(place)?;
-    ends(members, place, REMOVED, "was removed from the cluster")?;
-    members.let_go(place);
-    Ok(format!("node {}", place + 1))
+    changed(&members.blockraft(["members", "remove", &id(index), "--json"])?)?;
+    ends(members, index, REMOVED, "was removed from the cluster")?;
+    members.start(index)?;
+    ends(members, index, REMOVED, "was removed from the cluster")?;
+    members.let_go(index);
+    Ok(format!("node {}", index + 1))
 }
 
 /// Restarts a node from an old copy of its directory, without the node's promises since then.
-fn roll_back(stage: &mut Stage, place: usize) -> Result<()> {
+fn roll_back(stage: &mut Stage, index: usize) -> Result<()> {
     let members = &mut stage.members;
-    let (data, copy) = (members.data(place), members.folder().join("copy"));
-    members.kill(place);
-    copy_folder(&data, &copy)?;
+    let (data, copy) = (members.data(index), members.dir().join("copy"));
+    members.kill(index);
+    copy_dir(&data, &copy)?;
     let copied = members.status()?.iter().map(|report| report.applied).max().unwrap_or(0);
-    members.start(place)?;
+    members.start(index)?;
     let went_on = wait::until(CATCH_UP_TIME_MAX, || {
         let reports = members.status().ok()?;
-        reports.iter().find(|report| report.node == place as u64 + 1 && copied < report.applied).map(drop)
+        reports.iter().find(|report| report.node == index as u64 + 1 && copied < report.applied).map(drop)
     });
-    went_on.with_context(|| format!("node {} does not go on", place + 1))?;
-    members.kill(place);
-    stage.disks.remove(&place);
+    went_on.with_context(|| format!("node {} does not go on", index + 1))?;
+    members.kill(index);
+    stage.disks.remove(&index);
     fs::remove_dir_all(&data).context("can't wipe a data directory")?;
     fs::rename(&copy, &data).context("can't put the copy in place")?;
-    members.start(place)
+    members.start(index)
 }
 
-pub(crate) fn copy_folder(source: &Path, target: &Path) -> Result<()> {
+pub(crate) fn copy_dir(source: &Path, target: &Path) -> Result<()> {
     process::capture(Command::new("cp").arg("-a").args([source, target])).map(drop)
 }
 
 /// Checks that a node ends by itself, with an expected exit code and with `words` in its last message.
-fn ends(members: &mut Members, place: usize, codes: &[i32], words: &str) -> Result<()> {
-    let (status, said) = members.end(place, END_TIME_MAX)?;
+fn ends(members: &mut Members, index: usize, codes: &[i32], words: &str) -> Result<()> {
+    let (status, said) = members.end(index, END_TIME_MAX)?;
     ensure!(
         status.code().is_some_and(|code| codes.contains(&code)) && said.contains(words),
         "node {} should end with one of the exit codes {codes:?} and say that it {words}, and ended with {status}: {said}",
-        place + 1
+        index + 1
     );
     Ok(())
 }
@@ -142,8 +147,8 @@ fn changed(said: &str) -> Result<()> {
     Ok(())
 }
 
-fn id(place: usize) -> String {
-    (place + 1).to_string()
+fn id(index: usize) -> String {
+    (index + 1).to_string()
 }
 
 pub(crate) fn unix_ms() -> u64 {

@@ -8,8 +8,8 @@ use std::{fs, thread};
 use xtask::live::event::{Event, HistoryVerdict, Verified};
 use xtask::live::number_format;
 
-use crate::cluster::membership_costs::MembershipCosts;
 use crate::cluster::faults::Fault;
+use crate::cluster::membership_costs::MembershipCosts;
 use crate::cluster::model::unknowns::Outage;
 
 /// All observations of a run.
@@ -19,7 +19,7 @@ pub(crate) struct Outcome {
     /// Intervals without an acknowledged write, of all clients together, in milliseconds.
     gaps_ms: Vec<u64>,
     verified: Vec<Verified>,
-    judged: Option<HistoryVerdict>,
+    verdict: Option<HistoryVerdict>,
     /// In a run against the model, these named lines take the place of `verified` and `judged`.
     pub(crate) model: Vec<(&'static str, String)>,
     /// Each has a first line that says what is wrong, and may have an account below.
@@ -28,7 +28,7 @@ pub(crate) struct Outcome {
     pub(crate) outages: Vec<Outage>,
     bytes: u64,
     /// Membership changes, with their costs.
-    pub(crate) chronicle: MembershipCosts,
+    pub(crate) costs: MembershipCosts,
     /// Nodes that ended by themselves.
     pub(crate) fallen: Vec<String>,
     /// How often the exit code was checked after SIGTERM, and how often the restore point.
@@ -50,11 +50,11 @@ impl Outcome {
     }
 
     pub(crate) fn see(&mut self, event: &Event) {
-        self.chronicle.see(event);
+        self.costs.see(event);
         match event {
             Event::Gap { client: None, ms, .. } => self.gaps_ms.push(*ms),
             Event::Verified(node) => self.verified.push(*node),
-            Event::Judged(judged) => self.judged = Some(judged.clone()),
+            Event::Checked(verdict) => self.verdict = Some(verdict.clone()),
             Event::Done { bytes, .. } => self.bytes += bytes,
             Event::Started { .. }
             | Event::Progress { .. }
@@ -85,17 +85,18 @@ impl Outcome {
                 broken.push(format!("{} blocks {what}", number_format::count(count)));
             }
         }
-        match &self.judged {
-            Some(judged) if !judged.is_clean() => {
-                let names: BTreeSet<&str> = judged.lost().collect();
+        match &self.verdict {
+            Some(verdict) if !verdict.is_clean() => {
+                let names: BTreeSet<&str> = verdict.lost().collect();
                 let names: Vec<&str> = names.into_iter().take(LOST_NAMES_MAX).collect();
                 if !names.is_empty() {
                     broken.push(format!("lost are {}", names.join(", ")));
                 }
-                let faults = judged.faults.iter().map(|(fault, count)| format!("{fault} {}", number_format::count(*count)));
+                let faults =
+                    verdict.faults.iter().map(|(fault, count)| format!("{fault} {}", number_format::count(*count)));
                 broken.extend(faults);
-                if 0 < judged.undecided {
-                    broken.push(format!("{} blocks undecided", number_format::count(judged.undecided)));
+                if 0 < verdict.undecided {
+                    broken.push(format!("{} blocks undecided", number_format::count(verdict.undecided)));
                 }
             }
             Some(_) => {}
@@ -112,7 +113,7 @@ impl Outcome {
                 first.lines().next().unwrap_or_default()
             ));
         }
-        broken.extend(self.chronicle.broken());
+        broken.extend(self.costs.broken());
         broken.extend(self.fallen.iter().chain(&self.panics).cloned());
         (!broken.is_empty()).then(|| broken.join("; "))
     }
@@ -123,14 +124,14 @@ impl Outcome {
             |name: &str, value: String| writeln!(text, "  {name:<14} {value}").expect("a string takes any text");
         let faults: Vec<String> = self.faults.iter().map(|(fault, count)| format!("{fault} {count}")).collect();
         line("faults", if faults.is_empty() { "none".to_owned() } else { faults.join(", ") });
-        if let Some(judged) = &self.judged {
+        if let Some(verdict) = &self.verdict {
             line(
                 "operations",
                 format!(
                     "{} done, {} refused, {} unknown; {} written",
-                    number_format::count(judged.done),
-                    number_format::count(judged.refused),
-                    number_format::count(judged.unknown),
+                    number_format::count(verdict.done),
+                    number_format::count(verdict.refused),
+                    number_format::count(verdict.unknown),
                     number_format::bytes(self.bytes)
                 ),
             );
@@ -157,13 +158,13 @@ impl Outcome {
                 ),
             );
         }
-        match &self.judged {
-            Some(judged) if judged.is_clean() => {
-                line("judged", format!("{} blocks, every answer explained", number_format::count(judged.blocks)));
+        match &self.verdict {
+            Some(verdict) if verdict.is_clean() => {
+                line("judged", format!("{} blocks, every answer explained", number_format::count(verdict.blocks)));
             }
-            Some(judged) => {
-                line("judged", format!("{:?}, {} undecided", judged.faults, judged.undecided));
-                for finding in &judged.findings {
+            Some(verdict) => {
+                line("judged", format!("{:?}, {} undecided", verdict.faults, verdict.undecided));
+                for finding in &verdict.findings {
                     line("", format!("{}: {} ({})", finding["fault"], finding["what"], finding["key"]));
                 }
             }
@@ -175,7 +176,7 @@ impl Outcome {
             line("", sentence.clone());
         }
         line("machine", machine());
-        text.push_str(&self.chronicle.render());
+        text.push_str(&self.costs.render());
         text
     }
 }
@@ -198,14 +199,14 @@ mod tests {
     fn clean() -> Outcome {
         let mut outcome = Outcome::default();
         outcome.see(&Event::Verified(Verified::default()));
-        outcome.see(&Event::Judged(HistoryVerdict::default()));
+        outcome.see(&Event::Checked(HistoryVerdict::default()));
         outcome
     }
 
     #[test]
-    fn a_run_is_clean_only_if_everything_was_judged() {
+    fn a_run_is_clean_only_if_everything_was_checked() {
         assert_eq!(clean().broken(), None);
-        assert_eq!(Outcome { judged: None, ..clean() }.broken().unwrap(), "nothing was judged");
+        assert_eq!(Outcome { verdict: None, ..clean() }.broken().unwrap(), "nothing was judged");
         assert_eq!(Outcome { verified: Vec::new(), ..clean() }.broken().unwrap(), "nothing was read back");
     }
 
@@ -217,18 +218,18 @@ mod tests {
         assert!(Outcome { panics: vec!["node 1: panicked at".to_owned()], ..clean() }.broken().is_some());
         assert!(Outcome { violations: vec!["lost".to_owned()], ..clean() }.broken().is_some());
         let undecided = HistoryVerdict { undecided: 1, ..HistoryVerdict::default() };
-        assert!(Outcome { judged: Some(undecided), ..clean() }.broken().is_some());
+        assert!(Outcome { verdict: Some(undecided), ..clean() }.broken().is_some());
     }
 
     #[test]
-    fn lost_blocks_are_counted_by_the_reads_and_named_by_the_judges() {
+    fn lost_blocks_are_counted_by_the_reads_and_named_by_the_checkers() {
         let mut outcome = clean();
         for lost in [2, 1_200] {
             outcome.see(&Event::Verified(Verified { lost, ..Verified::default() }));
         }
         let findings = vec![serde_json::json!({"fault": "lost", "key": "1220ab", "what": "gone"})];
         let faults = [("lost".to_owned(), 1_202)].into();
-        outcome.see(&Event::Judged(HistoryVerdict { faults, findings, ..HistoryVerdict::default() }));
+        outcome.see(&Event::Checked(HistoryVerdict { faults, findings, ..HistoryVerdict::default() }));
         assert_eq!(outcome.lost(), 1_200);
         assert_eq!(outcome.broken().unwrap(), "1,200 blocks lost; lost are 1220ab; lost 1,202");
     }

@@ -5,9 +5,9 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 
 use crate::cluster::control::Control;
-use crate::cluster::rng::SeededRng;
 use crate::cluster::faults::Fault;
 use crate::cluster::model::run_state::Feature;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::{features, files};
 
 /// The options that choose features and faults.
@@ -85,7 +85,7 @@ pub(crate) enum Pattern {
     /// Mostly kills, some stops and pauses.
     Crashes,
     /// Changes of members alone, each with its cost for writes.
-    Course,
+    MembershipChanges,
     OnePowerCut,
     /// The chosen faults, equally often.
     Chosen,
@@ -97,8 +97,8 @@ impl Selection {
     }
 
     pub(crate) fn plan(&self, setting: Setting) -> Result<Plan> {
-        let mut dice = SeededRng::new(!setting.seed);
-        let features = self.features(setting, &mut dice);
+        let mut rng = SeededRng::new(!setting.seed);
+        let features = self.features(setting, &mut rng);
         let load = if features.is_empty() { Load::Blocks } else { Load::Model };
         let is_preset = load != Load::Model && self.faults.is_none();
         let pattern = if self.control == Some(Control::SwallowedSyncs) {
@@ -110,13 +110,13 @@ impl Selection {
         } else if is_preset && !self.members {
             Pattern::Crashes
         } else if is_preset && !self.power_cut && !setting.is_upgrade {
-            Pattern::Course
+            Pattern::MembershipChanges
         } else {
             Pattern::Chosen
         };
         let has_bucket = features.iter().any(|feature| feature.name == "bucket");
         let faults = if pattern == Pattern::Chosen {
-            self.faults(Setting { has_bucket, ..setting }, &mut dice)?
+            self.faults(Setting { has_bucket, ..setting }, &mut rng)?
         } else {
             Vec::new()
         };
@@ -130,12 +130,12 @@ impl Selection {
         Ok(plan)
     }
 
-    fn features(&self, setting: Setting, dice: &mut SeededRng) -> Vec<&'static Feature> {
+    fn features(&self, setting: Setting, rng: &mut SeededRng) -> Vec<&'static Feature> {
         let mut names: Vec<&str> = self.features.iter().map(String::as_str).collect();
         while self.all && names.is_empty() {
             // A feature on top of another one is drawn half as often.
             let drawn =
-                features::ALL.iter().filter(|feature| dice.below(8) < if feature.needs.is_some() { 3 } else { 6 });
+                features::ALL.iter().filter(|feature| rng.below(8) < if feature.needs.is_some() { 3 } else { 6 });
             names.extend(drawn.map(|feature| feature.name));
         }
         names.extend(self.control.and_then(Control::in_model).map(|(feature, _)| feature));
@@ -156,14 +156,14 @@ impl Selection {
         features::ALL.iter().copied().filter(|feature| names.contains(&feature.name)).collect()
     }
 
-    fn faults(&self, setting: Setting, dice: &mut SeededRng) -> Result<Vec<Fault>> {
+    fn faults(&self, setting: Setting, rng: &mut SeededRng) -> Result<Vec<Fault>> {
         let fits = |fault: &Fault| {
             3 <= setting.nodes || *fault <= Fault::PowerCut || *fault == Fault::FailedSync || fault.needs_bucket()
         };
         let can_happen = |fault: &Fault| setting.can_cut_links || !fault.is_of_links();
         let mut faults = self.faults.clone().unwrap_or_default();
         while self.all && self.faults.is_none() && faults.is_empty() {
-            faults.extend(Fault::value_variants().iter().filter(|fault| !fault.is_disaster() && dice.below(5) < 3));
+            faults.extend(Fault::value_variants().iter().filter(|fault| !fault.is_disaster() && rng.below(5) < 3));
             faults.retain(|fault| fits(fault) && (setting.can_cut_power || *fault != Fault::PowerCut));
             faults.retain(can_happen);
         }
@@ -288,7 +288,7 @@ mod tests {
             let plan = Selection { files, members, power_cut, ..Selection::default() }.plan(SETTING).unwrap();
             (plan.load, plan.pattern, plan.faults)
         };
-        assert_eq!(plan(false, true, false), (Load::Blocks, Pattern::Course, vec![]));
+        assert_eq!(plan(false, true, false), (Load::Blocks, Pattern::MembershipChanges, vec![]));
         let crashes = vec![Fault::Kill, Fault::Stop, Fault::Pause, Fault::PowerCut];
         assert_eq!(plan(true, false, true), (Load::Model, Pattern::Chosen, crashes));
         assert_eq!(plan(true, true, true), (Load::Model, Pattern::Chosen, vec![Fault::PowerCut, Fault::Members]));

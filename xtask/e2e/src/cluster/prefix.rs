@@ -10,9 +10,9 @@ use crate::s3::objects::Objects;
 use crate::s3::server::BUCKET;
 
 /// The keys of all objects.
-pub(crate) fn list(world: &RunState) -> Result<BTreeSet<String>> {
-    let target = world.bucket();
-    if let Some(server) = world.tenant.bucket {
+pub(crate) fn list(run_state: &RunState) -> Result<BTreeSet<String>> {
+    let target = run_state.bucket();
+    if let Some(server) = run_state.tenant.bucket {
         return Ok(Objects(server).list(target.trim_start_matches(&format!("s3://{BUCKET}/")))?.into_keys().collect());
     }
     let (mut keys, mut directories) = (BTreeSet::new(), vec![target]);
@@ -31,18 +31,18 @@ pub(crate) fn list(world: &RunState) -> Result<BTreeSet<String>> {
 }
 
 /// A pack that contains `bytes`, and is not among the `known` objects.
-pub(crate) fn new_pack_with(world: &RunState, known: &BTreeSet<String>, bytes: &[u8]) -> Option<String> {
-    let read = |key: &str| match world.tenant.bucket {
+pub(crate) fn new_pack_with(run_state: &RunState, known: &BTreeSet<String>, bytes: &[u8]) -> Option<String> {
+    let read = |key: &str| match run_state.tenant.bucket {
         Some(server) => Objects(server).download(key).output().map(|output| output.stdout),
         None => fs::read(key),
     };
-    let mut packs = (&list(world).ok()? - known).into_iter().filter(|key| key.contains("/packs/"));
+    let mut packs = (&list(run_state).ok()? - known).into_iter().filter(|key| key.contains("/packs/"));
     packs.find(|key| read(key).is_ok_and(|pack| pack.windows(bytes.len()).any(|part| part == bytes)))
 }
 
-pub(crate) fn delete(world: &RunState, key: &str) -> Result<()> {
+pub(crate) fn delete(run_state: &RunState, key: &str) -> Result<()> {
     println!("{:>9}  delete {key}", "");
-    match world.tenant.bucket {
+    match run_state.tenant.bucket {
         Some(server) => Objects(server).delete(key),
         None => Ok(fs::remove_file(key)?),
     }

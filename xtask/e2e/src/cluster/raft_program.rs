@@ -45,8 +45,8 @@ impl Transport {
 }
 
 impl RaftProgram {
-    pub(crate) fn play(&self, folder: &Path) -> Result<()> {
-        let group = &mut self.group(folder.join("group"))?;
+    pub(crate) fn play(&self, dir: &Path) -> Result<()> {
+        let group = &mut self.group(dir.join("group"))?;
         group.environment.extend(self.preload.clone().map(|library| ("LD_PRELOAD", library.into())));
         group.environment.extend(self.skips_flush.then(|| ("SKIP_FLUSH", "1".into())));
         group.environment.extend((self.skips_flush && self.cuts_power).then(|| ("POWER_CUT", "1".into())));
@@ -76,7 +76,7 @@ impl RaftProgram {
             let faults = [Fault::CutFollower, if self.cuts_power { Fault::PowerCutAll } else { Fault::KillAll }];
             return self.lose_writes(group, &faults, route, "does the store lose unflushed writes with SKIP_FLUSH?");
         }
-        println!("control: {}", races::control(self.group(folder.join("control"))?)?);
+        println!("control: {}", races::control(self.group(dir.join("control"))?)?);
         let has_blocks = self.protocol == Protocol::Blocks;
         let is_upgrade = self.old_program.is_some();
         let mixed = [(is_upgrade, UPGRADE), (is_upgrade && self.cuts_links, &[Fault::CutFollower; 2][..])];
@@ -111,8 +111,8 @@ impl RaftProgram {
         group.shut_down()
     }
 
-    fn group(&self, folder: PathBuf) -> Result<Group> {
-        let mut group = Group::new(&self.program, folder)?;
+    fn group(&self, dir: PathBuf) -> Result<Group> {
+        let mut group = Group::new(&self.program, dir)?;
         group.protocol = self.protocol;
         if self.protocol == Protocol::Blocks {
             group.environment.push(("TRANSPORT", self.transport.unwrap_or(Transport::Quic).names()[0].into()));
@@ -138,7 +138,7 @@ const UPGRADE: &[Fault] = &[Fault::Upgrade, Fault::KillLeader, Fault::StopLeader
 /// Several rounds, because chance decides which sync fails first, and how many writes it covers.
 const FAILED_SYNCS: &[Fault] = &[Fault::FailedSync; 5];
 
-const PARTITIONS: &[Fault] = &[Fault::CutReadingLeader, Fault::CutFollower, Fault::CutAnswers, Fault::CutLeader];
+const PARTITIONS: &[Fault] = &[Fault::CutReadingLeader, Fault::CutFollower, Fault::CutResponses, Fault::CutLeader];
 
 const FAULTS: &[Fault] = &[
     Fault::KillLeader,

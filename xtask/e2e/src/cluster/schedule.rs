@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::cluster::rng::SeededRng;
 use crate::cluster::faults::{Fault, Victim};
+use crate::cluster::rng::SeededRng;
 
 /// Faults in the order of their beginnings. Faults may overlap; the last ends before the time is over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Schedule {
-    pub(crate) strokes: Vec<ScheduledFault>,
+    pub(crate) scheduled_faults: Vec<ScheduledFault>,
 }
 
 /// A fault, with its time and its target.
@@ -22,56 +22,56 @@ pub(crate) struct ScheduledFault {
 
 impl Schedule {
     pub(crate) fn draw(seed: u64, time: Duration, nodes: usize, with_power_cuts: bool) -> Self {
-        let mut dice = SeededRng::new(seed);
-        let mut strokes: Vec<ScheduledFault> = Vec::new();
-        let mut at = Duration::from_millis(1_000 + dice.below(1_500));
+        let mut rng = SeededRng::new(seed);
+        let mut scheduled_faults: Vec<ScheduledFault> = Vec::new();
+        let mut at = Duration::from_millis(1_000 + rng.below(1_500));
         loop {
-            let is_first_cut = with_power_cuts && strokes.is_empty();
-            let fault = match dice.below(100) {
+            let is_first_cut = with_power_cuts && scheduled_faults.is_empty();
+            let fault = match rng.below(100) {
                 _ if is_first_cut => Fault::PowerCut,
                 0..50 if with_power_cuts => Fault::PowerCut,
                 0..65 => Fault::Kill,
                 65..75 => Fault::Stop,
                 _ => Fault::Pause,
             };
-            let victim = match dice.below(100) {
+            let victim = match rng.below(100) {
                 // Only a power cut of all nodes at once surely loses unsynced data.
                 _ if is_first_cut => Victim::All,
                 0..45 => Victim::Leader,
-                45..85 => Victim::Node(dice.below(nodes as u64) as usize),
+                45..85 => Victim::Node(rng.below(nodes as u64) as usize),
                 _ => Victim::All,
             };
-            let lasts = length(fault, &mut dice);
+            let lasts = length(fault, &mut rng);
             if time < at + lasts + LAST_WORDS {
-                return Self { strokes };
+                return Self { scheduled_faults };
             }
-            strokes.push(ScheduledFault { at, lasts, fault, victim });
+            scheduled_faults.push(ScheduledFault { at, lasts, fault, victim });
             // Some faults begin while another lasts, some only once writes flow again.
-            at += Duration::from_millis(500 + dice.below(5_000));
+            at += Duration::from_millis(500 + rng.below(5_000));
         }
     }
 
     /// Rounds in which each of `faults` happens once, except for disasters.
     pub(crate) fn among(faults: &[Fault], seed: u64, time: Duration, nodes: usize) -> Self {
-        let (mut dice, mut strokes, mut round) = (SeededRng::new(seed), Vec::new(), Vec::new());
+        let (mut rng, mut scheduled_faults, mut round) = (SeededRng::new(seed), Vec::new(), Vec::new());
         let faults: Vec<Fault> = faults.iter().copied().filter(|fault| !fault.is_disaster()).collect();
         let mut at = Duration::from_secs(3);
         while !faults.is_empty() && at < time {
             if round.is_empty() {
                 round.clone_from(&faults);
             }
-            let fault = round.swap_remove(dice.below(round.len() as u64) as usize);
-            let victim = match dice.below(100) {
+            let fault = round.swap_remove(rng.below(round.len() as u64) as usize);
+            let victim = match rng.below(100) {
                 0..40 if fault == Fault::PowerCut => Victim::All,
                 0..12 if !fault.is_of_links() => Victim::All,
                 0..60 => Victim::Leader,
-                _ => Victim::Node(dice.below(nodes as u64) as usize),
+                _ => Victim::Node(rng.below(nodes as u64) as usize),
             };
-            strokes.push(ScheduledFault { at, lasts: length(fault, &mut dice), fault, victim });
-            at += Duration::from_millis(1_000 + dice.below(6_000));
+            scheduled_faults.push(ScheduledFault { at, lasts: length(fault, &mut rng), fault, victim });
+            at += Duration::from_millis(1_000 + rng.below(6_000));
         }
-        strokes.retain(|stroke| stroke.at + stroke.lasts + LAST_WORDS <= time);
-        Self { strokes }
+        scheduled_faults.retain(|scheduled_fault| scheduled_fault.at + scheduled_fault.lasts + LAST_WORDS <= time);
+        Self { scheduled_faults }
     }
 
     /// A single power cut, for all nodes at once in the middle of the run, but before the system writes unsynced data
@@ -79,11 +79,11 @@ impl Schedule {
     pub(crate) fn one_cut(time: Duration) -> Self {
         let at = (time / 2).min(UNSYNCED_TIME_MAX);
         let lasts = Duration::from_millis(500);
-        Self { strokes: vec![ScheduledFault { at, lasts, fault: Fault::PowerCut, victim: Victim::All }] }
+        Self { scheduled_faults: vec![ScheduledFault { at, lasts, fault: Fault::PowerCut, victim: Victim::All }] }
     }
 }
 
-fn length(fault: Fault, dice: &mut SeededRng) -> Duration {
+fn length(fault: Fault, rng: &mut SeededRng) -> Duration {
     let least = match fault {
         Fault::Pause => 100,
         Fault::Kill | Fault::Stop | Fault::PowerCut | Fault::Members | Fault::Rebuild => 200,
@@ -92,7 +92,7 @@ fn length(fault: Fault, dice: &mut SeededRng) -> Duration {
             0
         }
     };
-    Duration::from_millis(least + dice.below(3_000))
+    Duration::from_millis(least + rng.below(3_000))
 }
 
 /// How long clients go on at least after the last fault.
@@ -123,8 +123,13 @@ mod tests {
     #[test]
     fn every_kind_of_fault_happens_in_two_minutes() {
         for seed in 0..20 {
-            let kinds =
-                |power| draw(seed, 120, power).strokes.iter().map(|stroke| stroke.fault).collect::<BTreeSet<_>>();
+            let kinds = |power| {
+                draw(seed, 120, power)
+                    .scheduled_faults
+                    .iter()
+                    .map(|scheduled_fault| scheduled_fault.fault)
+                    .collect::<BTreeSet<_>>()
+            };
             assert!(kinds(false).is_superset(&[Fault::Kill, Fault::Pause].into()), "seed {seed}");
             assert!(!kinds(false).contains(&Fault::PowerCut));
             assert!(kinds(true).contains(&Fault::PowerCut), "seed {seed}");
@@ -133,8 +138,8 @@ mod tests {
 
     #[test]
     fn everything_is_over_before_the_time_is() {
-        for stroke in draw(3, 30, true).strokes {
-            assert!(stroke.at + stroke.lasts < Duration::from_secs(30));
+        for scheduled_fault in draw(3, 30, true).scheduled_faults {
+            assert!(scheduled_fault.at + scheduled_fault.lasts < Duration::from_secs(30));
         }
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct Stage {
     pub(crate) disks: BTreeMap<usize, Disk>,
     pub(crate) links: Links,
     pub(crate) apis: Apis,
-    pub(crate) equipment: NodeSetup,
+    pub(crate) setup: NodeSetup,
     /// The log events, without their times, that injected damage has caused. A restart can repeat them.
     expected_alarms: Vec<String>,
 }
@@ -43,28 +43,28 @@ pub(crate) struct Apis(Arc<Mutex<BTreeMap<usize, SocketAddr>>>);
 
 impl Stage {
     /// The nodes don't run yet.
-    pub(crate) fn new(members: Members, equipment: NodeSetup) -> Result<Self> {
+    pub(crate) fn new(members: Members, setup: NodeSetup) -> Result<Self> {
         let (disks, links, apis) = Default::default();
-        let mut stage = Self { members, disks, links, apis, equipment, expected_alarms: Vec::new() };
-        (0..stage.members.count()).try_for_each(|place| stage.equip(place))?;
+        let mut stage = Self { members, disks, links, apis, setup, expected_alarms: Vec::new() };
+        (0..stage.members.count()).try_for_each(|index| stage.equip(index))?;
         Ok(stage)
     }
 
     /// Invites a node and starts it.
     pub(crate) fn take_in(&mut self) -> Result<usize> {
-        let place = self.members.join()?;
-        self.equip(place)?;
-        self.members.start(place)?;
-        Ok(place)
+        let index = self.members.join()?;
+        self.equip(index)?;
+        self.members.start(index)?;
+        Ok(index)
     }
 
     /// The lines with `words` in the nodes' logs.
     pub(crate) fn said(&self, words: &str) -> Vec<String> {
         let mut found = Vec::new();
-        for place in 0..self.members.count() {
-            let log = fs::read_to_string(self.members.log(place)).unwrap_or_default();
+        for index in 0..self.members.count() {
+            let log = fs::read_to_string(self.members.log(index)).unwrap_or_default();
             let lines = log.lines().filter(|line| line.contains(words));
-            found.extend(lines.map(|line| format!("node {}: {line}", place + 1)));
+            found.extend(lines.map(|line| format!("node {}: {line}", index + 1)));
         }
         found
     }
@@ -79,41 +79,41 @@ impl Stage {
             .collect()
     }
 
-    /// Accepts the alarm that has been raised, and the failed recounts of the node at `place`.
-    pub(crate) fn expect_alarms_about(&mut self, place: usize) {
-        for (event, node) in [(SUSPECT, String::new()), (MISCOUNTED, format!("node {}:", place + 1))] {
+    /// Accepts the alarm that has been raised, and the failed recounts of the node at `index`.
+    pub(crate) fn expect_alarms_about(&mut self, index: usize) {
+        for (event, node) in [(SUSPECT, String::new()), (MISCOUNTED, format!("node {}:", index + 1))] {
             for line in self.said(event).iter().filter(|line| line.starts_with(&node)) {
                 self.expected_alarms.extend(line.split_once(event).map(|(_, fields)| format!("{event}{fields}")));
             }
         }
     }
 
-    pub(crate) fn disk(&self, place: usize) -> Result<&Disk> {
-        self.disks.get(&place).context("the node has no disk of its own")
+    pub(crate) fn disk(&self, index: usize) -> Result<&Disk> {
+        self.disks.get(&index).context("the node has no disk of its own")
     }
 
-    fn equip(&mut self, place: usize) -> Result<()> {
-        let (mut settings, data) = (self.equipment.settings.clone(), self.members.data(place));
-        if self.equipment.has_relay {
-            let front = UdpSocket::bind(self.members.address(place).context("no such node")?)?;
+    fn equip(&mut self, index: usize) -> Result<()> {
+        let (mut settings, data) = (self.setup.settings.clone(), self.members.data(index));
+        if self.setup.has_relay {
+            let front = UdpSocket::bind(self.members.address(index).context("no such node")?)?;
             let listener = free_address()?;
-            self.links.relay(place, front, listener)?;
+            self.links.relay(index, front, listener)?;
             settings.push_str(&format!("listen = \"{listener}\"\n"));
         }
-        if self.equipment.has_api {
+        if self.setup.has_api {
             let api = free_address()?;
-            self.apis.lock().insert(place, api);
+            self.apis.lock().insert(index, api);
             settings.push_str(&format!("http_api = \"{api}\"\n"));
         }
         if !settings.is_empty() {
-            self.members.configure(place, &settings)?;
+            self.members.configure(index, &settings)?;
         }
-        if let Some(endpoint) = self.equipment.bucket {
+        if let Some(endpoint) = self.setup.bucket {
             give_keys(&data, endpoint)?;
         }
-        if let Some(journal) = self.equipment.disk {
-            let image = self.members.folder().with_file_name(format!("disk-{}.img", place + 1));
-            self.disks.insert(place, Disk::with_backing(&data, image, journal, self.equipment.backing)?);
+        if let Some(journal) = self.setup.disk {
+            let image = self.members.dir().with_file_name(format!("disk-{}.img", index + 1));
+            self.disks.insert(index, Disk::with_backing(&data, image, journal, self.setup.backing)?);
         }
         Ok(())
     }

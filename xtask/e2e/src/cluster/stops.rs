@@ -11,8 +11,8 @@ use xtask::live::signal::Signal;
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::model::endpoint::text;
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::text;
 use crate::cluster::model::run_state::RunState;
 use crate::cluster::outcome::Outcome;
 
@@ -24,35 +24,35 @@ pub(crate) enum Health {
     Degraded,
 }
 
-/// Stops the members at `places` together. With a bucket, the first of them acknowledges a pin just before.
+/// Stops the members at `indices` together. With a bucket, the first of them acknowledges a pin just before.
 pub(crate) fn stop(
-    world: Option<&RunState>,
+    run_state: Option<&RunState>,
     members: &mut Members,
-    places: &[usize],
+    indices: &[usize],
     health: Health,
     outcome: &mut Outcome,
 ) -> Result<()> {
-    let Some(world) = world.filter(|world| world.has("bucket")) else {
-        return terminate(members, places, None, outcome);
+    let Some(run_state) = run_state.filter(|run_state| run_state.has("bucket")) else {
+        return terminate(members, indices, None, outcome);
     };
-    let (place, violations) = (places[0], outcome.violations.len());
-    let control = world.control.filter(|_| violations == 0 && places == members.present());
+    let (index, violations) = (indices[0], outcome.violations.len());
+    let control = run_state.control.filter(|_| violations == 0 && indices == members.present());
     let (sender, receiver) = mpsc::channel();
     // Without a quorum, the request ends only when its node does.
     let marker = thread::scope(|scope| {
-        scope.spawn(move || sender.send(world.pin_marker(place)).is_ok());
+        scope.spawn(move || sender.send(run_state.pin_marker(index)).is_ok());
         let marker = receiver.recv_timeout(if health == Health::Healthy { PIN_TIME_MAX } else { DEGRADED_TIME_MAX });
-        terminate(members, places, control, outcome).map(|()| marker.ok().flatten())
+        terminate(members, indices, control, outcome).map(|()| marker.ok().flatten())
     })?;
-    let has_warned = members.output(place).contains("stopping_with_unsaved_writes");
+    let has_warned = members.output(index).contains("stopping_with_unsaved_writes");
     if has_warned {
-        println!("{:>9}  node {} timed out waiting for its last restore point", "", place + 1);
+        println!("{:>9}  node {} timed out waiting for its last restore point", "", index + 1);
     }
     let is_excused = health == Health::Degraded && has_warned;
     if let Some(marker) = marker.filter(|_| !is_excused && violations == outcome.violations.len()) {
         outcome.checked_points += 1;
-        if !is_saved(world, &marker)? {
-            let (node, warning) = (place + 1, if has_warned { "a" } else { "no" });
+        if !is_saved(run_state, &marker)? {
+            let (node, warning) = (index + 1, if has_warned { "a" } else { "no" });
             outcome.violations.push(format!(
                 "the bucket lacks the pin {} that node {node} acknowledged before it stopped with {warning} warning",
                 marker.root
@@ -63,41 +63,41 @@ pub(crate) fn stop(
 }
 
 /// Whether the bucket's newest state pins `marker`.
-pub(crate) fn is_saved(world: &RunState, marker: &Dag) -> Result<bool> {
+pub(crate) fn is_saved(run_state: &RunState, marker: &Dag) -> Result<bool> {
     let pins = || {
-        let newest = ids(world, POINTS)?.into_iter().chain(ids(world, "backup ls")?).max();
-        newest.map_or(Ok(Vec::new()), |id| world.any()?.run("backup ls --id", &[&id, &world.bucket()]))
+        let newest = ids(run_state, POINTS)?.into_iter().chain(ids(run_state, "backup ls")?).max();
+        newest.map_or(Ok(Vec::new()), |id| run_state.any()?.run("backup ls --id", &[&id, &run_state.bucket()]))
     };
     // A running cluster may replace that state between the commands.
     let pins = wait::until(PIN_TIME_MAX, || pins().ok()).map_or_else(pins, Ok)?;
     Ok(pins.iter().any(|pin| text(&pin["cid"]) == marker.root.to_string()))
 }
 
-fn ids(world: &RunState, line: &str) -> Result<Vec<String>> {
-    Ok(world.any()?.run(line, &[&world.bucket()])?.iter().map(|state| text(&state["id"]).to_owned()).collect())
+fn ids(run_state: &RunState, line: &str) -> Result<Vec<String>> {
+    Ok(run_state.any()?.run(line, &[&run_state.bucket()])?.iter().map(|state| text(&state["id"]).to_owned()).collect())
 }
 
-fn terminate(members: &mut Members, places: &[usize], control: Option<Control>, outcome: &mut Outcome) -> Result<()> {
+fn terminate(members: &mut Members, indices: &[usize], control: Option<Control>, outcome: &mut Outcome) -> Result<()> {
     if control == Some(Control::UnsavedStop) {
-        places.iter().for_each(|place| members.kill(*place));
+        indices.iter().for_each(|index| members.kill(*index));
     }
     let mut running = Vec::new();
-    for place in places {
-        if let Some(node) = members.node(*place) {
+    for index in indices {
+        if let Some(node) = members.node(*index) {
             let fails = control == Some(Control::FailedStop) && running.is_empty();
             node.signal(if fails { Signal::Kill } else { Signal::Terminate })?;
-            running.push(*place);
+            running.push(*index);
         }
     }
-    for place in running {
-        let (status, said) = members.end(place, STOP_TIME_MAX).context("SIGTERM had no effect")?;
-        let had_no_handler = status.signal() == Some(SIGTERM) && !members.output(place).contains(" serves on ");
+    for index in running {
+        let (status, said) = members.end(index, STOP_TIME_MAX).context("SIGTERM had no effect")?;
+        let had_no_handler = status.signal() == Some(SIGTERM) && !members.output(index).contains(" serves on ");
         if had_no_handler {
             continue;
         }
         outcome.checked_exits += 1;
         if !status.success() {
-            outcome.violations.push(format!("node {} didn't exit with 0 after SIGTERM ({status}): {said}", place + 1));
+            outcome.violations.push(format!("node {} didn't exit with 0 after SIGTERM ({status}): {said}", index + 1));
         }
     }
     Ok(())

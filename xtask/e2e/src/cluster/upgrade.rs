@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use xtask::live::members::{Load, Members};
-use xtask::live::programs::Programs;
 use xtask::live::number_format;
+use xtask::live::programs::Programs;
 
 use crate::cluster::nemesis::Nemesis;
 
@@ -25,18 +25,18 @@ impl Upgrade {
     /// four seeds in a row, two use the old load generator, and two the new one.
     pub(crate) fn mix(old: &Path, members: &mut Members, seed: u64) -> Result<()> {
         let programs = Programs::inside(&old.canonicalize().context("can't find the folder of --old")?)?;
-        let places = old_places(members.count(), seed);
-        if places.is_empty() {
+        let indices = old_indices(members.count(), seed);
+        if indices.is_empty() {
             bail!("with this seed no node would be old: take the next one, or more --nodes");
         }
         let load = if seed % 4 < 2 { Load::Old } else { Load::New };
-        let names: Vec<String> = places.iter().map(|place| (place + 1).to_string()).collect();
+        let names: Vec<String> = indices.iter().map(|index| (index + 1).to_string()).collect();
         println!(
             "the older release runs node {}{}",
             names.join(", "),
             if load == Load::Old { " and the load" } else { "" }
         );
-        members.run_old(programs, places, load)
+        members.run_old(programs, indices, load)
     }
 
     /// A mixed cluster is upgraded from half time on. An old cluster is new by then, so that the new rules meet faults too.
@@ -53,11 +53,11 @@ impl Upgrade {
         if now < self.next {
             return Ok(());
         }
-        let Some(place) = members.old().find(|place| !nemesis.is_hurt(*place)) else { return Ok(()) };
-        println!("{:>9}  upgrade node {}", number_format::time(now), place + 1);
+        let Some(index) = members.old().find(|index| !nemesis.is_hurt(*index)) else { return Ok(()) };
+        println!("{:>9}  upgrade node {}", number_format::time(now), index + 1);
         self.next = now + self.pause;
         self.upgraded += 1;
-        members.upgrade(place)
+        members.upgrade(index)
     }
 
     /// Upgrades the remaining nodes. All faults are over.
@@ -66,12 +66,12 @@ impl Upgrade {
             bail!("no node was upgraded while the clients worked: give them more --seconds");
         }
         let left: Vec<usize> = members.old().collect();
-        left.into_iter().try_for_each(|place| members.upgrade(place))
+        left.into_iter().try_for_each(|index| members.upgrade(index))
     }
 }
 
-fn old_places(count: usize, seed: u64) -> BTreeSet<usize> {
-    (0..count).filter(|place| (*place as u64 + seed).is_multiple_of(2)).collect()
+fn old_indices(count: usize, seed: u64) -> BTreeSet<usize> {
+    (0..count).filter(|index| (*index as u64 + seed).is_multiple_of(2)).collect()
 }
 
 /// The time between two upgrades: the first node has to be back.
@@ -79,12 +79,12 @@ const PAUSE: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {
-    use super::old_places;
+    use super::old_indices;
 
     #[test]
     fn two_seeds_in_a_row_begin_with_the_other_nodes_old() {
-        assert_eq!(old_places(3, 2), [0, 2].into());
-        assert_eq!(old_places(3, 3), [1].into());
-        assert_eq!(old_places(5, 3), [1, 3].into());
+        assert_eq!(old_indices(3, 2), [0, 2].into());
+        assert_eq!(old_indices(3, 3), [1].into());
+        assert_eq!(old_indices(5, 3), [1, 3].into());
     }
 }

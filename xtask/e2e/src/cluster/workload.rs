@@ -17,12 +17,12 @@ pub(crate) trait Workload {
     fn watch(&mut self, time: Duration, outcome: &mut Outcome) -> Progress;
 
     /// The model, if the clients have one.
-    fn world(&self) -> Option<Arc<RunState>> {
+    fn run_state(&self) -> Option<Arc<RunState>> {
         None
     }
 
     /// Ends the work and judges the cluster. All faults are healed.
-    fn judge(self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()>;
+    fn check(self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -33,7 +33,7 @@ pub(crate) fn prepare(engine: &Engine, no_pull: bool) -> Result<Base> {
 /// sources, so `apt-get` succeeds without a network.
 fn tarball(engine: &Engine) -> Result<PathBuf> {
     let _lock = cache::lock("debian-bookworm")?;
-    let tarball = cache::folder()?.join("debian-bookworm.tar");
+    let tarball = cache::dir()?.join("debian-bookworm.tar");
     if !tarball.is_file() {
         if !process::exists("debootstrap") {
             apt::install_as_root("debootstrap");

@@ -88,7 +88,7 @@ fn shell(name: &str, directory: &Path, script: &str) -> Command {
 /// Installs Compose once per machine, and returns the program.
 fn install_compose() -> Result<PathBuf> {
     let _lock = cache::lock("docker-compose")?;
-    let prefix = cache::folder()?.join(format!("docker-compose-{COMPOSE}"));
+    let prefix = cache::dir()?.join(format!("docker-compose-{COMPOSE}"));
     let program = prefix.join("bin/docker-compose");
     if !program.is_file() {
         ensure!(process::exists("micromamba"), "micromamba is needed to install Compose from conda-forge");

@@ -105,12 +105,12 @@ impl Owners {
         let token = self.token(owner)?;
         let (request, mut reply) =
             (format!("POST /api/v0/{command} | Authorization: Bearer {token}"), Reply::default());
-        let answered = until("the node is available", || {
+        let responded = until("the node is available", || {
             reply = Reply::send(site.api()?, &request, body.as_bytes(), TIMEOUT)?;
             Ok(reply.status != 503)
         });
         let text = reply.text();
-        answered.with_context(|| format!("{owner}'s {command}: {text}"))?;
+        responded.with_context(|| format!("{owner}'s {command}: {text}"))?;
         ensure!(reply.status == 200, "{owner}'s {command} got status {}: {text}", reply.status);
         Ok(text)
     }

@@ -17,11 +17,11 @@ pub(super) fn run(
     commands: &[String],
     control: Option<Control>,
 ) -> Result<()> {
-    let mut course = DrillRun { site, owners: Owners::default(), disaster, control };
-    course.use_cluster(backup).context("before the disaster")?;
-    course.strike().context("during the disaster")?;
-    course.follow(commands)?;
-    course.check()
+    let mut drill = DrillRun { site, owners: Owners::default(), disaster, control };
+    drill.use_cluster(backup).context("before the disaster")?;
+    drill.strike().context("during the disaster")?;
+    drill.follow(commands)?;
+    drill.check()
 }
 
 struct DrillRun {

@@ -91,8 +91,8 @@ impl Proxy {
 }
 
 fn with_nodes(text: &str, nodes: &[SocketAddr]) -> Result<String> {
-    nodes.iter().enumerate().try_fold(text.to_owned(), |text, (place, node)| {
-        replace(&text, &format!("db-{}.example:5001", place + 1), &node.to_string())
+    nodes.iter().enumerate().try_fold(text.to_owned(), |text, (index, node)| {
+        replace(&text, &format!("db-{}.example:5001", index + 1), &node.to_string())
     })
 }
 

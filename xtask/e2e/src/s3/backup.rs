@@ -15,12 +15,12 @@ use xtask::process;
 use crate::s3::server::{BUCKET, Server};
 
 /// Backs up a lone node twice, prunes, destroys the node, and reads a file from the restored node.
-pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()> {
-    let mut user = User { program, server, folder, client: None };
+pub(crate) fn check(program: &Path, server: &Server, dir: &Path) -> Result<()> {
+    let mut user = User { program, server, dir, client: None };
     let (target, addresses) = (format!("s3://{BUCKET}/cluster"), free_addresses(2)?);
     let content = (0..300_000).map(|number| number.to_string()).collect::<Vec<_>>().join("\n");
-    fs::create_dir(folder.join("files"))?;
-    fs::write(folder.join("files/numbers"), &content)?;
+    fs::create_dir(dir.join("files"))?;
+    fs::write(dir.join("files/numbers"), &content)?;
 
     let node = user.serve(&format!("--data original --new --listen {}", addresses[0]))?;
     let root = user.run("add --quiet files")?;
@@ -38,7 +38,7 @@ pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()
 
     drop(node);
     user.client = None;
-    fs::remove_dir_all(folder.join("original"))?;
+    fs::remove_dir_all(dir.join("original"))?;
     user.run(&format!("backup restore {target} --data restored --address {}", addresses[1]))?;
     let _node = user.serve("--data restored")?;
     ensure!(user.run(&format!("cat {root}/numbers"))? == content, "the restored file differs");
@@ -49,14 +49,14 @@ pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()
 struct User<'a> {
     program: &'a Path,
     server: &'a Server,
-    folder: &'a Path,
+    dir: &'a Path,
     /// The client folder of the running node.
     client: Option<String>,
 }
 
 impl User<'_> {
     fn command(&self, line: &str) -> Command {
-        let mut command = isolated(self.program, self.folder);
+        let mut command = isolated(self.program, self.dir);
         command.args(line.split(' ')).envs(self.server.variables());
         command.envs(self.client.iter().map(|client| ("BLOCKRAFT_CLIENT", client)));
         command
@@ -75,8 +75,7 @@ impl User<'_> {
     }
 
     fn serve(&mut self, flags: &str) -> Result<Daemon> {
-        let mut node =
-            Daemon::start(&mut self.command(&format!("serve --json {flags}")), self.folder.join("node.log"))?;
+        let mut node = Daemon::start(&mut self.command(&format!("serve --json {flags}")), self.dir.join("node.log"))?;
         let client = node.until(|output| output.lines().find_map(|line| field(line, "client_dir")))?;
         self.client = Some(client.as_str().context("the node names no client folder")?.to_owned());
         Ok(node)

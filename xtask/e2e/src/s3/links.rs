@@ -6,13 +6,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use xtask::live::{wait, number_format};
+use xtask::live::{number_format, wait};
 use xtask::process;
 
 use crate::proxy::{Direction, Outage, Proxy};
 use crate::s3::content::{BLOCK_BYTES, Content};
-use crate::s3::single_node::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::server::{BUCKET, Server};
+use crate::s3::single_node::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::tenant::target;
 
 /// A backup with one file, which each case restores over a link of its own.
@@ -24,8 +24,8 @@ struct Backup {
 
 type Case = fn(&Backup, &SingleNode, &Proxy) -> Result<()>;
 
-pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()> {
-    let (source, content) = (SingleNode::at(program, folder.join("source"), &server.proxy)?, Content::new(0));
+pub(crate) fn check(program: &Path, server: &Server, dir: &Path) -> Result<()> {
+    let (source, content) = (SingleNode::at(program, dir.join("source"), &server.proxy)?, Content::new(0));
     source.init()?;
     let node = source.serve(None)?;
     let root = source.tenant.add(&content, 0..FILE_BYTES / BLOCK_BYTES)?;
@@ -34,7 +34,7 @@ pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()
     drop(node);
     let play = |name: &str, case: Case| -> Result<()> {
         let (proxy, begun) = (Proxy::start(server.address())?, Instant::now());
-        case(&backup, &SingleNode::at(program, folder.join(name.replace(' ', "-")), &proxy)?, &proxy)?;
+        case(&backup, &SingleNode::at(program, dir.join(name.replace(' ', "-")), &proxy)?, &proxy)?;
         println!("ok: {name}, in {}", number_format::time(begun.elapsed()));
         Ok(())
     };
@@ -44,49 +44,49 @@ pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()
     })
 }
 
-fn slow_downlink(backup: &Backup, lone: &SingleNode, proxy: &Proxy) -> Result<()> {
-    process::capture(&mut lone.restore(&format!("{} --bucket s3://{BUCKET}/downlink", backup.target)))?;
-    let (_node, before) = (lone.serve(Some(LOCAL_MIB_MIN))?, proxy.counts());
+fn slow_downlink(backup: &Backup, single_node: &SingleNode, proxy: &Proxy) -> Result<()> {
+    process::capture(&mut single_node.restore(&format!("{} --bucket s3://{BUCKET}/downlink", backup.target)))?;
+    let (_node, before) = (single_node.serve(Some(LOCAL_MIB_MIN))?, proxy.counts());
     proxy.limit(Direction::Down, BYTES_PER_SECOND);
-    lone.read(&backup.root, &backup.file)?;
+    single_node.read(&backup.root, &backup.file)?;
     moved_once(proxy.counts().since(before).down)
 }
 
-fn slow_uplink(backup: &Backup, lone: &SingleNode, proxy: &Proxy) -> Result<()> {
-    process::capture(&mut lone.restore(&backup.target))?;
-    let _node = lone.serve(None)?;
+fn slow_uplink(backup: &Backup, single_node: &SingleNode, proxy: &Proxy) -> Result<()> {
+    process::capture(&mut single_node.restore(&backup.target))?;
+    let _node = single_node.serve(None)?;
     proxy.limit(Direction::Up, BYTES_PER_SECOND);
-    lone.tenant.attach()?;
-    lone.tenant.work("bucket checkpoint")?;
+    single_node.tenant.attach()?;
+    single_node.tenant.work("bucket checkpoint")?;
     moved_once(proxy.counts().up)?;
-    lone.tenant.work(&format!("backup verify {}", target()))
+    single_node.tenant.work(&format!("backup verify {}", target()))
 }
 
-fn outage(backup: &Backup, lone: &SingleNode, proxy: &Proxy) -> Result<()> {
-    if let Some(said) = restore_through_outage(&backup.target, lone, proxy)? {
+fn outage(backup: &Backup, single_node: &SingleNode, proxy: &Proxy) -> Result<()> {
+    if let Some(said) = restore_through_outage(&backup.target, single_node, proxy)? {
         bail!("the restore failed: {said}");
     }
-    let _node = lone.serve(None)?;
-    lone.read(&backup.root, &backup.file)
+    let _node = single_node.serve(None)?;
+    single_node.read(&backup.root, &backup.file)
 }
 
 /// The control of [`outage`].
-fn outage_without_retries(backup: &Backup, lone: &SingleNode, proxy: &Proxy) -> Result<()> {
-    let said = restore_through_outage(&format!("{} --retry-for 0", backup.target), lone, proxy)?;
+fn outage_without_retries(backup: &Backup, single_node: &SingleNode, proxy: &Proxy) -> Result<()> {
+    let said = restore_through_outage(&format!("{} --retry-for 0", backup.target), single_node, proxy)?;
     ensure!(said.is_some(), "the restore didn't notice the outage");
     Ok(())
 }
 
 /// The outage begins within a pack, and lasts until the command ends or says that it waits. Returns the text of a failure.
-fn restore_through_outage(arguments: &str, lone: &SingleNode, proxy: &Proxy) -> Result<Option<String>> {
-    let log = lone.tenant.client.parent().context("the client folder has no parent")?.with_extension("err");
+fn restore_through_outage(arguments: &str, single_node: &SingleNode, proxy: &Proxy) -> Result<Option<String>> {
+    let log = single_node.tenant.client.parent().context("the client folder has no parent")?.with_extension("err");
     let said = || fs::read_to_string(&log).unwrap_or_default();
     proxy.fail_after(FILE_BYTES / 2, Outage::Busy);
-    let mut restore = lone.restore(arguments).stderr(File::create(&log)?).spawn()?;
+    let mut restore = single_node.restore(arguments).stderr(File::create(&log)?).spawn()?;
     wait::until(TIME_MAX, || {
         (said().contains("Trying again") || !matches!(restore.try_wait(), Ok(None))).then_some(())
     });
-    proxy.mend();
+    proxy.repair();
     let status = process::wait(restore, TIME_MAX)?;
     ensure!(0 < proxy.counts().failed, "no request met the outage: {}", said());
     Ok((!status.success()).then(said))

@@ -25,13 +25,13 @@ pub(crate) struct Object {
 }
 
 impl Objects {
-    /// All objects below `folder`.
-    pub(crate) fn list(self, folder: &str) -> Result<Listing> {
+    /// All objects below `prefix`.
+    pub(crate) fn list(self, prefix: &str) -> Result<Listing> {
         let mut listing = Listing::new();
         loop {
             // Older releases of curl sign the query as written, so the names are sorted.
             let after = listing.keys().next_back().map(|key| format!("&start-after={key}")).unwrap_or_default();
-            let query = format!("?list-type=2&prefix={folder}/{after}").replace('/', "%2F");
+            let query = format!("?list-type=2&prefix={prefix}/{after}").replace('/', "%2F");
             let page = process::capture(&mut self.request(&query))?;
             listing.extend(parse(&page).with_context(|| format!("can't understand the listing {page}"))?);
             if element(&page, "IsTruncated") != Some("true") {

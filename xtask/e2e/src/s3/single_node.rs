@@ -19,17 +19,17 @@ use crate::s3::tenant::Tenant;
 /// The folder of such a cluster.
 pub(crate) struct SingleNode {
     pub(crate) tenant: Tenant,
-    folder: PathBuf,
+    dir: PathBuf,
     /// The node, its RPC and its gateway.
     addresses: Vec<SocketAddr>,
 }
 
 impl SingleNode {
     /// The folder doesn't exist yet. The node and all commands reach the bucket through `proxy`.
-    pub(crate) fn at(program: &Path, folder: PathBuf, proxy: &Proxy) -> Result<Self> {
-        let (client, bucket) = (folder.join("client"), Some(proxy.address()));
+    pub(crate) fn at(program: &Path, dir: PathBuf, proxy: &Proxy) -> Result<Self> {
+        let (client, bucket) = (dir.join("client"), Some(proxy.address()));
         let tenant = Tenant { program: program.to_owned(), client, bucket };
-        Ok(Self { tenant, folder, addresses: free_addresses(3)? })
+        Ok(Self { tenant, dir, addresses: free_addresses(3)? })
     }
 
     pub(crate) fn init(&self) -> Result<()> {
@@ -46,14 +46,14 @@ impl SingleNode {
         let (api, gateway) = (self.addresses[1], self.gateway());
         let mut settings = format!("http_api = \"{api}\"\nhttp_gateway = \"{gateway}\"\n");
         settings.extend(local_mib.map(|mib| format!("local_bytes = {}\n", mib << 20)));
-        let mut node = self.tenant.serve(&self.data(), &settings, self.folder.with_extension("log"))?;
-        node.until(|_| is_ready(api, PATIENCE).then_some(()))?;
+        let mut node = self.tenant.serve(&self.data(), &settings, self.dir.with_extension("log"))?;
+        node.until(|_| is_ready(api, TIMEOUT).then_some(()))?;
         node.until(|_| TcpStream::connect(gateway).ok())?;
         Ok(node)
     }
 
     pub(crate) fn data(&self) -> PathBuf {
-        self.folder.join("node-1")
+        self.dir.join("node-1")
     }
 
     pub(crate) fn gateway(&self) -> SocketAddr {
@@ -62,7 +62,7 @@ impl SingleNode {
 
     /// Fails unless the gateway has the `expected` bytes at `path`, which headers may follow as in [`Reply::send`].
     pub(crate) fn read(&self, path: &str, expected: &[u8]) -> Result<()> {
-        let Reply { status, body, .. } = Reply::send(self.gateway(), &format!("GET /ipfs/{path}"), &[], PATIENCE)?;
+        let Reply { status, body, .. } = Reply::send(self.gateway(), &format!("GET /ipfs/{path}"), &[], TIMEOUT)?;
         ensure!(status < 300, "status {status} for {path}: {}", String::from_utf8_lossy(&body));
         ensure!(body == expected, "{path} differs, and has {} of {} bytes", body.len(), expected.len());
         Ok(())
@@ -75,8 +75,8 @@ impl SingleNode {
 
     fn forming(&self, line: &str) -> Command {
         let mut command = self.tenant.command(line);
-        command.arg(&self.folder).arg("--address").arg(self.addresses[0].to_string());
-        command.current_dir(self.folder.with_file_name("")).env_remove("BLOCKRAFT_CLIENT").stdout(Stdio::null());
+        command.arg(&self.dir).arg("--address").arg(self.addresses[0].to_string());
+        command.current_dir(self.dir.with_file_name("")).env_remove("BLOCKRAFT_CLIENT").stdout(Stdio::null());
         command
     }
 }
@@ -84,4 +84,4 @@ impl SingleNode {
 /// The smallest `local_bytes`.
 pub(crate) const LOCAL_MIB_MIN: u64 = 256;
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);

@@ -86,19 +86,19 @@ impl Tenant {
         process::capture(&mut self.command(&format!("bucket attach {}", target()))).map(drop)
     }
 
-    /// The status at the node at `place`.
-    pub(crate) fn status(&self, place: usize) -> Result<Status> {
-        let text = process::capture(&mut self.command(&format!("bucket status --json --node {}", place + 1)))?;
+    /// The status at the node at `index`.
+    pub(crate) fn status(&self, index: usize) -> Result<Status> {
+        let text = process::capture(&mut self.command(&format!("bucket status --json --node {}", index + 1)))?;
         let status: Status = serde_json::from_str(&text).with_context(|| format!("can't understand {text}"))?;
-        ensure!(status.node == place + 1, "node {} answered instead of node {}", status.node, place + 1);
+        ensure!(status.node == index + 1, "node {} answered instead of node {}", status.node, index + 1);
         Ok(status)
     }
 
     /// The key of the cluster's folder in the bucket.
-    pub(crate) fn folder(&self) -> Result<String> {
-        let Status { folder, .. } = self.status(0)?;
-        let key = folder.strip_prefix(&format!("s3://{BUCKET}/"));
-        Ok(key.with_context(|| format!("{folder} isn't in the bucket"))?.to_owned())
+    pub(crate) fn prefix(&self) -> Result<String> {
+        let Status { folder: dir, .. } = self.status(0)?;
+        let key = dir.strip_prefix(&format!("s3://{BUCKET}/"));
+        Ok(key.with_context(|| format!("{dir} isn't in the bucket"))?.to_owned())
     }
 
     /// Waits until all blocks are in packs.

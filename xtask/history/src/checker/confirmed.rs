@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 
 use blockraft_types::Position;
 
-use crate::history::{Action, Consistency, Key, Observation, Operation};
 use crate::checker::finding::{Fault, Finding};
+use crate::history::{Action, Consistency, Key, Observation, Operation};
 
 /// Finds answers older than the client's or node's earlier answers, and blocks that were absent at the answer's
 /// position and ever since.
 #[must_use]
-pub fn judge(history: &[Operation]) -> Vec<Finding> {
+pub fn check(history: &[Operation]) -> Vec<Finding> {
     let blocks = blocks(history);
     let mut findings = taken_back(history);
     findings.extend(restarted_in_the_past(history));
@@ -97,9 +97,9 @@ fn taken_back(history: &[Operation]) -> Vec<Finding> {
         for operation in operations {
             let Some((position, _)) = operation.done() else { continue };
             let seen = highest.filter(|(seen, _)| position < *seen);
-            let is_judged = operation.action.consistency() != Some(Consistency::Local);
+            let is_checked = operation.action.consistency() != Some(Consistency::Local);
             match seen {
-                Some((seen, earlier)) if is_judged => findings.push(Finding {
+                Some((seen, earlier)) if is_checked => findings.push(Finding {
                     fault: Fault::Confirmed,
                     key: operation.action.key().cloned(),
                     what: format!("answered as of {position} to client {}, who had seen {seen}", operation.client),
@@ -136,9 +136,9 @@ fn restarted_in_the_past(history: &[Operation]) -> Vec<Finding> {
                 }
             }
             let (Some((highest, earlier)), Some((position, _))) = (highest, operation.done()) else { continue };
-            let is_judged =
+            let is_checked =
                 matches!(operation.action.consistency(), Some(Consistency::Confirmed | Consistency::Linearizable));
-            if is_judged && position < highest {
+            if is_checked && position < highest {
                 findings.push(Finding {
                     fault: Fault::Confirmed,
                     key: operation.action.key().cloned(),
@@ -153,13 +153,13 @@ fn restarted_in_the_past(history: &[Operation]) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::judge;
+    use super::check;
+    use crate::checker::Fault;
     use crate::history::story::HistoryBuilder;
     use crate::history::{Consistency, Observation};
-    use crate::checker::Fault;
 
     fn faults(story: &HistoryBuilder) -> Vec<Fault> {
-        judge(&story.operations).into_iter().map(|finding| finding.fault).collect()
+        check(&story.operations).into_iter().map(|finding| finding.fault).collect()
     }
 
     fn deleted() -> HistoryBuilder {
@@ -198,7 +198,8 @@ mod tests {
     #[test]
     fn a_node_that_goes_back_in_time_is_flagged_even_for_another_client() {
         let back = |consistency, node| {
-            let told = HistoryBuilder::default().put("a", Observation::Created).from(1).put("b", Observation::Created).from(1);
+            let told =
+                HistoryBuilder::default().put("a", Observation::Created).from(1).put("b", Observation::Created).from(1);
             faults(&told.get("a", consistency, Observation::Present).by(2).from(node).at(1))
         };
         assert_eq!(back(Consistency::Confirmed, 1), [Fault::Confirmed]);
@@ -207,8 +208,9 @@ mod tests {
     }
 
     #[test]
-    fn who_asked_before_the_node_said_it_may_be_answered_from_before() {
-        let told = HistoryBuilder::default().put("a", Observation::Created).from(1).put("b", Observation::Created).from(1);
+    fn a_read_sent_before_the_node_reported_a_position_may_see_an_earlier_one() {
+        let told =
+            HistoryBuilder::default().put("a", Observation::Created).from(1).put("b", Observation::Created).from(1);
         let early = told.get("a", Consistency::Confirmed, Observation::Present).by(2).from(1).at(1).during(105, 300);
         assert_eq!(faults(&early), []);
     }

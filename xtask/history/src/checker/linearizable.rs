@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{Action, Consistency, Observation, Operation, Outcome};
 use crate::checker::finding::{Fault, Finding};
 use crate::checker::register::{FinalState, Search, Step, Transition, search};
+use crate::history::{Action, Consistency, Observation, Operation, Outcome};
 
 /// The result of the search in a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

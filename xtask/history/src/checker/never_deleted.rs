@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{Action, Consistency, Key, Observation, Operation};
 use crate::checker::finding::{Fault, Finding};
+use crate::history::{Action, Consistency, Key, Observation, Operation};
 
 /// Finds answers "absent", and listings without the block, that were requested after the block was known to be present.
 ///
@@ -83,7 +83,8 @@ mod tests {
         for (consistency, findings) in
             [(Consistency::Local, 0), (Consistency::Confirmed, 1), (Consistency::Linearizable, 1)]
         {
-            let story = HistoryBuilder::default().put("a", Observation::Created).get("a", consistency, Observation::Absent);
+            let story =
+                HistoryBuilder::default().put("a", Observation::Created).get("a", consistency, Observation::Absent);
             assert_eq!(scan(&story.operations).len(), findings, "{consistency:?}");
         }
     }
@@ -106,15 +107,16 @@ mod tests {
     }
 
     #[test]
-    fn who_asked_before_the_answer_may_be_told_absent() {
+    fn a_read_sent_before_the_acknowledgement_may_report_absent() {
         let story = HistoryBuilder::default().put("a", Observation::Created).during(0, 50);
         let story = story.get("a", Consistency::Confirmed, Observation::Absent).during(40, 60);
         assert_eq!(scan(&story.operations), []);
     }
 
     #[test]
-    fn a_block_that_anybody_tried_to_delete_is_not_judged_here() {
-        let story = HistoryBuilder::default().put("a", Observation::Created).delete("a", Observation::Deleted).refused();
+    fn a_block_that_anybody_tried_to_delete_is_not_checked_here() {
+        let story =
+            HistoryBuilder::default().put("a", Observation::Created).delete("a", Observation::Deleted).refused();
         assert_eq!(scan(&story.get("a", Consistency::Confirmed, Observation::Absent).operations), []);
     }
 }

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use blockraft_types::{LogIndex, Position, Term};
 
-use crate::history::{Action, Consistency, Key, Observation, Operation};
 use crate::checker::finding::{Fault, Finding};
+use crate::history::{Action, Consistency, Key, Observation, Operation};
 
 /// Replays each block's writes in the order of the log, and compares the log with the clock.
 #[must_use]
@@ -136,9 +136,9 @@ fn compare_with_time(history: &[Operation]) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::replay;
+    use crate::checker::Fault;
     use crate::history::story::HistoryBuilder;
     use crate::history::{Consistency, Observation};
-    use crate::checker::Fault;
 
     fn faults(story: &HistoryBuilder) -> Vec<Fault> {
         replay(&story.operations).into_iter().map(|finding| finding.fault).collect()
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_from_before_an_acknowledged_write_is_flagged() {
+    fn a_response_from_before_an_acknowledged_write_is_flagged() {
         let late = |consistency| {
             HistoryBuilder::default()
                 .put("a", Observation::Created)

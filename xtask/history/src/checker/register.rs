@@ -128,7 +128,7 @@ struct CandidateState {
 }
 
 struct Frontier {
-    worlds: HashSet<CandidateState>,
+    candidates: HashSet<CandidateState>,
     /// The open operations; a slot is free again once its operation has returned.
     slots: [Option<(usize, Transition)>; SLOTS],
     puts_open: u32,
@@ -138,7 +138,7 @@ struct Frontier {
 impl Frontier {
     fn new() -> Self {
         let start = CandidateState { present: false, effective: 0, puts_used: 0, deletes_used: 0 };
-        Self { worlds: HashSet::from([start]), slots: [None; SLOTS], puts_open: 0, deletes_open: 0 }
+        Self { candidates: HashSet::from([start]), slots: [None; SLOTS], puts_open: 0, deletes_open: 0 }
     }
 
     fn invoke(&mut self, step: usize, steps: &[Step]) -> Result<(), Stuck> {
@@ -159,69 +159,73 @@ impl Frontier {
         let slot = slot.expect("an operation returns once, after its invocation");
         let bit = 1 << slot;
         let mut settled = HashSet::new();
-        let mut seen: HashSet<CandidateState> = self.worlds.iter().map(|&world| self.observed(world)).collect();
+        let mut seen: HashSet<CandidateState> =
+            self.candidates.iter().map(|&candidate| self.observed(candidate)).collect();
         let mut unsettled: Vec<CandidateState> = seen.iter().copied().collect();
-        while let Some(world) = unsettled.pop() {
-            if world.effective & bit != 0 {
-                settled.insert(CandidateState { effective: world.effective & !bit, ..world });
+        while let Some(candidate) = unsettled.pop() {
+            if candidate.effective & bit != 0 {
+                settled.insert(CandidateState { effective: candidate.effective & !bit, ..candidate });
                 continue;
             }
-            for next in self.successors(world) {
+            for next in self.successors(candidate) {
                 if seen.insert(next) {
                     unsettled.push(next);
                 }
             }
-            if seen.len() > WORLDS_MAX {
+            if seen.len() > CANDIDATES_MAX {
                 return Err(Stuck::TooMany);
             }
         }
         self.slots[slot] = None;
-        self.worlds = settled;
-        if self.worlds.is_empty() { Err(Stuck::Unexplained) } else { Ok(()) }
+        self.candidates = settled;
+        if self.candidates.is_empty() { Err(Stuck::Unexplained) } else { Ok(()) }
     }
 
     /// Lets open reads take effect as soon as they fit: a read changes no state, and waiting could only miss the
     /// chance.
-    fn observed(&self, mut world: CandidateState) -> CandidateState {
+    fn observed(&self, mut candidate: CandidateState) -> CandidateState {
         for (slot, open) in self.slots.iter().enumerate() {
             match open {
-                Some((_, Transition::SeePresent)) if world.present => world.effective |= 1 << slot,
-                Some((_, Transition::SeeAbsent)) if !world.present => world.effective |= 1 << slot,
+                Some((_, Transition::SeePresent)) if candidate.present => candidate.effective |= 1 << slot,
+                Some((_, Transition::SeeAbsent)) if !candidate.present => candidate.effective |= 1 << slot,
                 _ => {}
             }
         }
-        world
+        candidate
     }
 
-    fn successors(&self, world: CandidateState) -> Vec<CandidateState> {
-        let flipped = CandidateState { present: !world.present, ..world };
+    fn successors(&self, candidate: CandidateState) -> Vec<CandidateState> {
+        let flipped = CandidateState { present: !candidate.present, ..candidate };
         let mut next = Vec::new();
         for (slot, open) in self.slots.iter().enumerate() {
             let bit = 1 << slot;
             let flips = match open {
-                Some((_, Transition::Create)) => !world.present,
-                Some((_, Transition::Remove)) => world.present,
+                Some((_, Transition::Create)) => !candidate.present,
+                Some((_, Transition::Remove)) => candidate.present,
                 _ => false,
             };
-            if flips && world.effective & bit == 0 {
-                next.push(CandidateState { effective: world.effective | bit, ..flipped });
+            if flips && candidate.effective & bit == 0 {
+                next.push(CandidateState { effective: candidate.effective | bit, ..flipped });
             }
         }
-        if !world.present && world.puts_used < self.puts_open {
-            next.push(CandidateState { puts_used: world.puts_used + 1, ..flipped });
+        if !candidate.present && candidate.puts_used < self.puts_open {
+            next.push(CandidateState { puts_used: candidate.puts_used + 1, ..flipped });
         }
-        if world.present && world.deletes_used < self.deletes_open {
-            next.push(CandidateState { deletes_used: world.deletes_used + 1, ..flipped });
+        if candidate.present && candidate.deletes_used < self.deletes_open {
+            next.push(CandidateState { deletes_used: candidate.deletes_used + 1, ..flipped });
         }
-        next.into_iter().map(|world| self.observed(world)).collect()
+        next.into_iter().map(|candidate| self.observed(candidate)).collect()
     }
 
     fn end(&self) -> FinalState {
         let may_be = |present: bool| {
-            self.worlds.iter().any(|world| {
-                let unused =
-                    if present { world.puts_used < self.puts_open } else { world.deletes_used < self.deletes_open };
-                world.present == present || unused
+            self.candidates.iter().any(|candidate| {
+                let unused = if present {
+                    candidate.puts_used < self.puts_open
+                } else {
+                    candidate.deletes_used < self.deletes_open
+                };
+                candidate.present == present || unused
             })
         };
         match (may_be(true), may_be(false)) {
@@ -236,7 +240,7 @@ impl Frontier {
 const SLOTS: usize = 64;
 
 /// How many worlds a single step may visit.
-const WORLDS_MAX: usize = 200_000;
+const CANDIDATES_MAX: usize = 200_000;
 
 #[cfg(test)]
 mod tests;

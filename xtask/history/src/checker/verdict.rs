@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::history::{Observation, Operation, Outcome};
 use crate::checker::finding::{Fault, Finding};
 use crate::checker::{confirmed, linearizable, never_deleted, positions};
+use crate::history::{Observation, Operation, Outcome};
 
 /// The verdict of all judges on a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ impl Verdict {
 
 /// Runs all judges on `history`.
 #[must_use]
-pub fn judge(history: &[Operation]) -> Verdict {
+pub fn check(history: &[Operation]) -> Verdict {
     let mut verdict = Verdict::default();
     for operation in history {
         match operation.outcome {
@@ -63,7 +63,7 @@ pub fn judge(history: &[Operation]) -> Verdict {
     verdict.undecided = searched.undecided.len() as u64;
     verdict.add(searched.findings);
     verdict.add(positions::replay(history));
-    verdict.add(confirmed::judge(history));
+    verdict.add(confirmed::check(history));
     verdict
 }
 
@@ -82,10 +82,10 @@ const FINDINGS_MAX: usize = 20;
 
 #[cfg(test)]
 mod tests {
-    use super::judge;
+    use super::check;
+    use crate::checker::Fault;
     use crate::history::story::HistoryBuilder;
     use crate::history::{Action, Consistency, Observation, Operation, Outcome};
-    use crate::checker::Fault;
 
     /// The answers of a correct cluster.
     fn honest() -> Vec<Operation> {
@@ -103,30 +103,30 @@ mod tests {
     fn edited(edit: impl FnOnce(&mut Vec<Operation>)) -> Vec<Fault> {
         let mut history = honest();
         edit(&mut history);
-        judge(&history).faults.into_keys().collect()
+        check(&history).faults.into_keys().collect()
     }
 
-    fn answer(operation: &mut Operation, told: Observation) {
+    fn respond(operation: &mut Operation, told: Observation) {
         let Outcome::Done { effect, .. } = &mut operation.outcome else { panic!("it was done") };
         *effect = told;
     }
 
     #[test]
     fn an_honest_history_is_clean() {
-        let verdict = judge(&honest());
+        let verdict = check(&honest());
         assert!(verdict.is_clean(), "{verdict:#?}");
         assert_eq!((verdict.done, verdict.blocks), (7, 2));
     }
 
     #[test]
     fn each_edit_is_flagged_by_name() {
-        let lost = edited(|history| answer(&mut history[2], Observation::Absent));
+        let lost = edited(|history| respond(&mut history[2], Observation::Absent));
         assert_eq!(lost, [Fault::Lost, Fault::NotLinearizable]);
-        let resurrected = edited(|history| answer(&mut history[4], Observation::Present));
+        let resurrected = edited(|history| respond(&mut history[4], Observation::Present));
         assert_eq!(resurrected, [Fault::Resurrected, Fault::NotLinearizable]);
-        let wrong = edited(|history| answer(&mut history[5], Observation::Wrong));
+        let wrong = edited(|history| respond(&mut history[5], Observation::Wrong));
         assert_eq!(wrong, [Fault::Wrong]);
-        let unlisted = edited(|history| answer(&mut history[6], Observation::Listed { keys: Vec::new(), last: true }));
+        let unlisted = edited(|history| respond(&mut history[6], Observation::Listed { keys: Vec::new(), last: true }));
         assert_eq!(unlisted, [Fault::Lost]);
         let never_put = edited(|history| drop(history.remove(0)));
         assert_eq!(never_put, [Fault::Resurrected, Fault::NotLinearizable]);
@@ -134,9 +134,9 @@ mod tests {
 
     #[test]
     fn each_position_that_was_moved_back_is_flagged_by_name() {
-        let moved = |place: usize| {
+        let moved = |index: usize| {
             edited(|history| {
-                let Outcome::Done { position, .. } = &mut history[place].outcome else { panic!("it was done") };
+                let Outcome::Done { position, .. } = &mut history[index].outcome else { panic!("it was done") };
                 position.index.0 -= 1;
             })
         };
@@ -146,10 +146,10 @@ mod tests {
 
     #[test]
     fn a_verdict_on_nothing_is_clean_and_empty() {
-        assert!(judge(&[]).is_clean());
+        assert!(check(&[]).is_clean());
         let unknown = Action::Put { key: "a".into(), bytes: 0 };
         let outcome = Outcome::Unknown { why: String::new() };
         let operation = Operation { client: 0, node: None, action: unknown, invoked: 0, returned: 0, outcome };
-        assert_eq!(judge(&[operation]).unknown, 1);
+        assert_eq!(check(&[operation]).unknown, 1);
     }
 }

@@ -26,9 +26,9 @@ fn bandwidth_spaces_datagrams_and_the_queue_drops_what_is_over_its_bound() {
     let slow = LineOptions { bits_per_second: Some(8_000_000), queue_bytes_max: 50_000, ..LineOptions::default() };
     let times = burst(slow, 80);
     assert_eq!(times.len(), 50);
-    for (place, time) in times.iter().enumerate() {
-        let expected = Duration::from_millis(place as u64 + 1);
-        assert!(time.abs_diff(expected) < Duration::from_micros(1), "datagram {place} after {time:?}");
+    for (index, time) in times.iter().enumerate() {
+        let expected = Duration::from_millis(index as u64 + 1);
+        assert!(time.abs_diff(expected) < Duration::from_micros(1), "datagram {index} after {time:?}");
     }
 }
 

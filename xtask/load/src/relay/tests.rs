@@ -67,7 +67,7 @@ async fn a_burst_takes_as_long_as_the_bandwidth_says() {
 }
 
 #[tokio::test]
-async fn everybody_gets_their_own_answers() {
+async fn everybody_gets_their_own_responses() {
     for delay in [Duration::ZERO, Duration::from_millis(10)] {
         let front = echo_behind(LineOptions { delay, ..LineOptions::default() }).await;
         tokio::join!(round_trip(front, 50), round_trip(front, 50), round_trip(front, 50));

@@ -100,9 +100,9 @@ mod tests {
                             [workspace]\n[profile.dev]\ndebug = false\npackage.'*'.debug = false\n";
 
     #[test]
-    fn a_used_build_folder_supplies_no_crate_of_an_older_commit() {
-        let folder = tempfile::tempdir().unwrap();
-        let (scratch, repository) = (folder.path(), folder.path().join("repository"));
+    fn a_used_build_directory_supplies_no_crate_of_an_older_commit() {
+        let dir = tempfile::tempdir().unwrap();
+        let (scratch, repository) = (dir.path(), dir.path().join("repository"));
         let write = |path: &str, text: &str| {
             fs::create_dir_all(repository.join(path).parent().unwrap()).unwrap();
             fs::write(repository.join(path), text).unwrap();

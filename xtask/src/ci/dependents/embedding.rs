@@ -9,15 +9,15 @@ use anyhow::{Context, Result};
 
 use crate::process;
 
-/// Runs `program` in the new `folder`, beside `photos`, and expects an equal folder `photos-again`.
-pub(crate) fn run(program: &mut Command, folder: &Path) -> Result<()> {
-    let photos = folder.join("photos");
+/// Runs `program` in the new `dir`, beside `photos`, and expects an equal folder `photos-again`.
+pub(crate) fn run(program: &mut Command, dir: &Path) -> Result<()> {
+    let photos = dir.join("photos");
     fs::create_dir_all(photos.join("summer"))?;
     fs::write(photos.join("list.txt"), "a day at the sea\n")?;
     // Several blocks, all different.
     fs::write(photos.join("summer/sea.raw"), (0..400_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<_>>())?;
-    process::run(program.current_dir(folder), LIMIT)?;
-    process::run(Command::new("diff").current_dir(folder).args(["-rq", "photos", "photos-again"]), LIMIT)
+    process::run(program.current_dir(dir), LIMIT)?;
+    process::run(Command::new("diff").current_dir(dir).args(["-rq", "photos", "photos-again"]), LIMIT)
         .context("the embedding guide's program has to leave `photos-again`, equal to `photos`")
 }
 
@@ -39,7 +39,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_equal_folder_passes() {
+    fn only_an_equal_directory_passes() {
         let passes = |script| run(Command::new("sh").args(["-c", script]), tempfile::tempdir().unwrap().path()).is_ok();
         assert!(passes("cp -R photos photos-again"));
         assert!(!passes("cp -R photos photos-again; echo >> photos-again/summer/sea.raw"));

@@ -34,17 +34,17 @@ impl Example {
     /// Writes the package, and returns its directory.
     pub(crate) fn write(&self, workspace: &Workspace, scratch: &Path, name: &str) -> Result<PathBuf> {
         let Self { source, dependencies } = self;
-        let folder = scratch.join(name);
-        fs::create_dir_all(folder.join("src"))?;
-        fs::write(folder.join("src/main.rs"), source)?;
+        let dir = scratch.join(name);
+        fs::create_dir_all(dir.join("src"))?;
+        fs::write(dir.join("src/main.rs"), source)?;
         let manifest = format!(
             "[package]\nname = \"{name}\"\nversion = \"0.0.0\"\nedition = \"2024\"\n\n\
              [dependencies]\n{dependencies}\n\n[workspace]\n"
         );
-        fs::write(folder.join("Cargo.toml"), manifest)?;
+        fs::write(dir.join("Cargo.toml"), manifest)?;
         // Cargo keeps the versions that fit, and these were fetched already.
-        fs::copy(workspace.root().join("Cargo.lock"), folder.join("Cargo.lock")).context("can't copy Cargo.lock")?;
-        Ok(folder)
+        fs::copy(workspace.root().join("Cargo.lock"), dir.join("Cargo.lock")).context("can't copy Cargo.lock")?;
+        Ok(dir)
     }
 }
 
@@ -69,9 +69,9 @@ pub(crate) fn build_without_cpp(scratch: &Path, name: &str) -> Result<PathBuf> {
     Ok(target.join("debug").join(name))
 }
 
-/// Fails if the built package in `folder` depends on one of `packages`.
-pub(crate) fn check_absent(folder: &Path, packages: &[&str], program: &str) -> Result<()> {
-    let needed = fs::read_to_string(folder.join("Cargo.lock")).context("cargo left no Cargo.lock")?;
+/// Fails if the built package in `dir` depends on one of `packages`.
+pub(crate) fn check_absent(dir: &Path, packages: &[&str], program: &str) -> Result<()> {
+    let needed = fs::read_to_string(dir.join("Cargo.lock")).context("cargo left no Cargo.lock")?;
     if let Some(heavy) = first_in(&needed, packages) {
         bail!("{program} needs {heavy}");
     }

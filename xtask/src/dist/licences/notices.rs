@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 
 /// The comments with the copyright of others than RocksDB's authors, in the compiled sources and the headers beside them.
-pub(crate) fn of_rocksdb(crate_folder: &Path) -> Result<BTreeSet<String>> {
-    let list = crate_folder.join("rocksdb_lib_sources.txt");
+pub(crate) fn of_rocksdb(crate_dir: &Path) -> Result<BTreeSet<String>> {
+    let list = crate_dir.join("rocksdb_lib_sources.txt");
     let list = fs::read_to_string(&list).with_context(|| format!("can't read {}", list.display()))?;
-    let root = crate_folder.join("rocksdb");
+    let root = crate_dir.join("rocksdb");
     let sources: BTreeSet<PathBuf> = list.lines().map(|source| root.join(source.trim())).collect();
-    let folders: BTreeSet<&Path> = sources.iter().filter_map(|source| source.parent()).collect();
+    let dirs: BTreeSet<&Path> = sources.iter().filter_map(|source| source.parent()).collect();
     let mut files = sources.clone();
-    for folder in folders {
-        let entries = fs::read_dir(folder).with_context(|| format!("can't read {}", folder.display()))?;
+    for dir in dirs {
+        let entries = fs::read_dir(dir).with_context(|| format!("can't read {}", dir.display()))?;
         let paths = entries.flatten().map(|entry| entry.path());
         files.extend(paths.filter(|path| path.extension().is_some_and(|extension| extension == "h")));
     }

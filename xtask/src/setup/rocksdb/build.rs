@@ -50,14 +50,14 @@ impl Build<'_> {
         fs::write(work.join("lib.rs"), "")?;
         fs::write(work.join("Cargo.toml"), manifest(version, Patch::None))?;
         fs::copy(lock, work.join("Cargo.lock"))?;
-        let crate_folder = folder_of_crate(work)?;
+        let crate_dir = dir_of_crate(work)?;
         let (total, jobs) = match sources {
             Sources::Grouped { jobs } => {
-                let total = grouped_sources::copy(&crate_folder, &work.join(PATCHED))?;
+                let total = grouped_sources::copy(&crate_dir, &work.join(PATCHED))?;
                 fs::write(work.join("Cargo.toml"), manifest(version, Patch::Grouped))?;
                 (total, jobs)
             }
-            Sources::Single { jobs } => (grouped_sources::count(&crate_folder)?, jobs),
+            Sources::Single { jobs } => (grouped_sources::count(&crate_dir)?, jobs),
         };
         println!("Building RocksDB's library, once for this machine.");
         self.compile(jobs, total)
@@ -117,7 +117,7 @@ fn manifest(version: &str, patch: Patch) -> String {
 }
 
 /// The folder of the crate's sources, fetched by cargo if need be.
-fn folder_of_crate(work: &Path) -> Result<PathBuf> {
+fn dir_of_crate(work: &Path) -> Result<PathBuf> {
     // The dependencies of other platforms may never have been fetched.
     let said = process::capture(Command::new("rustc").arg("-vV"))?;
     let host = said.lines().find_map(|line| line.strip_prefix("host: ")).context("rustc doesn't name its platform")?;
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn the_output_folder_is_the_one_of_the_right_package() {
+    fn the_output_directory_is_the_one_of_the_right_package() {
         let messages = concat!(
             r#"{"reason":"build-script-executed","package_id":"registry+x#libc@0.2","out_dir":"/wrong"}"#,
             "\nnot json\n",

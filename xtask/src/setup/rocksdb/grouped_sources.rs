@@ -11,7 +11,7 @@ use crate::setup::rocksdb::progress::Total;
 
 /// Copies the crate from `original` to `copy`, with grouped sources.
 pub(crate) fn copy(original: &Path, copy: &Path) -> Result<Total> {
-    copy_folder(original, copy).with_context(|| format!("can't copy {}", original.display()))?;
+    copy_dir(original, copy).with_context(|| format!("can't copy {}", original.display()))?;
     let list = copy.join(LIST);
     let names = read_list(&list)?;
     let names: Vec<&str> = names.lines().map(str::trim).filter(|name| is_source(name)).collect();
@@ -48,13 +48,13 @@ fn includes(group: &[&str]) -> String {
     group.iter().map(|name| format!("#include \"{name}\"\n")).collect()
 }
 
-fn copy_folder(from: &Path, to: &Path) -> std::io::Result<()> {
+fn copy_dir(from: &Path, to: &Path) -> std::io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let target = to.join(entry.file_name());
         if entry.file_type()?.is_dir() {
-            copy_folder(&entry.path(), &target)?;
+            copy_dir(&entry.path(), &target)?;
         } else {
             fs::copy(entry.path(), target)?;
         }
@@ -78,8 +78,8 @@ mod tests {
 
     #[test]
     fn every_source_is_in_one_group_and_the_order_stays() {
-        let folder = tempfile::tempdir().unwrap();
-        let (original, patched) = (folder.path().join("original"), folder.path().join("patched"));
+        let dir = tempfile::tempdir().unwrap();
+        let (original, patched) = (dir.path().join("original"), dir.path().join("patched"));
         fs::create_dir_all(original.join("rocksdb/db")).unwrap();
         fs::write(original.join("rocksdb/db/db.h"), "header").unwrap();
         let mut names: Vec<String> = (0..21).map(|number| format!("db/{number}.cc")).collect();

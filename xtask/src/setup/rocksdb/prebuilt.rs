@@ -16,7 +16,7 @@ use crate::{cache, process, tool};
 /// The folder for the linker. `sys_version` has the form `0.19.0+11.8.1`.
 pub(crate) fn find_or_install(sys_version: &str) -> Result<String> {
     let (_, version) = sys_version.split_once('+').context("librocksdb-sys names no version of RocksDB")?;
-    let links = cache::folder()?.join(format!("rocksdb-{version}{LINKS}"));
+    let links = cache::dir()?.join(format!("rocksdb-{version}{LINKS}"));
     if !links.is_dir() {
         ensure!(cfg!(target_os = "linux") && process::exists("micromamba"), "the download needs Linux and micromamba");
         install(version, &links)?;

@@ -14,8 +14,8 @@ use rustix::buffer::spare_capacity;
 #[cfg(unix)]
 use rustix::io::{pread, pwritev, retry_on_intr};
 
-use super::traits::{Disk, DiskFile};
 use super::streaming::WritebackWindow;
+use super::traits::{Disk, DiskFile};
 
 /// A directory of a file system, locked against other processes until dropped.
 #[derive(Debug)]

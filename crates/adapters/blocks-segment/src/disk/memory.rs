@@ -40,7 +40,7 @@ pub enum SyncBehavior {
 
 #[derive(Debug)]
 struct MemoryDiskState {
-    chance: SplitMix64,
+    rng: SplitMix64,
     syncs: SyncBehavior,
     capacity_bytes: u64,
     quota_bytes: u64,
@@ -107,7 +107,7 @@ impl MemoryDisk {
     pub fn new(seed: u64) -> Self {
         Self {
             state: Arc::new(Mutex::new(MemoryDiskState {
-                chance: SplitMix64::seed_from_u64(seed),
+                rng: SplitMix64::seed_from_u64(seed),
                 syncs: SyncBehavior::Honest,
                 capacity_bytes: u64::MAX,
                 quota_bytes: u64::MAX,
@@ -243,7 +243,7 @@ impl MemoryDisk {
     }
 
     /// Creates or replaces a file, durably, so that tests can open files of old versions.
-    pub fn place(&self, name: &str, bytes: Vec<u8>) {
+    pub fn set_file(&self, name: &str, bytes: Vec<u8>) {
         let mut state = self.state.lock();
         let file = state.new_file(FileState { current: bytes.clone(), durable: bytes, ..FileState::default() });
         state.names.insert(name.to_owned(), file);
@@ -253,7 +253,7 @@ impl MemoryDisk {
 
 impl MemoryDiskState {
     fn coin(&mut self) -> bool {
-        self.chance.next_u64() & 1 == 1
+        self.rng.next_u64() & 1 == 1
     }
 
     fn powered(&self) -> io::Result<()> {
@@ -271,7 +271,9 @@ impl MemoryDiskState {
                 OperationOutcome::Breaks
             }
             PowerState::FailsAt(at) if number == at => OperationOutcome::Breaks,
-            PowerState::On | PowerState::Off | PowerState::OffAt(_) | PowerState::FailsAt(_) => OperationOutcome::GoesThrough,
+            PowerState::On | PowerState::Off | PowerState::OffAt(_) | PowerState::FailsAt(_) => {
+                OperationOutcome::GoesThrough
+            }
         })
     }
 
@@ -302,7 +304,7 @@ impl MemoryDiskState {
 
     fn power_cycle(&mut self) {
         // A journal keeps changes of names in order: a prefix survives.
-        let survive = (self.chance.next_u64() as usize) % (self.unsynced_names.len() + 1);
+        let survive = (self.rng.next_u64() as usize) % (self.unsynced_names.len() + 1);
         for (name, file) in std::mem::take(&mut self.unsynced_names).into_iter().take(survive) {
             match file {
                 Some(file) => drop(self.durable_names.insert(name, file)),
@@ -329,7 +331,7 @@ impl MemoryDiskState {
     /// Leaves the old or the new state of each unsynced sector, and of the length.
     fn tear(&mut self, file: &mut FileState) {
         let (old, new) = (file.durable.len(), file.current.len());
-        let between = old.min(new) + (self.chance.next_u64() as usize) % (old.abs_diff(new) + 1);
+        let between = old.min(new) + (self.rng.next_u64() as usize) % (old.abs_diff(new) + 1);
         let length = if self.coin() { new } else { between };
         let mut survivor = file.durable.clone();
         survivor.resize(length, 0);
@@ -414,7 +416,7 @@ impl Disk for MemoryDisk {
     }
 
     fn random(&self) -> [u8; 8] {
-        self.state.lock().chance.next_u64().to_le_bytes()
+        self.state.lock().rng.next_u64().to_le_bytes()
     }
 }
 
@@ -453,7 +455,7 @@ impl MemoryDiskState {
     }
 
     /// Refuses to let the file reach up to `to` if the disk has too little space.
-    fn make_room(&mut self, file: FileId, to: usize) -> io::Result<()> {
+    fn make_space(&mut self, file: FileId, to: usize) -> io::Result<()> {
         let used_bytes = self.used_bytes();
         let free_bytes = self.capacity_bytes.saturating_sub(used_bytes);
         let file = self.file(file)?;
@@ -491,13 +493,13 @@ impl DiskFile for MemoryFile {
         let mut state = self.state.lock();
         let step = state.step()?;
         let (from, to) = (offset as usize, offset as usize + bytes.len());
-        state.make_room(self.file, to)?;
+        state.make_space(self.file, to)?;
         let file = state.file(self.file)?;
         if file.current.len() < to {
             file.current.resize(to, 0);
         }
-        if let Some(place) = file.current.get_mut(from..to) {
-            place.copy_from_slice(bytes);
+        if let Some(target_bytes) = file.current.get_mut(from..to) {
+            target_bytes.copy_from_slice(bytes);
         }
         file.dirty_sectors.extend(from / SECTOR_BYTES..to.div_ceil(SECTOR_BYTES));
         state.counters.bytes_written += bytes.len() as u64;
@@ -532,7 +534,7 @@ impl DiskFile for MemoryFile {
         let mut state = self.state.lock();
         state.step()?.conclude()?;
         let to = (offset + length) as usize;
-        state.make_room(self.file, to)?;
+        state.make_space(self.file, to)?;
         let file = state.file(self.file)?;
         file.allocated = file.allocated.max(to);
         Ok(())

@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, HashCode, Lookup};
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, Table, View, WriteBatch};
 
-use crate::{MemoryDisk, MemoryTable, Options, Segments, CompactionThreshold, Write, Written};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, Options, Segments, Write, Written};
 
 /// Counts look-ups.
 #[derive(Debug, Default)]
@@ -60,19 +60,19 @@ fn a_put_waits_for_a_thousand_records_at_most_while_a_dead_segment_is_compacted(
     segments.write(&deletes).unwrap();
     assert_eq!(segments.status().blocks, 0);
 
-    let mut turns = 0;
+    let mut rounds = 0;
     while segments.has_compaction_due(CompactionThreshold::Lazy) {
         let before = table.looked_up.load(Ordering::Relaxed);
         segments.compact(CompactionThreshold::Lazy).unwrap();
         let looked_up = table.looked_up.load(Ordering::Relaxed) - before;
         assert!(looked_up <= 1_024, "a put would have waited for {looked_up} look-ups");
         // The waiting put.
-        assert_eq!(segments.write(&[Write::Put(block(1_000_000 + turns))]).unwrap(), [Written::Created]);
-        turns += 1;
+        assert_eq!(segments.write(&[Write::Put(block(1_000_000 + rounds))]).unwrap(), [Written::Created]);
+        rounds += 1;
     }
-    assert!(64 <= turns, "{turns}");
+    assert!(64 <= rounds, "{rounds}");
     assert!(1 <= segments.status().segments_removed);
-    for n in 0..turns {
+    for n in 0..rounds {
         let kept = block(1_000_000 + n);
         assert_eq!(segments.reader().get(kept.multihash()).unwrap(), Lookup::Present(kept));
     }

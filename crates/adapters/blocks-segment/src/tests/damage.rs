@@ -6,7 +6,7 @@ use super::{TestRng, block, open};
 use crate::format::segment::RECORDS_FROM;
 #[cfg(mutations)]
 use crate::mutations;
-use crate::{DamagedBlock, MemoryDisk, MemoryTable, Segments, CompactionThreshold, Write, Written};
+use crate::{CompactionThreshold, DamagedBlock, MemoryDisk, MemoryTable, Segments, Write, Written};
 
 const BLOCKS: u64 = 40;
 
@@ -22,10 +22,10 @@ fn filled(seed: u64) -> (MemoryDisk, MemoryTable) {
     (disk, table)
 }
 
-fn flip(disk: &MemoryDisk, chance: &mut TestRng) {
-    let name = format!("{:016x}.segment", 1 + chance.below(3));
+fn flip(disk: &MemoryDisk, rng: &mut TestRng) {
+    let name = format!("{:016x}.segment", 1 + rng.below(3));
     let bytes = disk.bytes_of(&name).unwrap().len() as u64;
-    assert!(disk.flip_bit(&name, chance.below(bytes), chance.below(8) as u8));
+    assert!(disk.flip_bit(&name, rng.below(bytes), rng.below(8) as u8));
 }
 
 #[test]
@@ -33,9 +33,9 @@ fn with_its_index_a_store_calls_no_damaged_block_absent_and_a_put_repairs_it() {
     let mut found_damage = 0;
     for seed in 0..150 {
         let (disk, table) = filled(seed);
-        let mut chance = TestRng::new(seed);
-        for _ in 0..1 + chance.below(6) {
-            flip(&disk, &mut chance);
+        let mut rng = TestRng::new(seed);
+        for _ in 0..1 + rng.below(6) {
+            flip(&disk, &mut rng);
         }
         let mut segments = open(&disk, &table).unwrap();
         for n in 0..BLOCKS {
@@ -59,9 +59,9 @@ fn a_checksum_never_vouches_for_other_bytes() {
     let mut refused = 0;
     for seed in 0..150 {
         let (disk, table) = filled(seed);
-        let mut chance = TestRng::new(seed);
-        for _ in 0..1 + chance.below(6) {
-            flip(&disk, &mut chance);
+        let mut rng = TestRng::new(seed);
+        for _ in 0..1 + rng.below(6) {
+            flip(&disk, &mut rng);
         }
         let segments = open(&disk, &table).unwrap();
         for n in 0..BLOCKS {
@@ -161,7 +161,7 @@ fn damage_of_a_record_that_means_nothing_any_more_is_not_reported() {
 fn blocks_of_a_lost_segment_are_not_called_present_and_a_put_repairs_them() {
     let (disk, table) = filled(5);
     let first = disk.bytes_of(FIRST).unwrap();
-    disk.place(FIRST, vec![0; first.len()]);
+    disk.set_file(FIRST, vec![0; first.len()]);
     let mut segments = open(&disk, &table).unwrap();
     assert_eq!(segments.recovered().lost_segments, [1]);
     for n in 0..BLOCKS {

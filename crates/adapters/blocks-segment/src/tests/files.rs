@@ -8,7 +8,7 @@ use futures::executor::block_on;
 use super::{block, small};
 use crate::active::file_name;
 use crate::disk::Disk;
-use crate::{MemoryDisk, MemoryTable, OpenFiles, SegmentStore, Segments, CompactionThreshold, Write, Written};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, OpenFiles, SegmentStore, Segments, Write, Written};
 
 fn open(disk: &MemoryDisk, table: &MemoryTable, files: usize) -> Segments {
     let (disk, table) = (Arc::new(disk.clone()), Arc::new(table.clone()));

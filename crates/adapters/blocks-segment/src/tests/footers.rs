@@ -6,7 +6,7 @@ use super::unread::present;
 use crate::active::file_name;
 use crate::format::footer::TRAILER_BYTES;
 use crate::format::segment::RECORDS_FROM;
-use crate::{Disk, MemoryDisk, MemoryTable, CompactionThreshold};
+use crate::{CompactionThreshold, Disk, MemoryDisk, MemoryTable};
 
 /// Sealed segments of 16 blocks each, and an active segment with one block.
 fn filled(sealed: u64) -> (MemoryDisk, MemoryTable) {
@@ -38,7 +38,7 @@ fn an_opening_reads_only_header_and_trailer_of_an_indexed_segment() {
 #[test]
 fn indexed_segments_that_are_truncated_or_missing_are_reported() {
     let (disk, table) = filled(2);
-    disk.place(&file_name(1), disk.bytes_of(&file_name(1)).unwrap()[..RECORDS_FROM as usize + 16].to_vec());
+    disk.set_file(&file_name(1), disk.bytes_of(&file_name(1)).unwrap()[..RECORDS_FROM as usize + 16].to_vec());
     disk.remove(&file_name(2)).unwrap();
     let segments = open(&disk, &table).unwrap();
     assert!(segments.recovered().gaps.iter().any(|gap| gap.segment == 1));

@@ -9,8 +9,8 @@ use super::open;
 use crate::format::footer::{self, TRAILER_BYTES};
 use crate::format::record::HEADER_BYTES_MAX;
 use crate::format::segment::{HeaderFound, RECORDS_FROM};
-use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentHeader, SegmentTrailer};
-use crate::{MemoryDisk, MemoryTable, OpenError, CompactionThreshold, Write};
+use crate::format::{FooterEntry, RecordHeader, RecordKind, RecordMagic, SegmentHeader, SegmentTrailer};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, OpenError, Write};
 
 fn golden_blocks() -> Vec<Block> {
     let hashes = HashCode::ALL.into_iter();
@@ -51,8 +51,8 @@ fn version_1_is_written_as_it_always_was() {
 #[test]
 fn segments_of_version_1_are_read_for_ever() {
     let disk = MemoryDisk::new(1);
-    disk.place("0000000000000001.segment", golden("sealed-v1.segment"));
-    disk.place("0000000000000002.segment", golden("open-v1.segment"));
+    disk.set_file("0000000000000001.segment", golden("sealed-v1.segment"));
+    disk.set_file("0000000000000002.segment", golden("open-v1.segment"));
     let segments = open(&disk, &MemoryTable::new()).unwrap();
     assert_eq!(segments.status().blocks, 16);
     for (n, block) in golden_blocks().into_iter().enumerate() {
@@ -72,7 +72,7 @@ fn a_newer_version_is_refused_by_name_and_left_alone() {
         let crc = crc32c::crc32c(&bytes[copy..copy + 32]);
         bytes[copy + 32..copy + 36].copy_from_slice(&crc.to_le_bytes());
     }
-    disk.place("0000000000000002.segment", bytes.clone());
+    disk.set_file("0000000000000002.segment", bytes.clone());
     let error = open(&disk, &MemoryTable::new()).unwrap_err();
     assert!(matches!(error, OpenError::Newer { version: 2, .. }), "{error}");
     assert_eq!(error.to_string(), "0000000000000002.segment has format version 2, and this software reads version 1");
@@ -180,7 +180,7 @@ proptest! {
         let mut bytes = golden("open-v1.segment");
         bytes.truncate(at.max(1));
         bytes.extend_from_slice(&noise);
-        disk.place("0000000000000002.segment", bytes);
+        disk.set_file("0000000000000002.segment", bytes);
         match open(&disk, &MemoryTable::new()) {
             Ok(segments) => {
                 for listed in segments.reader().list(None, 1_000).unwrap().entries {

@@ -6,7 +6,7 @@ use blockraft_test_inputs::check_parser;
 use super::{block, open};
 use crate::format::footer::{self, TRAILER_BYTES};
 use crate::format::segment::HeaderFound;
-use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentHeader, SegmentTrailer};
+use crate::format::{FooterEntry, RecordHeader, RecordKind, RecordMagic, SegmentHeader, SegmentTrailer};
 use crate::{MemoryDisk, MemoryTable};
 
 #[test]
@@ -64,7 +64,7 @@ fn mutated_footers_never_make_a_store_return_a_wrong_block() {
     check_parser(&[&first_entries[..first_entries.len() - TRAILER_BYTES]], |table| {
         let Some(entries) = entries_of(table) else { return false };
         let disk = MemoryDisk::new(1);
-        disk.place("0000000000000001.segment", [records, &footer::encode(&entries, table_from, mark)].concat());
+        disk.set_file("0000000000000001.segment", [records, &footer::encode(&entries, table_from, mark)].concat());
         let segments = open(&disk, &MemoryTable::new()).unwrap();
         for name in entries.iter().filter_map(|entry| entry.kind.multihash()) {
             if let Ok(Lookup::Present(block)) = segments.reader().get(name) {
@@ -82,7 +82,7 @@ fn a_footer_with_an_impossible_entry_is_ignored_and_the_records_are_scanned() {
     let first = entries_of(table).unwrap()[0];
     for entry in [FooterEntry { offset: u64::MAX, ..first }, FooterEntry { length: u32::MAX, ..first }] {
         let disk = MemoryDisk::new(1);
-        disk.place("0000000000000001.segment", [records, &footer::encode(&[entry], table_from, mark)].concat());
+        disk.set_file("0000000000000001.segment", [records, &footer::encode(&[entry], table_from, mark)].concat());
         let found = open(&disk, &MemoryTable::new()).unwrap().reader().get(first.kind.multihash().unwrap());
         assert!(matches!(found, Ok(Lookup::Present(_))), "{entry:?}: {found:?}");
     }

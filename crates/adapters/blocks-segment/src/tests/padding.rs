@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Lookup};
 
-use crate::{MemoryDisk, MemoryTable, Options, Segments, CompactionThreshold, Write, Written};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, Options, Segments, Write, Written};
 
 const PAGE: u64 = 4096;
 const HEADER: u64 = 72;
@@ -41,7 +41,7 @@ fn has_all(segments: &Segments, blocks: &[Block]) -> bool {
 }
 
 #[test]
-fn a_long_batch_ends_at_the_first_page_boundary_with_room_for_a_void() {
+fn a_long_batch_ends_at_the_first_page_boundary_with_space_for_a_void() {
     for (record_bytes, padding) in [
         (16 * PAGE + 8, 0),
         (17 * PAGE, 0),

@@ -5,7 +5,7 @@ use blockraft_blocks::{Lookup, WriteError};
 use super::{block, open};
 #[cfg(mutations)]
 use crate::mutations;
-use crate::{MemoryDisk, MemoryTable, CompactionThreshold, Write, Written};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, Write, Written};
 
 #[test]
 fn after_any_failed_step_no_write_succeeds_until_the_store_is_opened_anew() {

@@ -10,7 +10,7 @@ use blockraft_test_inputs::rounds;
 
 use super::{TestRng, block, open};
 use crate::disk::SyncBehavior;
-use crate::{MemoryDisk, MemoryTable, Segments, CompactionThreshold, Write, Written};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, Segments, Write, Written};
 
 /// The allowed results of reading a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ enum End {
 struct Simulation {
     disk: MemoryDisk,
     table: MemoryTable,
-    chance: TestRng,
+    rng: TestRng,
     expected: BTreeMap<u64, Expected>,
 }
 
@@ -43,7 +43,7 @@ impl Simulation {
         // Pages so small that many batches are padded.
         disk.set_preferred_page_bytes([64, 0, 128][seed as usize % 3]);
         let expected = (0..KEYS).map(|key| (key, Expected::Absent)).collect();
-        Self { disk, table: MemoryTable::new(), chance: TestRng::new(seed ^ 0x5eed), expected }
+        Self { disk, table: MemoryTable::new(), rng: TestRng::new(seed ^ 0x5eed), expected }
     }
 
     /// Opens the store, writes until the workload or the power ends, and crashes. Returns the number of steps.
@@ -62,7 +62,7 @@ impl Simulation {
         if let End::PowerCut(_) = end {
             self.disk.power_cycle();
         }
-        let kept = self.chance.below(self.table.unflushed_batches() as u64 + 1);
+        let kept = self.rng.below(self.table.unflushed_batches() as u64 + 1);
         self.table.power_cycle(kept as usize);
         Ok(steps)
     }
@@ -70,7 +70,7 @@ impl Simulation {
     fn work(&mut self, segments: &mut Segments) {
         for _ in 0..ROUNDS {
             let keys: Vec<(u64, bool)> =
-                (0..1 + self.chance.below(4)).map(|_| (self.chance.below(KEYS), self.chance.below(3) > 0)).collect();
+                (0..1 + self.rng.below(4)).map(|_| (self.rng.below(KEYS), self.rng.below(3) > 0)).collect();
             let write = |(key, put): &(u64, bool)| match put {
                 true => Write::Put(block(*key)),
                 false => Write::Delete(*block(*key).multihash()),
@@ -87,7 +87,7 @@ impl Simulation {
                     Written::Created | Written::AlreadyPresent => Expected::Present,
                     Written::Deleted | Written::Absent => Expected::Absent,
                     Written::Full { .. }
-                    | Written::BeyondBound { .. }
+                    | Written::BeyondSizeLimit { .. }
                     | Written::TooManyFiles
                     | Written::TooLarge(_) => {
                         unreachable!("there is room for all")
@@ -95,10 +95,10 @@ impl Simulation {
                 };
                 self.expected.insert(*key, expected);
             }
-            if self.chance.below(3) == 0 {
+            if self.rng.below(3) == 0 {
                 let _ = segments.compact(CompactionThreshold::Thorough);
             }
-            if self.chance.below(10) == 0 {
+            if self.rng.below(10) == 0 {
                 let _ = segments.flush();
             }
         }
@@ -142,20 +142,20 @@ impl Simulation {
 
 /// Lives several times, with the power going off at the given step of the first life and at random in the others.
 fn history(seed: u64, first: End, syncs: SyncBehavior) -> Result<u64, String> {
-    let mut world = Simulation::new(seed, syncs);
-    let steps = world.live(first)?;
-    world.check()?;
+    let mut simulation = Simulation::new(seed, syncs);
+    let steps = simulation.live(first)?;
+    simulation.check()?;
     for _ in 0..2 {
-        let end = match world.chance.below(4) {
+        let end = match simulation.rng.below(4) {
             0 => End::Kill,
-            _ => End::PowerCut(world.chance.below(steps.max(1))),
+            _ => End::PowerCut(simulation.rng.below(steps.max(1))),
         };
-        world.live(end)?;
-        world.check()?;
+        simulation.live(end)?;
+        simulation.check()?;
         // A second cut right after recovery loses no recovered block.
-        world.disk.power_cycle();
-        world.table.power_cycle(0);
-        world.check()?;
+        simulation.disk.power_cycle();
+        simulation.table.power_cycle(0);
+        simulation.check()?;
     }
     Ok(steps)
 }

@@ -3,7 +3,7 @@
 use blockraft_blocks::Lookup;
 
 use super::{block, open};
-use crate::{MemoryDisk, MemoryTable, CompactionThreshold, Write, Written};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, Write, Written};
 
 #[test]
 fn an_exceeded_quota_refuses_puts_and_puts_compaction_off_until_it_is_raised() {

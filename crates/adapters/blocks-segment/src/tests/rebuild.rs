@@ -89,7 +89,7 @@ fn the_bound_on_the_files_outlasts_a_rebuild() {
     let directory = filled();
     flip(&index_file(&directory, ".sst"), 50);
     let store = open(&directory);
-    store.bound_bytes(Some(2 << 20)).unwrap();
+    store.size_limit_bytes(Some(2 << 20)).unwrap();
     assert_whole(&store);
     let refusal = block_on(store.put(Block::hash(HashCode::Blake3, vec![0; 2 << 20])));
     assert!(matches!(refusal, Err(WriteError::Full { .. })), "{refusal:?}");
@@ -172,7 +172,7 @@ fn a_running_store_refuses_an_index_that_lacks_records() {
             drop(store);
             match unreadable {
                 Some(_) => heal(&disk, segment),
-                None => disk.place(&file_name(segment), bytes),
+                None => disk.set_file(&file_name(segment), bytes),
             }
             assert_eq!(block_on(open_on(&disk, &directory).stat_many(&names())).unwrap().iter().flatten().count(), 600);
         }

@@ -8,7 +8,7 @@ use futures::executor::block_on;
 use futures::future::{join, try_join_all};
 
 use crate::size_limit::SizeLimit;
-use crate::{Disk, MemoryDisk, MemoryTable, Options, SegmentStore, Segments, CompactionThreshold, Write, Written};
+use crate::{CompactionThreshold, Disk, MemoryDisk, MemoryTable, Options, SegmentStore, Segments, Write, Written};
 
 const BOUND: u64 = 4 << 20;
 const CEILING: u64 = BOUND / 16 * 15;
@@ -34,13 +34,13 @@ fn deletes(numbers: impl Iterator<Item = u64>) -> Vec<Write> {
 
 fn open(disk: &MemoryDisk, table: &MemoryTable, bound: Option<u64>) -> Segments {
     let mut segments = Segments::open(Arc::new(disk.clone()), Arc::new(table.clone()), Options::default()).unwrap();
-    segments.set_bound(bound.map(|bytes| SizeLimit::new(bytes).unwrap())).unwrap();
+    segments.set_size_limit(bound.map(|bytes| SizeLimit::new(bytes).unwrap())).unwrap();
     segments
 }
 
 fn store(disk: &MemoryDisk, options: Options) -> SegmentStore {
     let store = SegmentStore::open_on(Arc::new(disk.clone()), Arc::new(MemoryTable::new()), options).unwrap();
-    store.bound_bytes(Some(BOUND)).unwrap();
+    store.size_limit_bytes(Some(BOUND)).unwrap();
     store
 }
 
@@ -69,16 +69,16 @@ fn puts_end_at_fifteen_sixteenths_and_reserved_puts_at_the_bound() {
     assert_eq!(block_on(store.put(block(0))).unwrap(), PutOutcome::AlreadyPresent);
     assert_eq!(block_on(store.free_bytes()), disk.free_bytes().ok());
 
-    store.bound_bytes(None).unwrap();
+    store.size_limit_bytes(None).unwrap();
     block_on(store.put_many(&blocks(0..2 * BLOCKS))).unwrap();
 }
 
 #[test]
 fn a_bound_below_two_mebibytes_is_refused() {
     let store = store(&MemoryDisk::new(1), Options::default());
-    assert_eq!(store.bound_bytes(Some((2 << 20) - 1)).unwrap_err().to_string(), "bound_bytes is out of range");
-    store.bound_bytes(Some(2 << 20)).unwrap();
-    store.bound_bytes(Some(u64::MAX)).unwrap();
+    assert_eq!(store.size_limit_bytes(Some((2 << 20) - 1)).unwrap_err().to_string(), "bound_bytes is out of range");
+    store.size_limit_bytes(Some(2 << 20)).unwrap();
+    store.size_limit_bytes(Some(u64::MAX)).unwrap();
     block_on(store.put(block(0))).unwrap();
 }
 
@@ -126,9 +126,9 @@ fn a_store_far_above_its_new_bound_shrinks() {
     let disk = MemoryDisk::new(1);
     let mut segments = open(&disk, &MemoryTable::new(), None);
     segments.write(&puts(0..3 * BLOCKS)).unwrap();
-    segments.set_bound(Some(SizeLimit::new(BOUND).unwrap())).unwrap();
+    segments.set_size_limit(Some(SizeLimit::new(BOUND).unwrap())).unwrap();
     let new = puts(3 * BLOCKS..3 * BLOCKS + 1);
-    assert!(matches!(segments.write(&new).unwrap()[0], Written::BeyondBound { free_bytes: 0, .. }));
+    assert!(matches!(segments.write(&new).unwrap()[0], Written::BeyondSizeLimit { free_bytes: 0, .. }));
     let kept = 3 * BLOCKS - BLOCKS / 2..3 * BLOCKS;
     assert!(segments.write(&deletes(0..kept.start)).unwrap().iter().all(|written| *written == Written::Deleted));
     settle(&mut segments);
@@ -140,13 +140,13 @@ fn a_store_far_above_its_new_bound_shrinks() {
 }
 
 #[test]
-fn a_turn_of_the_writer_removes_several_dead_segments_and_copies_no_half_dead_one() {
+fn a_round_of_the_writer_removes_several_dead_segments_and_copies_no_half_dead_one() {
     for (bound, removed) in [(Some(BOUND), 8), (None, 0)] {
         let mut segments = open(&MemoryDisk::new(1), &MemoryTable::new(), Some(BOUND));
         segments.write(&puts(0..BLOCKS / 4 * 3)).unwrap();
         // A segment has 30 blocks.
         segments.write(&deletes(0..8 * 30 + 20)).unwrap();
-        segments.set_bound(bound.map(|bytes| SizeLimit::new(bytes).unwrap())).unwrap();
+        segments.set_size_limit(bound.map(|bytes| SizeLimit::new(bytes).unwrap())).unwrap();
         segments.remove_dead().unwrap();
         assert_eq!((segments.status().segments_removed, segments.status().bytes_copied), (removed, 0));
         assert_eq!(segments.has_compaction_due(CompactionThreshold::Lazy), bound.is_none());
@@ -165,16 +165,16 @@ fn compaction_becomes_thorough_before_the_files_reach_the_reserve() {
 }
 
 #[test]
-fn scattered_deletes_cause_no_refusal_at_three_quarters_even_without_turns_for_compaction() {
+fn scattered_deletes_cause_no_refusal_at_three_quarters_even_without_rounds_for_compaction() {
     let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
     let mut segments = open(&disk, &table, Some(BOUND));
-    let mut chance = super::TestRng::new(1);
+    let mut rng = super::TestRng::new(1);
     let mut live: Vec<u64> = (0..BLOCKS / 4 * 3).collect();
     segments.write(&puts(0..BLOCKS / 4 * 3)).unwrap();
     for first in (BLOCKS..3 * BLOCKS).step_by(64) {
         let mut writes = Vec::new();
         for n in first..first + 64 {
-            let old = std::mem::replace(&mut live[chance.below(BLOCKS / 4 * 3) as usize], n);
+            let old = std::mem::replace(&mut live[rng.below(BLOCKS / 4 * 3) as usize], n);
             writes.extend([Write::Delete(*block(old).multihash()), Write::Put(block(n))]);
         }
         assert_eq!(segments.write(&writes).unwrap(), [Written::Deleted, Written::Created].repeat(64));

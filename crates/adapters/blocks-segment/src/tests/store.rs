@@ -142,7 +142,7 @@ fn everything_that_waits_goes_out_with_one_sync() {
 }
 
 #[test]
-fn a_call_larger_than_the_queue_waits_for_room_and_succeeds() {
+fn a_call_larger_than_the_queue_waits_for_space_and_succeeds() {
     let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
     let options = Options { reserve_bytes: 0, ..Options::default() };
     let store = SegmentStore::open_on(Arc::new(disk), Arc::new(table), options).unwrap();

@@ -11,7 +11,7 @@ use blockraft_test_inputs::rounds;
 use super::{TestRng, block, open, small};
 use crate::active::file_name;
 use crate::format::segment::RECORDS_FROM;
-use crate::{MemoryDisk, MemoryTable, Options, Segments, CompactionThreshold, Write};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, Options, Segments, Write};
 
 pub(super) fn put(segments: &mut Segments, keys: Range<u64>) {
     segments.write(&keys.map(|n| Write::Put(block(n))).collect::<Vec<_>>()).unwrap();
@@ -125,17 +125,17 @@ fn after_power_cuts_amid_compactions_a_rebuild_finds_the_same_blocks() {
     let options = Options { compaction_step_bytes: 2_000, ..small() };
     let blocks: Vec<_> = (0..80).map(block).collect();
     for seed in 0..rounds(6, 20) {
-        let ((disk, table, _), mut chance) = (cold(), TestRng::new(seed));
+        let ((disk, table, _), mut rng) = (cold(), TestRng::new(seed));
         for life in 0..20 {
             let shared = (Arc::new(disk.clone()), Arc::new(table.clone()));
             let mut segments = Segments::open(shared.0, shared.1, options).unwrap();
-            disk.cut_power_after(chance.below(200));
+            disk.cut_power_after(rng.below(200));
             while !segments.is_poisoned() {
                 // A few blocks change often, the others seldom.
-                let first = [0, 74, 74, 74][chance.below(4) as usize];
-                let block = &blocks[(first + chance.below(80 - first)) as usize];
+                let first = [0, 74, 74, 74][rng.below(4) as usize];
+                let block = &blocks[(first + rng.below(80 - first)) as usize];
                 let (put, delete) = (Write::Put(block.clone()), Write::Delete(*block.multihash()));
-                let _ = match chance.below(20) {
+                let _ = match rng.below(20) {
                     0 => segments.compact(CompactionThreshold::Thorough),
                     1..6 => segments.compact(CompactionThreshold::Lazy),
                     6..8 => segments.write(&[put, delete]).map(drop),
@@ -144,7 +144,7 @@ fn after_power_cuts_amid_compactions_a_rebuild_finds_the_same_blocks() {
                 };
             }
             disk.power_cycle();
-            table.power_cycle(chance.below(table.unflushed_batches() as u64 + 1) as usize);
+            table.power_cycle(rng.below(table.unflushed_batches() as u64 + 1) as usize);
             let [kept, rebuilt] = [&table, &MemoryTable::new()].map(|table| open(&disk, table).unwrap().reader());
             for name in blocks.iter().map(|block| block.multihash()) {
                 let found = kept.get(name).unwrap();

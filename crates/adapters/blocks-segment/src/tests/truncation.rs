@@ -33,7 +33,7 @@ fn blocks_beyond_the_end_of_a_file_stay_missing_until_they_are_put_again() {
         for kept in [0, 10, 200] {
             let ((disk, table), name, lost) = (filled(), file_name(segment), Vec::from_iter(lost.clone()));
             let end = offset_of(&disk, &table, lost[0]) + kept;
-            disk.place(&name, disk.bytes_of(&name).unwrap()[..end].to_vec());
+            disk.set_file(&name, disk.bytes_of(&name).unwrap()[..end].to_vec());
             let mut segments = open(&disk, &table).unwrap();
             assert_eq!(missing(&segments), lost, "segment {segment}, {kept} bytes kept");
             // The length of a sealed segment was recorded only in its footer.
@@ -73,7 +73,7 @@ fn blocks_in_a_zeroed_stretch_are_missing_but_new_records_there_are_not() {
     let (from, mut bytes) = (offset_of(&disk, &table, 20), disk.bytes_of(&name).unwrap());
     bytes[from..].fill(0);
     bytes.extend([0; RECORDS_FROM as usize]);
-    disk.place(&name, bytes);
+    disk.set_file(&name, bytes);
     let mut segments = open(&disk, &table).unwrap();
     assert_eq!(missing(&segments), [20, 21, 22, 23]);
     put(&mut segments, 20..22);

@@ -21,7 +21,7 @@ pub(super) fn fail(disk: &MemoryDisk, segment: u64, offset: u64, reads: u64) {
 }
 
 pub(super) fn heal(disk: &MemoryDisk, segment: u64) {
-    disk.place(&file_name(segment), disk.bytes_of(&file_name(segment)).unwrap());
+    disk.set_file(&file_name(segment), disk.bytes_of(&file_name(segment)).unwrap());
 }
 
 /// Four segments. Block 0 is deleted in the second and put again in the third.
@@ -100,6 +100,6 @@ fn a_segment_that_was_missing_at_a_rebuild_is_indexed_when_it_returns() {
     let bytes = disk.bytes_of(&file_name(1)).unwrap();
     disk.remove(&file_name(1)).unwrap();
     open(&disk, &table).unwrap();
-    disk.place(&file_name(1), bytes);
+    disk.set_file(&file_name(1), bytes);
     assert_eq!(present(&open(&disk, &table).unwrap()), expected);
 }

@@ -30,8 +30,9 @@ impl CompactionDelay {
         let Some((first, latest)) = self.0 else { return Duration::ZERO };
         let left = (first + DELAY_MAX).min(latest + QUIET).saturating_duration_since(now);
         let ample = segments.options.reserve_bytes.saturating_add(SPARE_BYTES_MIN);
-        let may_wait =
-            !left.is_zero() && segments.bound.is_none() && segments.disk_free_bytes().is_ok_and(|free| ample <= free);
+        let may_wait = !left.is_zero()
+            && segments.size_limit.is_none()
+            && segments.disk_free_bytes().is_ok_and(|free| ample <= free);
         if may_wait { left } else { Duration::ZERO }
     }
 }
@@ -47,7 +48,7 @@ const SPARE_BYTES_MIN: u64 = 2 << 30;
 mod tests {
     use std::sync::Arc;
 
-    use super::{BULK_DELETES_MIN, DELAY_MAX, CompactionDelay, Duration, Instant, QUIET, SPARE_BYTES_MIN};
+    use super::{BULK_DELETES_MIN, CompactionDelay, DELAY_MAX, Duration, Instant, QUIET, SPARE_BYTES_MIN};
     use crate::{MemoryDisk, MemoryTable, Options, Segments};
 
     #[test]

@@ -9,14 +9,14 @@ use std::process::{Command as Process, Stdio};
 
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_catalog::{
-    BatchLimits, Catalog, CatalogState, Command, ExportRow, OpenImports, DagLinks, MemoryTable, PinMode, Request, Sessions,
-    SnapshotImporter, Table, DagNodeId, batch,
+    BatchLimits, Catalog, CatalogState, Command, DagLinks, DagNodeId, ExportRow, MemoryTable, OpenImports, PinMode,
+    Request, Sessions, SnapshotImporter, Table, batch,
 };
 use blockraft_table::table::{Change, FlushError, View, WriteBatch, WriteError};
 use blockraft_test_inputs::rounds;
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, Sequence, SessionId,
-    Term, RequestId,
+    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, RequestId, Sequence,
+    SessionId, Term,
 };
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
@@ -31,7 +31,7 @@ const GROUP: GroupId = GroupId(0);
 const ENTRIES: u64 = 100_000;
 /// The number of entries between two new sessions.
 const SESSION_EVERY: u64 = 50;
-const FOLDER: &str = "BLOCKRAFT_CATALOG_CRASH_FOLDER";
+const DIR: &str = "BLOCKRAFT_CATALOG_CRASH_FOLDER";
 const CONDUCT: &str = "BLOCKRAFT_CATALOG_CRASH_CONDUCT";
 
 /// The behaviour of the child's table.
@@ -95,17 +95,17 @@ impl Log {
     fn next(&mut self) -> Entry {
         self.position.index = self.position.index.next();
         let number = self.position.index.0;
-        let requests = (0..chance(number, 0) % 5).map(|command| {
-            let choice = chance(number, 1 + command);
+        let requests = (0..pseudo_random(number, 0) % 5).map(|command| {
+            let choice = pseudo_random(number, 1 + command);
             let multihash = named(choice % 500);
-            let vertex = |block: u64| DagNodeId { multihash: named(block), codec: Codec::DAG_CBOR };
-            let root = vertex(choice % 500);
+            let dag_node = |block: u64| DagNodeId { multihash: named(block), codec: Codec::DAG_CBOR };
+            let root = dag_node(choice % 500);
             let mode = if choice.is_multiple_of(5) { PinMode::Direct } else { PinMode::Recursive };
             let command = match choice % 11 {
                 0 | 1 => Command::Delete { multihash },
                 2 => Command::Collect { multihash },
                 3 | 4 => {
-                    let links = (0..choice % 3).map(|link| vertex((choice + link * 7) % 500));
+                    let links = (0..choice % 3).map(|link| dag_node((choice + link * 7) % 500));
                     Command::Link { parent: root, links: DagLinks::new(links).unwrap() }
                 }
                 5 => Command::Pin { root, mode },
@@ -116,7 +116,10 @@ impl Log {
                 },
                 _ => Command::Put { multihash, length: (choice % 1000) as u32, inline: None },
             };
-            Request { turn: choice.is_multiple_of(2).then(|| turn(number, choice)), command: command.into() }
+            Request {
+                request_id: choice.is_multiple_of(2).then(|| request_id(number, choice)),
+                command: command.into(),
+            }
         });
         let opens = number.is_multiple_of(SESSION_EVERY).then(|| Command::OpenSession.into());
         let body = batch::encode(opens.into_iter().chain(requests), BatchLimits::default()).unwrap();
@@ -137,7 +140,7 @@ fn named(block: u64) -> Multihash {
 }
 
 /// A turn for the entry `number`, in one of the latest sessions. Several commands often share a turn.
-fn turn(number: u64, choice: u64) -> RequestId {
+fn request_id(number: u64, choice: u64) -> RequestId {
     let opened = LogIndex((number / SESSION_EVERY - choice % 3 % (number / SESSION_EVERY + 1)) * SESSION_EVERY);
     let sequence = number % SESSION_EVERY;
     let first_unanswered = Sequence(sequence.saturating_sub(choice % 20));
@@ -147,12 +150,12 @@ fn turn(number: u64, choice: u64) -> RequestId {
 #[test]
 fn a_killed_catalog_is_a_replay_of_the_log_up_to_the_position_that_it_names() {
     let rounds = rounds(6, 20);
-    let place = formatted();
+    let temp_dir = formatted();
     let (mut log, mut replay) = (Log::new(), Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap());
     let (mut between_flushes, mut installations, mut installed_last) = (0, 0, 0);
     for round in 0..rounds {
-        let heard = live_and_die(&folder(&place), Conduct::Honest, round);
-        let killed = reopen(&folder(&place), Conduct::Honest);
+        let heard = live_and_die(&catalog_dir(&temp_dir), Conduct::Honest, round);
+        let killed = reopen(&catalog_dir(&temp_dir), Conduct::Honest);
         let position = killed.state().position;
         let durable = heard.durable;
         assert!(durable <= position.index, "round {round}: entry {durable} was durable, and {position} is left");
@@ -178,20 +181,20 @@ fn a_killed_catalog_is_a_replay_of_the_log_up_to_the_position_that_it_names() {
 
 #[test]
 fn a_table_that_flushes_nothing_is_found() {
-    let place = formatted();
+    let temp_dir = formatted();
     let lost = (0..50).any(|round| {
-        let heard = live_and_die(&folder(&place), Conduct::FlushesNothing, round);
-        reopen(&folder(&place), Conduct::Honest).state().position.index < heard.durable
+        let heard = live_and_die(&catalog_dir(&temp_dir), Conduct::FlushesNothing, round);
+        reopen(&catalog_dir(&temp_dir), Conduct::Honest).state().position.index < heard.durable
     });
     assert!(lost, "50 kills lost nothing that was never flushed: the kill finds nothing");
 }
 
 #[test]
-fn a_snapshot_that_is_put_together_in_the_place_of_the_state_is_found() {
-    let place = formatted();
+fn a_snapshot_that_is_put_together_in_place_of_the_state_is_found() {
+    let temp_dir = formatted();
     let mixed = (0..50).any(|round| {
-        live_and_die(&folder(&place), Conduct::MixesSlots, round);
-        let killed = reopen(&folder(&place), Conduct::Honest);
+        live_and_die(&catalog_dir(&temp_dir), Conduct::MixesSlots, round);
+        let killed = reopen(&catalog_dir(&temp_dir), Conduct::Honest);
         let mut replay = Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap();
         replay.apply(&Log::new().up_to(killed.state().position.index), |_| None).unwrap();
         image(&killed) != image(&replay)
@@ -202,7 +205,7 @@ fn a_snapshot_that_is_put_together_in_the_place_of_the_state_is_found() {
 /// The child process of the tests above.
 #[test]
 fn a_child_that_is_not_told_to_apply_does_nothing() {
-    let Some(folder) = std::env::var_os(FOLDER) else {
+    let Some(dir) = std::env::var_os(DIR) else {
         return;
     };
     let conduct = match std::env::var(CONDUCT).as_deref() {
@@ -210,9 +213,9 @@ fn a_child_that_is_not_told_to_apply_does_nothing() {
         Ok("mixes slots") => Conduct::MixesSlots,
         _ => Conduct::Honest,
     };
-    let mut child = Child::beginning(Path::new(&folder), conduct);
+    let mut child = Child::beginning(Path::new(&dir), conduct);
     while child.log.position.index.0 < ENTRIES {
-        match chance(child.log.position.index.0, 8) % 40 {
+        match pseudo_random(child.log.position.index.0, 8) % 40 {
             0 => child.flush(),
             1 => child.take_snapshot(),
             _ => child.apply_some(),
@@ -229,8 +232,8 @@ struct Child {
 }
 
 impl Child {
-    fn beginning(folder: &Path, conduct: Conduct) -> Self {
-        let catalog = reopen(folder, conduct);
+    fn beginning(dir: &Path, conduct: Conduct) -> Self {
+        let catalog = reopen(dir, conduct);
         let importer = catalog.importer();
         let mut other = Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap();
         let mut log = Log::new();
@@ -240,7 +243,7 @@ impl Child {
 
     fn apply_some(&mut self) {
         let number = self.log.position.index.0;
-        let some: Vec<Entry> = (0..=chance(number, 7) % 8).map(|_| self.log.next()).collect();
+        let some: Vec<Entry> = (0..=pseudo_random(number, 7) % 8).map(|_| self.log.next()).collect();
         self.other.apply(&some, |_| None).unwrap();
         self.catalog.apply(&some, |_| None).unwrap();
         say("applied", self.catalog.state().position.index);
@@ -257,7 +260,7 @@ impl Child {
     /// snapshots aren't installed.
     fn take_snapshot(&mut self) {
         let number = self.log.position.index.0;
-        let some: Vec<Entry> = (0..20 + chance(number, 10) % 60).map(|_| self.log.next()).collect();
+        let some: Vec<Entry> = (0..20 + pseudo_random(number, 10) % 60).map(|_| self.log.next()).collect();
         self.other.apply(&some, |_| None).unwrap();
         let reader = self.other.reader();
         let export = reader.export().unwrap();
@@ -273,14 +276,14 @@ impl Child {
             if !meanwhile.as_slice().is_empty() {
                 self.catalog.apply(&before_it, |_| None).unwrap();
             }
-            if chance(number, 11).is_multiple_of(3) {
+            if pseudo_random(number, 11).is_multiple_of(3) {
                 say("flushed", self.catalog.flusher().flush().unwrap().index);
             }
             if is_last {
                 break;
             }
         }
-        if chance(number, 12).is_multiple_of(4) {
+        if pseudo_random(number, 12).is_multiple_of(4) {
             // The log arrives instead of the snapshot.
             self.catalog.apply(&self.rest_of(&some), |_| None).unwrap();
             return;
@@ -291,7 +294,7 @@ impl Child {
         let state = export.manifest().state;
         self.catalog.install(state.position, state.chain).unwrap();
         say("installed", state.position.index);
-        if chance(number, 13).is_multiple_of(2) {
+        if pseudo_random(number, 13).is_multiple_of(2) {
             self.importer.clear().unwrap();
         }
     }
@@ -319,7 +322,7 @@ struct Heard {
 }
 
 /// Starts a child and kills it after a random number of messages.
-fn live_and_die(folder: &Path, conduct: Conduct, round: u64) -> Heard {
+fn live_and_die(dir: &Path, conduct: Conduct, round: u64) -> Heard {
     let name = match conduct {
         Conduct::Honest => "honest",
         Conduct::FlushesNothing => "flushes nothing",
@@ -327,14 +330,15 @@ fn live_and_die(folder: &Path, conduct: Conduct, round: u64) -> Heard {
     };
     let mut child = Process::new(std::env::current_exe().unwrap())
         .args(["--exact", "tests::crash::a_child_that_is_not_told_to_apply_does_nothing", "--nocapture"])
-        .env(FOLDER, folder)
+        .env(DIR, dir)
         .env(CONDUCT, name)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let mut heard: Vec<String> = lines.by_ref().take(4 + chance(round, 9) as usize % 200).map(Result::unwrap).collect();
+    let mut heard: Vec<String> =
+        lines.by_ref().take(4 + pseudo_random(round, 9) as usize % 200).map(Result::unwrap).collect();
     child.kill().unwrap();
     child.wait().unwrap();
     // The pipe still holds the last messages of the child; the very last line may be torn.
@@ -356,22 +360,22 @@ fn image<T: Table>(catalog: &Catalog<T>) -> (CatalogState, Vec<ExportRow>, Sessi
 }
 
 fn formatted() -> tempfile::TempDir {
-    let place = tempfile::tempdir().unwrap();
-    drop(RocksTable::create(&folder(&place), &OPTIONS).unwrap());
-    place
+    let temp_dir = tempfile::tempdir().unwrap();
+    drop(RocksTable::create(&catalog_dir(&temp_dir), &OPTIONS).unwrap());
+    temp_dir
 }
 
-fn folder(place: &tempfile::TempDir) -> PathBuf {
-    place.path().join("catalog")
+fn catalog_dir(temp_dir: &tempfile::TempDir) -> PathBuf {
+    temp_dir.path().join("catalog")
 }
 
-fn reopen(folder: &Path, conduct: Conduct) -> Catalog<Disk> {
-    let table = RocksTable::open(folder, &OPTIONS).unwrap();
+fn reopen(dir: &Path, conduct: Conduct) -> Catalog<Disk> {
+    let table = RocksTable::open(dir, &OPTIONS).unwrap();
     Catalog::open(Disk { table, conduct }, GROUP, GENESIS).unwrap()
 }
 
 /// A pseudorandom number that depends only on `a` and `b`.
-fn chance(a: u64, b: u64) -> u64 {
+fn pseudo_random(a: u64, b: u64) -> u64 {
     let first = |seed| SplitMix64::seed_from_u64(seed).next_u64();
     first(first(a) ^ b)
 }

@@ -27,49 +27,49 @@ impl Directory for TestDirectory {
 }
 
 #[test]
-fn the_table_keeps_every_claim_of_the_seam() {
+fn the_table_keeps_every_claim_of_the_trait() {
     let fresh = || -> Box<dyn Directory> {
-        let place = tempfile::tempdir().unwrap();
-        drop(RocksTable::create(&place.path().join("catalog"), &OPTIONS).unwrap());
-        Box::new(TestDirectory(place))
+        let temp_dir = tempfile::tempdir().unwrap();
+        drop(RocksTable::create(&temp_dir.path().join("catalog"), &OPTIONS).unwrap());
+        Box::new(TestDirectory(temp_dir))
     };
     suite::run(&fresh).unwrap();
 }
 
 #[test]
-fn a_place_that_was_never_formatted_is_missing_and_stays_untouched() {
-    let place = tempfile::tempdir().unwrap();
-    for path in [place.path().to_path_buf(), place.path().join("nothing")] {
+fn a_directory_that_was_never_formatted_is_missing_and_stays_untouched() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    for path in [temp_dir.path().to_path_buf(), temp_dir.path().join("nothing")] {
         assert!(matches!(RocksTable::open(&path, &OPTIONS), Err(OpenError::Missing { .. })));
     }
-    assert_eq!(fs::read_dir(place.path()).unwrap().count(), 0);
+    assert_eq!(fs::read_dir(temp_dir.path()).unwrap().count(), 0);
 }
 
 #[test]
-fn a_place_is_formatted_once_and_keeps_what_it_has() {
-    let place = tempfile::tempdir().unwrap();
-    let table = RocksTable::create(place.path(), &OPTIONS).unwrap();
+fn a_directory_is_formatted_once_and_keeps_what_it_has() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let table = RocksTable::create(temp_dir.path(), &OPTIONS).unwrap();
     table.write(set("kept")).unwrap();
     table.flush().unwrap();
     drop(table);
-    assert!(matches!(RocksTable::create(place.path(), &OPTIONS), Err(CreateError::Exists { .. })));
-    let table = RocksTable::open(place.path(), &OPTIONS).unwrap();
+    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateError::Exists { .. })));
+    let table = RocksTable::open(temp_dir.path(), &OPTIONS).unwrap();
     assert_eq!(table.view().get(b"kept").unwrap().as_deref(), Some(&b"kept"[..]));
 }
 
 #[test]
-fn a_place_in_use_is_locked() {
-    let place = tempfile::tempdir().unwrap();
-    let _table = RocksTable::create(place.path(), &OPTIONS).unwrap();
-    assert!(matches!(RocksTable::open(place.path(), &OPTIONS), Err(OpenError::Locked { .. })));
-    assert!(matches!(RocksTable::create(place.path(), &OPTIONS), Err(CreateError::Locked { .. })));
+fn a_directory_in_use_is_locked() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let _table = RocksTable::create(temp_dir.path(), &OPTIONS).unwrap();
+    assert!(matches!(RocksTable::open(temp_dir.path(), &OPTIONS), Err(OpenError::Locked { .. })));
+    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateError::Locked { .. })));
 }
 
 /// RocksDB's messages contain the file name, and a folder may be named like a lock.
 #[test]
-fn a_place_that_fails_for_another_reason_is_not_called_locked() {
-    let place = tempfile::tempdir().unwrap();
-    let path = place.path().join("lock");
+fn a_directory_that_fails_for_another_reason_is_not_called_locked() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let path = temp_dir.path().join("lock");
     drop(RocksTable::create(&path, &OPTIONS).unwrap());
     fs::remove_file(path.join("LOCK")).unwrap();
     fs::create_dir(path.join("LOCK")).unwrap();
@@ -78,70 +78,73 @@ fn a_place_that_fails_for_another_reason_is_not_called_locked() {
 
 #[test]
 fn another_programs_database_is_foreign() {
-    let place = tempfile::tempdir().unwrap();
-    foreign(place.path(), b"some key", b"some value");
-    assert!(matches!(RocksTable::open(place.path(), &OPTIONS), Err(OpenError::Foreign { .. })));
-    assert!(matches!(RocksTable::create(place.path(), &OPTIONS), Err(CreateError::Foreign { .. })));
+    let temp_dir = tempfile::tempdir().unwrap();
+    foreign(temp_dir.path(), b"some key", b"some value");
+    assert!(matches!(RocksTable::open(temp_dir.path(), &OPTIONS), Err(OpenError::Foreign { .. })));
+    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateError::Foreign { .. })));
 }
 
 #[test]
 fn a_format_that_a_crash_cut_short_can_be_finished() {
-    let place = tempfile::tempdir().unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
     let mut options = Options::default();
     options.create_if_missing(true);
-    drop(DB::open(&options, place.path()).unwrap());
-    assert!(matches!(RocksTable::open(place.path(), &OPTIONS), Err(OpenError::Foreign { .. })));
-    drop(RocksTable::create(place.path(), &OPTIONS).unwrap());
-    RocksTable::open(place.path(), &OPTIONS).unwrap();
+    drop(DB::open(&options, temp_dir.path()).unwrap());
+    assert!(matches!(RocksTable::open(temp_dir.path(), &OPTIONS), Err(OpenError::Foreign { .. })));
+    drop(RocksTable::create(temp_dir.path(), &OPTIONS).unwrap());
+    RocksTable::open(temp_dir.path(), &OPTIONS).unwrap();
 }
 
 #[test]
 fn a_newer_release_is_named_by_its_version() {
-    let place = tempfile::tempdir().unwrap();
-    foreign(place.path(), b"\x00version", b"blockraft catalog table \x07\x00\x00\x00");
-    assert!(matches!(RocksTable::open(place.path(), &OPTIONS), Err(OpenError::Version { found: 7, supported: 1, .. })));
+    let temp_dir = tempfile::tempdir().unwrap();
+    foreign(temp_dir.path(), b"\x00version", b"blockraft catalog table \x07\x00\x00\x00");
+    assert!(matches!(
+        RocksTable::open(temp_dir.path(), &OPTIONS),
+        Err(OpenError::Version { found: 7, supported: 1, .. })
+    ));
 }
 
 #[test]
 fn a_torn_version_record_is_damage() {
-    let place = tempfile::tempdir().unwrap();
-    foreign(place.path(), b"\x00version", b"blockraft catalog table \x01\x00");
-    assert!(matches!(RocksTable::open(place.path(), &OPTIONS), Err(OpenError::VersionRecordDamaged { .. })));
+    let temp_dir = tempfile::tempdir().unwrap();
+    foreign(temp_dir.path(), b"\x00version", b"blockraft catalog table \x01\x00");
+    assert!(matches!(RocksTable::open(temp_dir.path(), &OPTIONS), Err(OpenError::VersionRecordDamaged { .. })));
 }
 
 #[test]
 fn a_damaged_directory_of_files_is_damage_and_not_an_empty_table() {
-    let place = tempfile::tempdir().unwrap();
-    drop(RocksTable::create(place.path(), &OPTIONS).unwrap());
-    for file in fs::read_dir(place.path()).unwrap().map(|file| file.unwrap().path()) {
+    let temp_dir = tempfile::tempdir().unwrap();
+    drop(RocksTable::create(temp_dir.path(), &OPTIONS).unwrap());
+    for file in fs::read_dir(temp_dir.path()).unwrap().map(|file| file.unwrap().path()) {
         if file.extension().is_some_and(|extension| extension == "sst") {
             fs::remove_file(file).unwrap();
         }
     }
-    let refusal = RocksTable::open(place.path(), &OPTIONS);
+    let refusal = RocksTable::open(temp_dir.path(), &OPTIONS);
     assert!(matches!(refusal, Err(OpenError::Damaged { .. } | OpenError::Failed { .. })), "{refusal:?}");
 }
 
 #[test]
 fn a_flipped_bit_in_a_row_is_an_error_and_never_another_value() {
-    let place = tempfile::tempdir().unwrap();
-    let table = RocksTable::create(place.path(), &OPTIONS).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let table = RocksTable::create(temp_dir.path(), &OPTIONS).unwrap();
     table.write(set("a row that will be damaged")).unwrap();
     table.flush().unwrap();
     drop(table);
     let mut flipped = 0;
-    for file in fs::read_dir(place.path()).unwrap().map(|file| file.unwrap().path()) {
+    for file in fs::read_dir(temp_dir.path()).unwrap().map(|file| file.unwrap().path()) {
         let mut bytes = fs::read(&file).unwrap();
         let needle = b"that will be damaged";
-        let place = bytes.windows(needle.len()).position(|window| window == needle);
-        if let Some(place) = place.filter(|_| file.extension().is_some_and(|extension| extension == "sst")) {
-            bytes[place] ^= 1;
+        let temp_dir = bytes.windows(needle.len()).position(|window| window == needle);
+        if let Some(temp_dir) = temp_dir.filter(|_| file.extension().is_some_and(|extension| extension == "sst")) {
+            bytes[temp_dir] ^= 1;
             fs::write(&file, bytes).unwrap();
             flipped += 1;
         }
     }
     assert_eq!(flipped, 1);
-    if let Ok(table) = RocksTable::open(place.path(), &OPTIONS) {
+    if let Ok(table) = RocksTable::open(temp_dir.path(), &OPTIONS) {
         table.view().get(b"a row that will be damaged").unwrap_err();
     }
 }

@@ -16,7 +16,7 @@ use crate::file_system::FileSystem;
 use crate::listing::RAW;
 use crate::space::SpaceBudget;
 use crate::store::Flatfs;
-use crate::tests::sample::{FILE, kind, new_store, place, put, raw, sample, write};
+use crate::tests::sample::{FILE, block_paths, kind, new_store, put, raw, sample, write};
 
 #[test]
 fn cids_with_one_multihash_share_a_block_until_it_is_deleted() {
@@ -157,7 +157,7 @@ fn a_truncated_file_is_listed_but_absent_and_an_empty_block_is_present() {
         // This may be the SHA-1 hash of no bytes.
         (with_hash(0x11, &[7; 20]), b"", true),
     ] {
-        write(&directory, &place(&cid).file, content);
+        write(&directory, &block_paths(&cid).file, content);
         assert_eq!(block_on(store.has(&cid)).unwrap(), is_present, "{cid}");
         assert_eq!(block_on(store.get(&cid)).unwrap().is_some(), is_present, "{cid}");
         assert!(store.cids().any(|listed| listed.unwrap() == cid), "{cid}");

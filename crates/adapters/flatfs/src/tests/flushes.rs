@@ -70,7 +70,7 @@ fn the_first_flush_without_syncfs_visits_all_blocks_and_no_foreign_file() {
 fn a_read_or_a_put_evicts_a_file_from_before_the_open_but_no_later_one() {
     use std::time::Duration;
 
-    use crate::tests::sample::place;
+    use crate::tests::sample::block_paths;
 
     let (directory, store) = new_store();
     let hour = Duration::from_secs(3600);
@@ -80,14 +80,14 @@ fn a_read_or_a_put_evicts_a_file_from_before_the_open_but_no_later_one() {
     {
         for is_put in [false, true] {
             let (cid, bytes) = raw(format!("{name} {is_put}").as_bytes());
-            write(&directory, &place(&cid).file, &bytes);
-            set_modified(&directory.path().join(place(&cid).file), modified);
+            write(&directory, &block_paths(&cid).file, &bytes);
+            set_modified(&directory.path().join(block_paths(&cid).file), modified);
             if is_put {
                 put(&store, (cid, bytes)).unwrap();
             } else {
                 assert_eq!(block_on(store.get(&cid)).unwrap(), Some(bytes));
             }
-            assert_eq!(store.directory().page_cache.was_evicted(&place(&cid)), is_evicted, "{name}");
+            assert_eq!(store.directory().page_cache.was_evicted(&block_paths(&cid)), is_evicted, "{name}");
         }
     }
 }

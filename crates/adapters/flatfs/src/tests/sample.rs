@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::{fmt, fs};
 
-use blockraft_blocks::kubo_layout::sharding::{DEFAULT_SHARDING, BlockPaths, Sharding};
+use blockraft_blocks::kubo_layout::sharding::{BlockPaths, DEFAULT_SHARDING, Sharding};
 use blockraft_raft_blocks::{CidStore, HashCode, Multihash, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
@@ -29,8 +29,8 @@ pub(super) fn open_without_syncfs(path: impl AsRef<Path>, access: Access) -> Fla
     Flatfs::new(directory).with_reserve(0)
 }
 
-pub(super) fn place(cid: &Cid) -> BlockPaths {
-    Sharding::parse(DEFAULT_SHARDING).unwrap().place(cid)
+pub(super) fn block_paths(cid: &Cid) -> BlockPaths {
+    Sharding::parse(DEFAULT_SHARDING).unwrap().block_paths(cid)
 }
 
 /// The empty UnixFS directory, which every new Kubo repository has at [`FILE`].

@@ -9,7 +9,7 @@ use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, HardState, LogInd
 use super::disk::{Disk, Files};
 use super::history::{BIRTH, BUSY, append, batch, content};
 use crate::error::OpenError;
-use crate::frame::{Frame, ChecksumSalt};
+use crate::frame::{ChecksumSalt, Frame};
 
 #[test]
 fn a_flipped_bit_anywhere_is_reported() {
@@ -96,7 +96,8 @@ fn a_frame_in_the_body_of_a_torn_entry_is_not_taken_for_a_later_frame() {
     let before = content(&log);
     let mut files = disk.files();
     let name = last_segment(&files);
-    let body: Vec<u8> = Frame::encode(ChecksumSalt(1), 3, 1, &[]).parts().iter().flat_map(|part| part.to_vec()).collect();
+    let body: Vec<u8> =
+        Frame::encode(ChecksumSalt(1), 3, 1, &[]).parts().iter().flat_map(|part| part.to_vec()).collect();
     let mut forged = batch(BUSY, BIRTH, Term(1), 0);
     let position = forged.entries[0].head.position;
     let head = EntryHead::chained(BIRTH.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));

@@ -6,7 +6,7 @@ use blockraft_types::{HardState, LogIndex, Term};
 
 use super::disk::Disk;
 use super::history::{BIRTH, BUSY, append, batch, content};
-use crate::frame::{GroupChange, Frame, HEADER_BYTES, ChecksumSalt, EntrySize, decode_entry};
+use crate::frame::{ChecksumSalt, EntrySize, Frame, GroupChange, HEADER_BYTES, decode_entry};
 use crate::segment::SegmentName;
 
 #[test]

@@ -9,7 +9,7 @@ use crate::error::OpenError;
 use crate::store::RedbLog;
 
 /// Offsets in the file's header, and in the header and the content of each page that was ever used.
-fn places(file: &[u8]) -> Vec<usize> {
+fn offsets(file: &[u8]) -> Vec<usize> {
     let pages = (4096..file.len()).step_by(4096).filter(|page| file[*page] != 0);
     (0..320).step_by(9).chain(pages.flat_map(|page| [0, 3, 6, 40, 150, 1000].map(|offset| page + offset))).collect()
 }
@@ -22,15 +22,15 @@ fn a_flipped_bit_after_a_crash_or_a_shutdown_is_reported_or_harmless() {
     drop(log);
     let (closed, mut rollbacks) = (disk.file().durable.clone(), 0);
     for file in [crashed, closed] {
-        for place in places(&file) {
+        for offset in offsets(&file) {
             disk.file().cached.clone_from(&file);
-            disk.file().cached[place] ^= 1;
+            disk.file().cached[offset] ^= 1;
             match disk.log() {
                 Err(OpenError::Damaged(cause)) => {
                     rollbacks += usize::from(cause.to_string().contains("were acknowledged"));
-                    assert!(disk.log().is_err(), "a restart hides the damage at {place}");
+                    assert!(disk.log().is_err(), "a restart hides the damage at {offset}");
                 }
-                log => assert!(content(&log.unwrap()).unwrap() == expected(STEPS), "at {place}"),
+                log => assert!(content(&log.unwrap()).unwrap() == expected(STEPS), "at {offset}"),
             }
         }
     }
@@ -44,11 +44,11 @@ fn damage_under_an_open_log_gives_errors_but_no_panic_or_wrong_entry() {
         (after(STEPS, disk.uncached_log()), disk)
     };
     let (file, mut errors) = (fresh().1.file().cached.clone(), 0);
-    for place in places(&file).into_iter().filter(|place| 4096 <= *place).step_by(sized(5, 1)) {
+    for offset in offsets(&file).into_iter().filter(|offset| 4096 <= *offset).step_by(sized(5, 1)) {
         let (mut log, disk) = fresh();
-        disk.file().cached[place] ^= 0x40;
+        disk.file().cached[offset] ^= 0x40;
         match content(&log) {
-            Ok(found) => assert!(found == expected(STEPS), "at {place}"),
+            Ok(found) => assert!(found == expected(STEPS), "at {offset}"),
             Err(_) => errors += 1,
         }
         let _may_fail = step(&mut log, STEPS);

@@ -91,11 +91,11 @@ enum Honesty {
 }
 
 /// Starts a child, listens for a while, kills the child, and reads the rest of the pipe.
-fn live_and_die(folder: &Path, honesty: Honesty, seed: u64, acknowledged: &mut Acknowledged) {
+fn live_and_die(dir: &Path, honesty: Honesty, seed: u64, acknowledged: &mut Acknowledged) {
     let binary = std::env::current_exe().expect("a test runs from a file");
     let mut child = Command::new(binary)
         .args(["--exact", "tests::crash::a_child_that_is_not_told_to_write_does_nothing", "--nocapture"])
-        .env(FOLDER, folder)
+        .env(DIRECTORY, dir)
         .env(SEED, seed.to_string())
         .env(EARLY, if honesty == Honesty::Early { "1" } else { "0" })
         .stdout(Stdio::piped())
@@ -103,7 +103,7 @@ fn live_and_die(folder: &Path, honesty: Honesty, seed: u64, acknowledged: &mut A
         .spawn()
         .expect("a test binary can be started again");
     let mut pipe = BufReader::new(child.stdout.take().expect("it is piped"));
-    let lines_before_kill = 1 + chance(seed, 1) % 120;
+    let lines_before_kill = 1 + rng(seed, 1) % 120;
     let mut line = String::new();
     for _ in 0..lines_before_kill {
         line.clear();
@@ -113,11 +113,11 @@ fn live_and_die(folder: &Path, honesty: Honesty, seed: u64, acknowledged: &mut A
         acknowledged.hear(line.trim_end());
     }
     // Any operation can be under way between two lines; a random extra delay lets the kill strike at any point.
-    std::thread::park_timeout(Duration::from_micros(chance(seed, 2) % 3_000));
+    std::thread::park_timeout(Duration::from_micros(rng(seed, 2) % 3_000));
     child.kill().expect("it is ours");
     child.wait().expect("it is ours");
     if let Some(cut) = std::env::var_os(POWER_CUT) {
-        let status = Command::new(cut).arg(folder).status().expect("the caller named a program");
+        let status = Command::new(cut).arg(dir).status().expect("the caller named a program");
         assert!(status.success(), "the power couldn't be cut: {status}");
     }
     let mut rest = String::new();
@@ -130,12 +130,12 @@ fn live_and_die(folder: &Path, honesty: Honesty, seed: u64, acknowledged: &mut A
 
 /// Runs rounds until acknowledged data is missing, and describes the loss.
 fn kill_repeatedly(count: u64, honesty: Honesty) -> Option<String> {
-    let (folder, log) = test_writer::born();
+    let (dir, log) = test_writer::born();
     drop(log);
     let mut acknowledged = Acknowledged::default();
     for seed in 0..count {
-        live_and_die(folder.path(), honesty, seed, &mut acknowledged);
-        let log = match RocksLog::open(folder.path()) {
+        live_and_die(dir.path(), honesty, seed, &mut acknowledged);
+        let log = match RocksLog::open(dir.path()) {
             Ok(log) => log,
             Err(error) => return Some(format!("round {seed}: {error} ({error:?})")),
         };
@@ -163,18 +163,18 @@ fn a_process_that_acknowledges_early_is_found_out() {
 
 #[test]
 fn a_child_that_is_not_told_to_write_does_nothing() {
-    let Some(folder) = std::env::var_os(FOLDER) else { return };
+    let Some(dir) = std::env::var_os(DIRECTORY) else { return };
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse().ok()).expect("the parent sets it");
     let honesty = if number(EARLY) == 1 { Honesty::Early } else { Honesty::Honest };
-    write_until_killed(Path::new(&folder), number(SEED), honesty);
+    write_until_killed(Path::new(&dir), number(SEED), honesty);
 }
 
 /// The work of the child.
-fn write_until_killed(folder: &Path, seed: u64, honesty: Honesty) {
-    let mut log = RocksLog::open_with(folder, SMALL).expect("the parent opened it too");
+fn write_until_killed(dir: &Path, seed: u64, honesty: Honesty) {
+    let mut log = RocksLog::open_with(dir, SMALL).expect("the parent opened it too");
     for step in 0..u64::MAX {
         let state = log.load(GROUP).expect("readable").expect("the parent made it");
-        let draw = |salt| chance(seed, 1_000 * step + salt);
+        let draw = |salt| rng(seed, 1_000 * step + salt);
         if draw(3).is_multiple_of(9) && state.anchor.position.index < state.last.position.index {
             let through =
                 state.anchor.position.index.0 + draw(4) % (state.last.position.index.0 - state.anchor.position.index.0);
@@ -236,13 +236,13 @@ fn say(words: &str) {
 }
 
 /// A number that depends only on `seed` and `salt`.
-fn chance(seed: u64, salt: u64) -> u64 {
+fn rng(seed: u64, salt: u64) -> u64 {
     let digest = BodyDigest::of(&[seed.to_le_bytes(), salt.to_le_bytes()].concat());
     let (low, _) = digest.as_bytes().split_first_chunk::<8>().expect("a digest has sixteen bytes");
     u64::from_le_bytes(*low)
 }
 
-const FOLDER: &str = "BLOCKRAFT_CRASH_FOLDER";
+const DIRECTORY: &str = "BLOCKRAFT_CRASH_FOLDER";
 const SEED: &str = "BLOCKRAFT_CRASH_SEED";
 const EARLY: &str = "BLOCKRAFT_CRASH_EARLY";
 /// A program to run after each kill. The program cuts the power of the file system with the folder in its argument.

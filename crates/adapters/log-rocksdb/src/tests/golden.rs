@@ -16,7 +16,7 @@ use super::test_writer::{self, GROUP, TestWriter};
 use crate::directory::{FormatRecord, read_format};
 use crate::record::{GroupRecord, decode_entry, encode_entry};
 use crate::store::RocksLog;
-use crate::watermark::{self, WatermarkRecord, CreationStage, WatermarkContents, Watermark};
+use crate::watermark::{self, CreationStage, Watermark, WatermarkContents, WatermarkRecord};
 
 fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("golden").join(name)
@@ -109,51 +109,56 @@ fn values_are_read_whole_or_not_at_all() {
 
 #[test]
 fn a_watermark_of_version_1_reads_and_writes_as_ever() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let mark = WatermarkRecord {
         stage: CreationStage::Live,
         hard_state: HardState { term: Term(5), voted_for: Some(NodeId(2)) },
         position: Position { term: Term(4), index: LogIndex(99) },
         lost_tail: None,
     };
-    let mut watermark = Watermark::create(folder.path(), GROUP).expect("created");
+    let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
     watermark.put_synced(GROUP, mark).expect("written");
-    let path = watermark::path(folder.path(), GROUP);
+    let path = watermark::path(dir.path(), GROUP);
     let bytes = agreed("watermark.v1", &fs::read(&path).expect("readable"));
     fs::write(path, bytes).expect("writable");
-    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark));
+    assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark));
 }
 
 #[test]
 fn a_watermark_of_version_2_reads_and_writes_as_ever() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let mark = WatermarkRecord {
         stage: CreationStage::Live,
         hard_state: HardState { term: Term(5), voted_for: Some(NodeId(2)) },
         position: Position { term: Term(4), index: LogIndex(80) },
         lost_tail: Some(LostTail { term: Term(5), index: LogIndex(99) }),
     };
-    let mut watermark = Watermark::create(folder.path(), GROUP).expect("created");
+    let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
     watermark.put_synced(GROUP, mark).expect("written");
-    let path = watermark::path(folder.path(), GROUP);
+    let path = watermark::path(dir.path(), GROUP);
     let bytes = agreed("watermark.v2", &fs::read(&path).expect("readable"));
     fs::write(path, bytes).expect("writable");
-    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark));
+    assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark));
 }
 
 #[test]
 fn a_directory_written_by_version_1_opens() {
-    let mut scribe = TestWriter::new();
-    let writes = [scribe.vote(3, 1), scribe.entries(3, 9, 40), scribe.truncation(8), scribe.entries(4, 2, 10)];
+    let mut test_writer = TestWriter::new();
+    let writes = [
+        test_writer.vote(3, 1),
+        test_writer.entries(3, 9, 40),
+        test_writer.truncation(8),
+        test_writer.entries(4, 2, 10),
+    ];
     let path = golden("directory.v1");
     if blessing(&path) {
-        let (folder, mut log) = test_writer::born();
+        let (dir, mut log) = test_writer::born();
         for write in writes {
             log.persist(vec![write]).expect("persisted");
         }
         drop(log);
-        for (file, bytes) in test_writer::files(folder.path()) {
-            let file = path.join(file.strip_prefix(folder.path()).expect("it was found in there"));
+        for (file, bytes) in test_writer::files(dir.path()) {
+            let file = path.join(file.strip_prefix(dir.path()).expect("it was found in there"));
             fs::create_dir_all(file.parent().expect("it is below golden/")).expect("creatable");
             fs::write(file, bytes).expect("writable");
         }
@@ -161,9 +166,9 @@ fn a_directory_written_by_version_1_opens() {
     let copy = test_writer::copy(&path);
     let (today, log) = test_writer::born();
     drop(log);
-    let record = |folder: &Path| fs::read(folder.join("FORMAT")).expect("readable");
+    let record = |dir: &Path| fs::read(dir.join("FORMAT")).expect("readable");
     assert_eq!(record(copy.path()), record(today.path()), "the version record is no longer what this program writes");
     assert_eq!(read_format(copy.path()).expect("readable"), FormatRecord::Ours);
     let log = RocksLog::open(copy.path()).expect("a log of version 1");
-    assert!(scribe.is_kept_by(&log), "{:?}", log.load(GROUP));
+    assert!(test_writer.is_kept_by(&log), "{:?}", log.load(GROUP));
 }

@@ -52,8 +52,8 @@ fn mutated_group_records_round_trip() {
 
 #[test]
 fn mutated_watermarks_have_a_lost_tail_in_version_2_only() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = File::create(watermark::path(folder.path(), GROUP)).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let file = File::create(watermark::path(dir.path(), GROUP)).unwrap();
     let samples: [&[u8]; 2] =
         [include_bytes!("../../golden/watermark.v1"), include_bytes!("../../golden/watermark.v2")];
     // A slot holds the mark, a checksum, the lost tail and a second checksum.
@@ -66,7 +66,7 @@ fn mutated_watermarks_have_a_lost_tail_in_version_2_only() {
             slot[..end].copy_from_slice(&sealed);
         }
         file.write_all_at(&slot, 0).unwrap();
-        let WatermarkContents::Mark(mark) = watermark::read(folder.path(), GROUP).unwrap() else { return false };
+        let WatermarkContents::Mark(mark) = watermark::read(dir.path(), GROUP).unwrap() else { return false };
         assert_eq!(mark.lost_tail.is_some(), slot[8..12] == [2, 0, 0, 0]);
         true
     });

@@ -30,11 +30,11 @@ impl Directory for TestDirectory {
 }
 
 #[test]
-fn the_rocksdb_log_keeps_every_claim_of_the_seam() {
+fn the_rocksdb_log_keeps_every_claim_of_the_trait() {
     let verdict = suite::run(&|| {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        RocksLog::format(folder.path()).expect("it is empty");
-        Box::new(TestDirectory { log: folder, remembered: RefCell::default() })
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        RocksLog::format(dir.path()).expect("it is empty");
+        Box::new(TestDirectory { log: dir, remembered: RefCell::default() })
     });
     assert_eq!(verdict, Ok(()));
 }

@@ -80,8 +80,8 @@ pub(super) fn batch() -> Batch {
 }
 
 /// Opens a log even if its end is lost.
-pub(super) fn open_although(folder: &Path) -> Result<RocksLog, OpenError> {
-    RocksLog::open_although(folder, RocksLogConfig::default(), |_, _| Ok(()))
+pub(super) fn open_although(dir: &Path) -> Result<RocksLog, OpenError> {
+    RocksLog::open_although(dir, RocksLogConfig::default(), |_, _| Ok(()))
 }
 
 /// The smallest memtables: write-ahead logs are used again after a few batches.
@@ -89,31 +89,31 @@ pub(super) const SMALL: RocksLogConfig = RocksLogConfig { memtable_bytes: 64 << 
 
 /// A formatted directory with an empty group.
 pub(super) fn born() -> (tempfile::TempDir, RocksLog) {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    RocksLog::format(folder.path()).expect("it is empty");
-    let mut log = RocksLog::open(folder.path()).expect("just formatted");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    RocksLog::format(dir.path()).expect("it is empty");
+    let mut log = RocksLog::open(dir.path()).expect("just formatted");
     log.create_group(GROUP, BIRTH).expect("the first group");
-    (folder, log)
+    (dir, log)
 }
 
 /// A closed log, with older entries in a table file and newer entries in the write-ahead log.
 pub(super) fn written() -> (tempfile::TempDir, TestWriter) {
-    let (folder, mut log) = born();
-    let mut scribe = TestWriter::new();
-    log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 20, 50)]).expect("persisted");
+    let (dir, mut log) = born();
+    let mut test_writer = TestWriter::new();
+    log.persist(vec![test_writer.vote(1, 1), test_writer.entries(1, 20, 50)]).expect("persisted");
     drop(log);
-    let mut log = RocksLog::open(folder.path()).expect("closed well");
-    log.persist(vec![scribe.vote(2, 3)]).expect("persisted");
+    let mut log = RocksLog::open(dir.path()).expect("closed well");
+    log.persist(vec![test_writer.vote(2, 3)]).expect("persisted");
     for _ in 0..10 {
-        log.persist(vec![scribe.entries(2, 3, 100)]).expect("persisted");
+        log.persist(vec![test_writer.entries(2, 3, 100)]).expect("persisted");
     }
-    (folder, scribe)
+    (dir, test_writer)
 }
 
-/// All files below `folder` except RocksDB's own traces and the lock, with their bytes.
-pub(super) fn files(folder: &Path) -> Vec<(std::path::PathBuf, Vec<u8>)> {
+/// All files below `dir` except RocksDB's own traces and the lock, with their bytes.
+pub(super) fn files(dir: &Path) -> Vec<(std::path::PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder).expect("a directory") {
+    for entry in fs::read_dir(dir).expect("a directory") {
         let path = entry.expect("readable").path();
         let name = path.file_name().expect("an entry of a directory has a name").to_string_lossy().into_owned();
         if path.is_dir() {
@@ -126,11 +126,11 @@ pub(super) fn files(folder: &Path) -> Vec<(std::path::PathBuf, Vec<u8>)> {
     found
 }
 
-/// A copy of `folder`, which a test may damage.
-pub(super) fn copy(folder: &Path) -> tempfile::TempDir {
+/// A copy of `dir`, which a test may damage.
+pub(super) fn copy(dir: &Path) -> tempfile::TempDir {
     let target = tempfile::tempdir().expect("a temporary directory");
-    for (path, bytes) in files(folder) {
-        let path = target.path().join(path.strip_prefix(folder).expect("it was found in there"));
+    for (path, bytes) in files(dir) {
+        let path = target.path().join(path.strip_prefix(dir).expect("it was found in there"));
         fs::create_dir_all(path.parent().expect("it is below the target")).expect("creatable");
         fs::write(path, bytes).expect("writable");
     }
@@ -138,7 +138,7 @@ pub(super) fn copy(folder: &Path) -> tempfile::TempDir {
 }
 
 /// Puts an older copy of the database under the watermarks of today.
-pub(super) fn roll_back(folder: &Path, older: &Path) {
-    fs::remove_dir_all(folder.join("db")).expect("removable");
-    fs::rename(older.join("db"), folder.join("db")).expect("renamable");
+pub(super) fn roll_back(dir: &Path, older: &Path) {
+    fs::remove_dir_all(dir.join("db")).expect("removable");
+    fs::rename(older.join("db"), dir.join("db")).expect("renamable");
 }

@@ -5,7 +5,7 @@ use std::fs;
 use blockraft_types::{HardState, LogIndex, LostTail, NodeId, Position, Term};
 
 use super::test_writer::GROUP;
-use crate::watermark::{self, WatermarkRecord, CreationStage, WatermarkContents, Watermark, WriteDurability};
+use crate::watermark::{self, CreationStage, Watermark, WatermarkContents, WatermarkRecord, WriteDurability};
 
 const SLOTS: [usize; 2] = [0, 4_096];
 
@@ -19,8 +19,8 @@ fn mark(term: u64, index: u64) -> WatermarkRecord {
     }
 }
 
-fn spoil(folder: &std::path::Path, spoiler: impl FnOnce(&mut Vec<u8>)) {
-    let path = watermark::path(folder, GROUP);
+fn spoil(dir: &std::path::Path, spoiler: impl FnOnce(&mut Vec<u8>)) {
+    let path = watermark::path(dir, GROUP);
     let mut bytes = fs::read(&path).expect("readable");
     spoiler(&mut bytes);
     fs::write(path, bytes).expect("writable");
@@ -30,37 +30,37 @@ fn spoil(folder: &std::path::Path, spoiler: impl FnOnce(&mut Vec<u8>)) {
 fn one_rotten_slot_loses_nothing_that_was_synced() {
     for slot in SLOTS {
         for byte in 0..62 {
-            let folder = tempfile::tempdir().expect("a temporary directory");
-            let mut watermark = Watermark::create(folder.path(), GROUP).expect("created");
+            let dir = tempfile::tempdir().expect("a temporary directory");
+            let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
             watermark.put_synced(GROUP, mark(2, 8)).expect("written");
             watermark.put_synced(GROUP, mark(3, 5)).expect("written");
-            spoil(folder.path(), |bytes| bytes[slot + byte] ^= 0x10);
-            assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark(3, 5)));
+            spoil(dir.path(), |bytes| bytes[slot + byte] ^= 0x10);
+            assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark(3, 5)));
         }
     }
 }
 
 #[test]
 fn a_torn_raise_leaves_what_was_synced() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let mut watermark = Watermark::create(folder.path(), GROUP).expect("created");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
     watermark.put_synced(GROUP, mark(2, 8)).expect("written");
-    let before = fs::read(watermark::path(folder.path(), GROUP)).expect("readable");
+    let before = fs::read(watermark::path(dir.path(), GROUP)).expect("readable");
     for index in 9..20 {
         let position = Position { term: Term(2), index: LogIndex(index) };
         assert_eq!(watermark.raise(GROUP, position).expect("written"), WriteDurability::Unsynced);
     }
-    let after = fs::read(watermark::path(folder.path(), GROUP)).expect("readable");
+    let after = fs::read(watermark::path(dir.path(), GROUP)).expect("readable");
     let touched: Vec<_> = SLOTS.into_iter().filter(|&slot| before[slot..slot + 62] != after[slot..slot + 62]).collect();
     assert_eq!(touched.len(), 1, "raises that aren't synced write into one slot only");
-    spoil(folder.path(), |bytes| bytes[touched[0]..touched[0] + 62].fill(0xAA));
-    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark(2, 8)));
+    spoil(dir.path(), |bytes| bytes[touched[0]..touched[0] + 62].fill(0xAA));
+    assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark(2, 8)));
 }
 
 #[test]
 fn a_raise_is_synced_every_so_often() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let mut watermark = Watermark::create(folder.path(), GROUP).expect("created");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
     let synced = (1..=96).filter(|&index| {
         let position = Position { term: Term(1), index: LogIndex(index) };
         watermark.raise(GROUP, position).expect("written") == WriteDurability::Synced
@@ -70,30 +70,30 @@ fn a_raise_is_synced_every_so_often() {
 
 #[test]
 fn opening_heals_a_rotten_slot() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let mut watermark = Watermark::create(folder.path(), GROUP).expect("created");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
     watermark.put_synced(GROUP, mark(2, 8)).expect("written");
     drop(watermark);
     for slot in SLOTS {
-        spoil(folder.path(), |bytes| bytes[slot..slot + 62].fill(0));
-        drop(Watermark::open(folder.path(), GROUP, mark(2, 8)).expect("opened"));
+        spoil(dir.path(), |bytes| bytes[slot..slot + 62].fill(0));
+        drop(Watermark::open(dir.path(), GROUP, mark(2, 8)).expect("opened"));
     }
-    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark(2, 8)));
+    assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark(2, 8)));
 }
 
 /// Two valid slots with different marks: the older mark would count after damage to the newer.
 #[test]
 fn opening_levels_two_slots_that_differ() {
     for slot in SLOTS {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let mut watermark = Watermark::create(folder.path(), GROUP).expect("created");
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
         watermark.put_synced(GROUP, mark(2, 8)).expect("written");
         watermark.raise(GROUP, mark(2, 9).position).expect("written");
         drop(watermark);
         let raised = WatermarkRecord { position: mark(2, 9).position, ..mark(2, 8) };
-        drop(Watermark::open(folder.path(), GROUP, raised).expect("opened"));
-        spoil(folder.path(), |bytes| bytes[slot..slot + 62].fill(0));
-        assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(raised));
+        drop(Watermark::open(dir.path(), GROUP, raised).expect("opened"));
+        spoil(dir.path(), |bytes| bytes[slot..slot + 62].fill(0));
+        assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Mark(raised));
     }
 }
 
@@ -102,32 +102,32 @@ fn a_mark_of_a_loss_is_as_whole_as_any_or_counts_for_nothing() {
     let lost_tail = Some(LostTail { term: Term(3), index: LogIndex(8) });
     let lossy = WatermarkRecord { lost_tail, ..mark(3, 5) };
     for byte in 0..82 {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let mut watermark = Watermark::create(folder.path(), GROUP).expect("created");
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
         watermark.put_synced(GROUP, lossy).expect("written");
         for slot in SLOTS {
-            assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(lossy));
-            spoil(folder.path(), |bytes| bytes[slot + byte] ^= 0x10);
+            assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Mark(lossy));
+            spoil(dir.path(), |bytes| bytes[slot + byte] ^= 0x10);
         }
-        assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Damaged, "byte {byte}");
+        assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Damaged, "byte {byte}");
     }
 }
 
 #[test]
 fn two_rotten_slots_testify_nothing() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    drop(Watermark::create(folder.path(), GROUP).expect("created"));
-    spoil(folder.path(), |bytes| SLOTS.into_iter().for_each(|slot| bytes[slot + 30] ^= 1));
-    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Damaged);
-    spoil(folder.path(), Vec::clear);
-    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Damaged);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    drop(Watermark::create(dir.path(), GROUP).expect("created"));
+    spoil(dir.path(), |bytes| SLOTS.into_iter().for_each(|slot| bytes[slot + 30] ^= 1));
+    assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Damaged);
+    spoil(dir.path(), Vec::clear);
+    assert_eq!(watermark::read(dir.path(), GROUP).expect("readable"), WatermarkContents::Damaged);
 }
 
 #[test]
 fn the_watermark_of_another_group_proves_nothing() {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    drop(Watermark::create(folder.path(), GROUP).expect("created"));
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    drop(Watermark::create(dir.path(), GROUP).expect("created"));
     let other = blockraft_types::GroupId(8);
-    fs::copy(watermark::path(folder.path(), GROUP), watermark::path(folder.path(), other)).expect("copied");
-    assert_eq!(watermark::read(folder.path(), other).expect("readable"), WatermarkContents::Damaged);
+    fs::copy(watermark::path(dir.path(), GROUP), watermark::path(dir.path(), other)).expect("copied");
+    assert_eq!(watermark::read(dir.path(), other).expect("readable"), WatermarkContents::Damaged);
 }

@@ -12,17 +12,17 @@ use crate::store::RocksLog;
 
 #[test]
 fn a_failed_write_is_final_and_loses_nothing_acknowledged() {
-    let (folder, mut log) = test_writer::born();
+    let (dir, mut log) = test_writer::born();
     let reader = log.reader();
-    let mut scribe = TestWriter::new();
-    log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 5, 100)]).expect("persisted");
+    let mut test_writer = TestWriter::new();
+    log.persist(vec![test_writer.vote(1, 1), test_writer.entries(1, 5, 100)]).expect("persisted");
     // The database loses its directory: the next write-ahead log or table file can't be made.
-    let (home, away) = (folder.path().join("db"), folder.path().join("away"));
+    let (home, away) = (dir.path().join("db"), dir.path().join("away"));
     fs::rename(&home, &away).expect("renamable");
-    let mut acknowledged = scribe.clone();
-    let failure = (0..1_000).find_map(|_| match log.persist(vec![scribe.entries(1, 1, 1 << 20)]) {
+    let mut acknowledged = test_writer.clone();
+    let failure = (0..1_000).find_map(|_| match log.persist(vec![test_writer.entries(1, 1, 1 << 20)]) {
         Ok(_) => {
-            acknowledged = scribe.clone();
+            acknowledged = test_writer.clone();
             None
         }
         Err(error) => Some(error),
@@ -30,7 +30,7 @@ fn a_failed_write_is_final_and_loses_nothing_acknowledged() {
     assert!(matches!(failure, Some(PersistError::Failed { .. })), "{failure:?}");
 
     fs::rename(&away, &home).expect("renamable");
-    let vote = scribe.vote(9, 1);
+    let vote = test_writer.vote(9, 1);
     assert!(matches!(log.persist(vec![vote]), Err(PersistError::Poisoned)), "even though it could work again");
     assert!(matches!(log.create_group(GroupId(8), BIRTH), Err(CreateGroupError::Poisoned)));
     assert!(matches!(log.compact(GROUP, LogIndex(1)), Err(CompactError::Poisoned)));
@@ -39,7 +39,7 @@ fn a_failed_write_is_final_and_loses_nothing_acknowledged() {
     assert!(matches!(reader.entries(GROUP, LogIndex(1), LogIndex(1), 1), Err(ReadError::Poisoned)));
 
     drop((log, reader));
-    let log = RocksLog::open(folder.path()).expect("everything acknowledged is there");
+    let log = RocksLog::open(dir.path()).expect("everything acknowledged is there");
     let read = log.reader().entries(GROUP, LogIndex(1), LogIndex(9_999), u64::MAX).expect("whole");
     assert!(acknowledged.entries.len() <= read.len());
     assert_eq!(read[..acknowledged.entries.len()], acknowledged.entries);

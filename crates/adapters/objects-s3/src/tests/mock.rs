@@ -42,18 +42,18 @@ impl Mock {
     }
 
     /// Answers the next request, and returns its head. Headers may follow the status.
-    pub(super) async fn answer(&self, status: &str, body: &str) -> String {
+    pub(super) async fn respond(&self, status: &str, body: &str) -> String {
         let ((head, mut socket), length) = (self.take().await, body.len());
-        let answer =
+        let response =
             format!("HTTP/1.1 {status}\r\nConnection: close\r\nETag: 1\r\nContent-Length: {length}\r\n\r\n{body}");
-        socket.write_all(answer.as_bytes()).await.unwrap();
+        socket.write_all(response.as_bytes()).await.unwrap();
         head
     }
 
     /// The head of a put of `length` bytes.
     pub(super) async fn put(&self, store: &dyn ObjectStore, length: usize) -> String {
         let put = async { store.put("x", vec![0; length].into()).await.unwrap() };
-        tokio::join!(put, self.answer("200 OK", "")).1
+        tokio::join!(put, self.respond("200 OK", "")).1
     }
 }
 

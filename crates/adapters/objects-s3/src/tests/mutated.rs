@@ -2,7 +2,7 @@
 
 use blockraft_test_inputs::check_parser;
 
-use crate::failure::of_answer;
+use crate::failure::of_response;
 use crate::{S3Settings, Target};
 
 #[test]
@@ -45,7 +45,7 @@ fn mutated_error_responses_give_a_short_printable_message() {
         "<?xml version=\"1.0\"?><Error><Code>AccessDenied</Code><Message>No such key</Message></Error>",
     ];
     check_parser(&samples, |bytes| {
-        let (_, message) = of_answer("read", 400, &String::from_utf8_lossy(bytes));
+        let (_, message) = of_response("read", 400, &String::from_utf8_lossy(bytes));
         assert!(message.len() < 300 && message.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()));
         !message.ends_with("(HTTP 400)")
     });

@@ -16,11 +16,11 @@ use crate::tests::mock::{Mock, open, skip};
 use crate::upload::{pieces, while_moving};
 
 #[tokio::test]
-async fn a_silent_request_is_repeated_once_and_is_an_outage_if_the_server_has_ever_answered() {
-    for (length, limit, has_answered) in [(0, "silent for 30 s", false), (1 << 20, "silent for 94 s", true)] {
+async fn a_silent_request_is_repeated_once_and_is_an_outage_if_the_server_has_ever_responded() {
+    for (length, limit, has_responded) in [(0, "silent for 30 s", false), (1 << 20, "silent for 94 s", true)] {
         let mock = Mock::new().await;
         let store = mock.store();
-        if has_answered {
+        if has_responded {
             mock.put(&*store, 1).await;
         }
         let request = tokio::spawn(async move {
@@ -38,7 +38,7 @@ async fn a_silent_request_is_repeated_once_and_is_an_outage_if_the_server_has_ev
         let error = request.await.unwrap().unwrap_err();
         time::resume();
         assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains(limit), "{error}");
-        assert_eq!(error.is_outage(), has_answered);
+        assert_eq!(error.is_outage(), has_responded);
     }
 }
 
@@ -61,8 +61,8 @@ async fn a_request_timeout_is_repeated_unlike_other_bad_requests() {
     let mock = Mock::new().await;
     let store = mock.store();
     let (put, _) = tokio::join!(store.put("x", "1".into()), async {
-        mock.answer("400 Bad", "<Code>RequestTimeout</Code>").await;
-        mock.answer("400 Bad", "<Code>Other</Code>").await
+        mock.respond("400 Bad", "<Code>RequestTimeout</Code>").await;
+        mock.respond("400 Bad", "<Code>Other</Code>").await
     });
     assert!(put.is_err_and(|error| error.to_string().contains("(Other)") && !error.is_outage()));
 }
@@ -72,13 +72,13 @@ async fn a_range_with_status_200_counts_if_it_is_the_right_range() {
     let mock = Mock::new().await;
     let (store, moved) = (mock.store(), AtomicBool::new(false));
     let (status, progress) = ("200 OK\r\nContent-Range: bytes 2-4/10", |_: usize| moved.store(true, Ordering::Relaxed));
-    assert_eq!(tokio::join!(store.get_watched("x", 2..5, &progress), mock.answer(status, "234")).0.unwrap(), "234");
+    assert_eq!(tokio::join!(store.get_watched("x", 2..5, &progress), mock.respond(status, "234")).0.unwrap(), "234");
     assert!(moved.load(Ordering::Relaxed));
-    assert!(tokio::join!(store.get("x", 2..5), mock.answer(status, "0123456789")).0.is_err());
+    assert!(tokio::join!(store.get("x", 2..5), mock.respond(status, "0123456789")).0.is_err());
     for (status, advice) in [(status, "like an S3 server"), ("200 OK", "ignores the header Range")] {
         let (got, _) = tokio::join!(store.get("x", 1..4), async {
-            mock.answer(status, "234").await;
-            mock.answer("200 OK", "0123456789").await
+            mock.respond(status, "234").await;
+            mock.respond("200 OK", "0123456789").await
         });
         assert!(got.unwrap_err().to_string().contains(advice));
     }
@@ -117,16 +117,16 @@ async fn an_open_store_takes_new_keys_if_they_are_complete_and_for_its_server() 
 }
 
 #[tokio::test]
-async fn only_the_beginning_of_an_error_or_of_the_answer_to_an_upload_is_read() {
+async fn only_the_beginning_of_an_error_or_of_the_response_to_an_upload_is_read() {
     let mock = Mock::new().await;
     let store = mock.store();
-    let begin_answer = async |status: &str| {
+    let begin_response = async |status: &str| {
         let (_, mut socket) = mock.take().await;
         let head = format!("HTTP/1.1 {status}\r\nETag: 1\r\nContent-Length: 1000000000\r\n\r\n");
         socket.write_all(&[head.into_bytes(), vec![b' '; BYTES_MAX]].concat()).await.unwrap();
         socket
     };
-    tokio::join!(store.put("x", "1".into()), begin_answer("200 OK")).0.unwrap();
-    let (put, _socket) = tokio::join!(store.put("x", Vec::new().into()), begin_answer("403 Forbidden"));
+    tokio::join!(store.put("x", "1".into()), begin_response("200 OK")).0.unwrap();
+    let (put, _socket) = tokio::join!(store.put("x", Vec::new().into()), begin_response("403 Forbidden"));
     assert_eq!(put.unwrap_err().kind(), ErrorKind::Refused);
 }

@@ -15,7 +15,7 @@ async fn count_listed(bodies: &[&str]) -> Result<usize, ObjectError> {
     let mock = Mock::new().await;
     let (listed, ()) = tokio::join!(mock.store().list("").try_collect::<Vec<_>>(), async {
         for body in bodies {
-            mock.answer("200 OK", body).await;
+            mock.respond("200 OK", body).await;
         }
     });
     listed.map(|objects| objects.len())
@@ -45,8 +45,8 @@ async fn a_throttled_or_damaged_upload_is_retried() {
         let (mock, body) = (Mock::new().await, format!("<Code>{code}</Code>"));
         let store = mock.store();
         tokio::join!(async { store.put("x", vec![0].into()).await.unwrap() }, async {
-            mock.answer("400 Bad", &body).await;
-            mock.answer("200 OK", "").await;
+            mock.respond("400 Bad", &body).await;
+            mock.respond("200 OK", "").await;
         });
     };
     join_all(["ThrottlingException", "KMS.ThrottlingException", "IncompleteBody", "BadDigest"].map(upload)).await;

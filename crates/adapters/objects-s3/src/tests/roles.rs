@@ -13,7 +13,7 @@ async fn a_role_needs_all_its_variables_and_renews_keys_that_expire() {
     let (url, file) = (service.url(), token.path().to_str().unwrap());
     std::fs::write(file, "proof").unwrap();
     let web = [("AWS_ENDPOINT_URL_STS", &*url), ("AWS_ROLE_ARN", "arn"), ("AWS_WEB_IDENTITY_TOKEN_FILE", file)];
-    for (source, variables, answers, asked) in [
+    for (source, variables, responses, asked) in [
         ("web-identity", &web[..], &[XML][..], "WebIdentityToken=proof"),
         ("container", &[("AWS_CONTAINER_CREDENTIALS_FULL_URI", &*url)], &[JSON], "GET / "),
         ("instance", &[("AWS_EC2_METADATA_SERVICE_ENDPOINT", &*url)], &["t", "r", JSON], "PUT /latest/api/token"),
@@ -28,8 +28,8 @@ async fn a_role_needs_all_its_variables_and_renews_keys_that_expire() {
         for year in ["2001", "2200"] {
             let mut heads = String::new();
             let (put, ()) = tokio::join!(bucket.put(&*store, 1), async {
-                for answer in answers {
-                    heads += &service.answer("200 OK", &answer.replace("YEAR", year)).await;
+                for response in responses {
+                    heads += &service.respond("200 OK", &response.replace("YEAR", year)).await;
                 }
             });
             assert!(heads.contains(asked) && !heads.contains("authorization"), "{heads}");
@@ -40,7 +40,7 @@ async fn a_role_needs_all_its_variables_and_renews_keys_that_expire() {
 }
 
 #[tokio::test]
-async fn a_failure_of_a_role_is_no_answer_of_the_bucket_and_shows_no_secret() {
+async fn a_failure_of_a_role_is_no_response_of_the_bucket_and_shows_no_secret() {
     let (bucket, service, token) = (Mock::new().await, Mock::new().await, tempfile::NamedTempFile::new().unwrap());
     std::fs::write(&token, "hush").unwrap();
     let store = open(&bucket.settings(&[
@@ -49,7 +49,7 @@ async fn a_failure_of_a_role_is_no_answer_of_the_bucket_and_shows_no_secret() {
         ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", token.path().to_str().unwrap()),
     ]));
     for (status, body) in [("404 No", "<Code>NoSuchKey</Code>hush"), ("200 OK", "\"hush\"")] {
-        let (got, head) = tokio::join!(store.get("x", 0..1), service.answer(status, body));
+        let (got, head) = tokio::join!(store.get("x", 0..1), service.respond(status, body));
         let (kind, text) = got.map_err(|error| (error.kind(), error.to_string())).unwrap_err();
         assert!(kind == ErrorKind::Refused && text.contains(&service.url()) && !text.contains("hush"), "{text}");
         assert!(head.contains("authorization: hush"));
@@ -62,22 +62,25 @@ async fn an_expired_token_is_an_outage_only_under_a_role() {
     let url = service.url();
     let role = [("AWS_CREDENTIAL_SOURCE", "container"), ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &url)];
     let (with_role, with_keys, keys) = (open(&bucket.settings(&role)), bucket.store(), JSON.replace("YEAR", "2200"));
-    let expired = || bucket.answer("400 Bad", "<Code>ExpiredToken</Code>");
-    assert!(tokio::join!(with_role.delete("x"), service.answer("200 OK", &keys), expired()).0.unwrap_err().is_outage());
+    let expired = || bucket.respond("400 Bad", "<Code>ExpiredToken</Code>");
+    assert!(
+        tokio::join!(with_role.delete("x"), service.respond("200 OK", &keys), expired()).0.unwrap_err().is_outage()
+    );
     assert!(!tokio::join!(with_keys.delete("x"), expired()).0.unwrap_err().is_outage());
 }
 
 #[tokio::test]
 async fn a_connection_reaches_only_its_own_server() {
     let (own, other) = (Mock::new().await, Mock::new().await);
-    let connection = Connection::new(&own.url().parse().unwrap(), ProxyMode::Direct, None, ServerInfo::new(own.url())).unwrap();
+    let connection =
+        Connection::new(&own.url().parse().unwrap(), ProxyMode::Direct, None, ServerInfo::new(own.url())).unwrap();
     let call = |mock: &Mock| {
         let mut request = HttpRequest::new(HttpRequestBody::empty());
         *request.uri_mut() = mock.url().parse().unwrap();
         connection.call(request)
     };
     assert_eq!(call(&other).await.unwrap_err().kind(), HttpErrorKind::InvalidRequest);
-    tokio::join!(call(&own), own.answer("200 OK", "")).0.unwrap();
+    tokio::join!(call(&own), own.respond("200 OK", "")).0.unwrap();
 }
 
 const JSON: &str =

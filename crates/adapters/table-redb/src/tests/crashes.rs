@@ -113,15 +113,15 @@ fn a_flipped_bit_is_reported_or_harmless() {
     for file in [crashed, closed] {
         let pages = (4096..file.len()).step_by(4096).filter(|page| file[*page] != 0);
         // Offset 9 of the header selects the latest commit.
-        for place in (0..160)
+        for position in (0..160)
             .step_by(8)
             .chain(pages.flat_map(|page| [2, 9, 150].map(|offset| page + offset)))
             .step_by(sized(4, 1))
         {
             let disk = Disk::holding(&file);
-            disk.file().cached[place] ^= 1;
+            disk.file().cached[position] ^= 1;
             match disk.table().map(|table| (content(&table), table.write(batch(2)), table.flush())) {
-                Ok((Ok(found), ..)) => assert!(found == expected(2), "at {place}"),
+                Ok((Ok(found), ..)) => assert!(found == expected(2), "at {position}"),
                 Ok((Err(_), ..)) => errors += 1,
                 Err(error) => {
                     assert!(
@@ -148,7 +148,7 @@ fn damage_under_an_open_table_is_an_error_and_not_an_absent_key() {
 }
 
 #[test]
-fn pages_and_checksums_have_golden_places_across_groups() {
+fn pages_and_checksums_have_golden_positions_across_groups() {
     let disk = Disk::holding(&[]);
     let file = ChecksummedFile::create(disk.clone()).unwrap();
     for (pages, stored) in [(1, 2), (512, 513), (513, 515), (1024, 1026), (1025, 1028)] {

@@ -14,7 +14,7 @@ use blockraft_table::{Change, KeyRange, MemoryTable};
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-use super::{Arc, BufferedTable, FlushError, Mutex, ReadError, Table, BufferedValue, View, WriteBatch, WriteError};
+use super::{Arc, BufferedTable, BufferedValue, FlushError, Mutex, ReadError, Table, View, WriteBatch, WriteError};
 
 struct TestDirectory(MemoryTable, usize);
 
@@ -102,7 +102,7 @@ fn fill<T: Table>(table: &BufferedTable<T>, first: u64) -> u64 {
 }
 
 #[test]
-fn it_keeps_every_claim_of_the_seam() {
+fn it_keeps_every_claim_of_the_trait() {
     for bytes_max in [0, 100, 1_000, usize::MAX] {
         suite::run(&|| Box::new(TestDirectory(MemoryTable::new(), bytes_max))).unwrap();
     }
@@ -112,8 +112,8 @@ fn it_keeps_every_claim_of_the_seam() {
 fn old_and_new_views_show_what_a_plain_table_shows() {
     for bytes_max in [200, 2_000, 20_000] {
         let (buffered, plain) = (buffer(MemoryTable::new(), bytes_max), MemoryTable::new());
-        let mut dice = SplitMix64::seed_from_u64(bytes_max as u64);
-        let mut below = |bound: u64| dice.next_u64() % bound;
+        let mut rng = SplitMix64::seed_from_u64(bytes_max as u64);
+        let mut below = |bound: u64| rng.next_u64() % bound;
         let mut views = VecDeque::new();
         for round in 0..3_000_u32 {
             let change = |_| match (key(below(KEYS)), below(1_000)) {
@@ -238,15 +238,15 @@ fn every_scan_of_a_large_buffer_finds_all_keys() {
 }
 
 #[test]
-fn a_buffer_has_no_room_while_it_is_read_or_full() {
+fn a_buffer_has_no_capacity_while_it_is_read_or_full() {
     let buffered = buffer(MemoryTable::new(), 1_000);
-    assert!(buffered.has_room_in_memory());
+    assert!(buffered.has_memory_capacity());
     let filling = Arc::clone(&buffered.shared.buffers.read().filling);
     let scan = filling.read();
-    assert!(!buffered.has_room_in_memory());
+    assert!(!buffered.has_memory_capacity());
     drop(scan);
     fill(&buffered, 0);
-    assert!(!buffered.has_room_in_memory());
+    assert!(!buffered.has_memory_capacity());
 }
 
 const KEYS: u64 = 60;

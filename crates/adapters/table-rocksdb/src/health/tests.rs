@@ -10,8 +10,8 @@ use blockraft_table::table::ReadError;
 use super::DatabaseHealth;
 
 /// Reads through so many failures. Returns whether the read succeeded, and whether the index is condemned.
-fn read(folder: &Path, errno: Errno, failures: u32) -> (bool, bool) {
-    let (health, reads) = (DatabaseHealth::of(&folder.join("index")), Cell::new(0));
+fn read(dir: &Path, errno: Errno, failures: u32) -> (bool, bool) {
+    let (health, reads) = (DatabaseHealth::of(&dir.join("index")), Cell::new(0));
     let failure = || ReadError { source: format!("IO error: While pread: {}", io::Error::from(errno)).into() };
     let read = health.read(|| if reads.replace(reads.get() + 1) < failures { Err(failure()) } else { Ok(()) });
     assert_eq!(DatabaseHealth::of(health.path()).is_damaged(), health.is_damaged(), "the next process disagrees");
@@ -20,11 +20,11 @@ fn read(folder: &Path, errno: Errno, failures: u32) -> (bool, bool) {
 
 #[test]
 fn a_bad_sector_condemns_the_index_and_a_passing_error_does_not() {
-    let folder = tempfile::tempdir().unwrap();
-    assert_eq!(read(folder.path(), Errno::IO, 2), (true, false));
+    let dir = tempfile::tempdir().unwrap();
+    assert_eq!(read(dir.path(), Errno::IO, 2), (true, false));
     for errno in [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::ACCESS] {
-        assert_eq!(read(folder.path(), errno, u32::MAX), (false, false), "{errno}");
+        assert_eq!(read(dir.path(), errno, u32::MAX), (false, false), "{errno}");
     }
-    assert_eq!(read(&folder.path().join("a disk that is gone"), Errno::IO, u32::MAX), (false, false));
-    assert_eq!(read(folder.path(), Errno::IO, u32::MAX), (false, true));
+    assert_eq!(read(&dir.path().join("a disk that is gone"), Errno::IO, u32::MAX), (false, false));
+    assert_eq!(read(dir.path(), Errno::IO, u32::MAX), (false, true));
 }

@@ -16,10 +16,10 @@ use crate::table::SKIPPED_KEYS_MAX;
 use crate::{BufferedTable, IfMissing, Options, RocksTable};
 
 fn table_of(numbers: Range<u64>) -> (TempDir, RocksTable) {
-    let folder = tempfile::tempdir().unwrap();
-    let table = RocksTable::open(folder.path(), &Options::default(), IfMissing::Made).unwrap().behind(1);
+    let dir = tempfile::tempdir().unwrap();
+    let table = RocksTable::open(dir.path(), &Options::default(), IfMissing::Made).unwrap().behind(1);
     set(&table, numbers);
-    (folder, table)
+    (dir, table)
 }
 
 /// Neighbouring numbers have distant keys.
@@ -55,8 +55,8 @@ fn percent_asked(table: &dyn Table) -> u64 {
 }
 
 #[test]
-fn a_buffered_table_answers_for_absent_keys_once_its_writes_have_scanned_the_earlier_keys() {
-    let (_folder, table) = table_of(0..4_000);
+fn a_buffered_table_rules_out_absent_keys_once_its_writes_have_scanned_the_earlier_keys() {
+    let (_dir, table) = table_of(0..4_000);
     let table = BufferedTable::new(table, 2_048);
     assert_eq!(percent_asked(&table), 100);
     set(&table, 4_000..4_500);
@@ -69,7 +69,7 @@ fn a_buffered_table_answers_for_absent_keys_once_its_writes_have_scanned_the_ear
 
 #[test]
 fn a_filter_grows_with_its_table_and_serves_meanwhile() {
-    let (_folder, table) = table_of(0..0);
+    let (_dir, table) = table_of(0..0);
     let table = BufferedTable::new(table, 512);
     for first in (0..16_000).step_by(100) {
         set(&table, first..first + 100);
@@ -80,7 +80,7 @@ fn a_filter_grows_with_its_table_and_serves_meanwhile() {
 
 #[test]
 fn a_filter_that_is_full_of_removed_keys_is_built_again() {
-    let (_folder, table) = table_of(0..0);
+    let (_dir, table) = table_of(0..0);
     let table = table.filtered(1_024..=1_024);
     for first in (0..5_000).step_by(100) {
         set(&table, first..first + 100);
@@ -94,7 +94,7 @@ fn a_filter_that_is_full_of_removed_keys_is_built_again() {
 #[test]
 fn a_nearly_full_filter_and_a_long_run_of_removed_keys_end_the_scan() {
     for (kept, removed, is_filtered) in [(700, 1_000, true), (900, 0, false), (1, 2 * SKIPPED_KEYS_MAX, false)] {
-        let (_folder, table) = table_of(0..kept);
+        let (_dir, table) = table_of(0..kept);
         remove(&table, kept..kept + removed);
         let table = table.filtered(1_024..=1_024);
         (0..10).for_each(|_| set(&table, 0..kept));
@@ -106,7 +106,7 @@ fn a_nearly_full_filter_and_a_long_run_of_removed_keys_end_the_scan() {
 fn one_write_scans_its_share_of_the_keys_unless_it_skips_too_many_removed_ones() {
     let kept = SKIPPED_KEYS_MAX / 2;
     for (removed, writes) in [(0, 1), (3 * kept, 2)] {
-        let (_folder, table) = table_of(0..kept);
+        let (_dir, table) = table_of(0..kept);
         remove(&table, kept..kept + removed);
         let table = table.filtered(1 << 17..=1 << 17);
         for _ in 0..writes {
@@ -136,9 +136,9 @@ fn a_table_with_too_many_keys_is_seldom_scanned() {
 
 #[test]
 fn a_key_in_a_damaged_file_is_never_reported_as_absent() {
-    let (folder, table) = table_of(0..5_000);
+    let (dir, table) = table_of(0..5_000);
     table.flush().unwrap();
-    let path = folder.path().join(table.database().live_files().unwrap()[0].name.trim_start_matches('/'));
+    let path = dir.path().join(table.database().live_files().unwrap()[0].name.trim_start_matches('/'));
     let mut bytes = fs::read(&path).unwrap();
     bytes[10_000] ^= 1;
     fs::write(&path, bytes).unwrap();
@@ -155,12 +155,12 @@ fn old_and_new_views_show_what_the_unfiltered_table_shows() {
     let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
     // The filters are too small, often full, and large enough.
     for bytes in [0, 64, 160, 1_024] {
-        let (_folder, plain) = table_of(0..100);
+        let (_dir, plain) = table_of(0..100);
         let (table, mut views) = (plain.clone().filtered(bytes..=2 * bytes), VecDeque::new());
-        let mut chance = SplitMix64::seed_from_u64(bytes as u64);
+        let mut rng = SplitMix64::seed_from_u64(bytes as u64);
         for _ in 0..600 {
-            let first = chance.next_u64() % 380;
-            match chance.next_u64() % 3 {
+            let first = rng.next_u64() % 380;
+            match rng.next_u64() % 3 {
                 0 => set(&table, first..first + 5),
                 1 => table.write_borrowed(&[(&key(first), Some(&[])), (&key(first + 1), None)]).unwrap(),
                 _ => remove(&table, first..first + 20),
@@ -179,7 +179,7 @@ fn old_and_new_views_show_what_the_unfiltered_table_shows() {
 #[test]
 fn a_reader_finds_all_keys_while_a_writer_replaces_one() {
     // Key 0 stays.
-    let (_folder, table) = table_of(0..2);
+    let (_dir, table) = table_of(0..2);
     let (table, written) = (table.filtered(8..=8), AtomicU64::new(1));
     thread::scope(|scope| {
         let reader = scope.spawn(|| {

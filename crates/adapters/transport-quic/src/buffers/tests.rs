@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use super::{PooledBuffer, IDLE_BYTES_MAX, IdleBuffers, REUSED_BYTES_MIN};
+use super::{IDLE_BYTES_MAX, IdleBuffers, PooledBuffer, REUSED_BYTES_MIN};
 
 #[test]
 fn idle_buffers_are_used_again_by_transfers_of_their_length_and_are_bounded() {

@@ -62,11 +62,11 @@ mod tests {
     use std::pin::pin;
     use std::task::{Context, Poll, Waker};
 
-    use super::{BodyQueue, BodyPermit};
+    use super::{BodyPermit, BodyQueue};
 
     fn enter_now(queue: &BodyQueue, bytes: usize) -> Option<BodyPermit<'_>> {
         match pin!(queue.enter(bytes)).poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(place) => Some(place),
+            Poll::Ready(permit) => Some(permit),
             Poll::Pending => None,
         }
     }

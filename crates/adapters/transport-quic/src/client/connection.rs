@@ -16,11 +16,11 @@ use crate::client::body_queue::BodyQueue;
 use crate::endpoint::{self, ConnectionPurpose, ResetKey};
 use crate::frame::{Preamble, StreamError, read_bytes, read_end};
 use crate::limits::QuicLimits;
-use crate::revoked_keys::KeyFingerprint;
 use crate::peer::handshake;
 use crate::pki::authority::Validity;
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::refusal::Refusal;
+use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 use crate::tls;
 use crate::trust::HandshakeFailure;
@@ -138,7 +138,7 @@ pub enum RequestError {
 pub(crate) enum StreamCode {
     Cancelled,
     Busy,
-    Unanswered,
+    NoResponse,
     Malformed,
 }
 
@@ -250,14 +250,14 @@ impl ClientConnection {
         if BULK_HEADER_BYTES_MAX < header.len() || BULK_BODY_BYTES_MAX < body.len() {
             return Err(RequestError::TooLarge { header_bytes: header.len(), body_bytes: body.len() });
         }
-        let mut place = self.bodies.enter(body.len()).await;
+        let mut permit = self.bodies.enter(body.len()).await;
         let (send, receive) = self.connection.open_bi().await.map_err(|_| RequestError::NotSent)?;
-        let mut exchange = InFlightRequest { send, receive, answered: false };
+        let mut exchange = InFlightRequest { send, receive, responded: false };
         let sent = exchange.ask(header, body).await;
-        place.written();
+        permit.written();
         match sent {
             // The node may answer, or refuse, before reading the whole request.
-            Ok(()) | Err(WriteError::Stopped(_)) => exchange.answer().await,
+            Ok(()) | Err(WriteError::Stopped(_)) => exchange.read_response().await,
             Err(WriteError::ConnectionLost(_) | WriteError::ClosedStream | WriteError::ZeroRttRejected) => {
                 Err(RequestError::NotSent)
             }
@@ -321,7 +321,7 @@ impl ClientConnection {
 struct InFlightRequest {
     send: SendStream,
     receive: RecvStream,
-    answered: bool,
+    responded: bool,
 }
 
 impl InFlightRequest {
@@ -337,24 +337,24 @@ impl InFlightRequest {
         Ok(())
     }
 
-    async fn answer(mut self) -> Result<(Bytes, Bytes), RequestError> {
-        let unanswered = |error| match error {
+    async fn read_response(mut self) -> Result<(Bytes, Bytes), RequestError> {
+        let no_response = |error| match error {
             StreamError::Reset { code } if code == StreamCode::Busy.code().into_inner() => RequestError::Busy,
             StreamError::Reset { .. } | StreamError::Ended | StreamError::Malformed => RequestError::Unknown,
         };
         let preamble = Preamble::read(&mut self.receive, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX).await;
-        let preamble = preamble.map_err(unanswered)?;
-        let header = read_bytes(&mut self.receive, preamble.header_bytes as usize).await.map_err(unanswered)?;
-        let body = read_bytes(&mut self.receive, preamble.body_bytes as usize).await.map_err(unanswered)?;
+        let preamble = preamble.map_err(no_response)?;
+        let header = read_bytes(&mut self.receive, preamble.header_bytes as usize).await.map_err(no_response)?;
+        let body = read_bytes(&mut self.receive, preamble.body_bytes as usize).await.map_err(no_response)?;
         read_end(&mut self.receive);
-        self.answered = true;
+        self.responded = true;
         Ok((header, body))
     }
 }
 
 impl Drop for InFlightRequest {
     fn drop(&mut self) {
-        if !self.answered {
+        if !self.responded {
             let _gone = self.send.reset(StreamCode::Cancelled.code());
             let _gone = self.receive.stop(StreamCode::Cancelled.code());
         }
@@ -366,7 +366,7 @@ impl StreamCode {
         VarInt::from_u32(match self {
             Self::Cancelled => 1,
             Self::Busy => 2,
-            Self::Unanswered => 3,
+            Self::NoResponse => 3,
             Self::Malformed => 4,
         })
     }

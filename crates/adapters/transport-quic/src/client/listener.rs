@@ -24,9 +24,9 @@ use crate::client::request_budget::{ReadError, RequestBudget, RequestPermit};
 use crate::endpoint::{ConnectionPurpose, widen};
 use crate::frame::{Preamble, read_end};
 use crate::limits::QuicLimits;
-use crate::revoked_keys::RevokedKeys;
 use crate::peer::handshake;
 use crate::refusal::Refusal;
+use crate::revoked_keys::RevokedKeys;
 use crate::subject::{ClientName, Subject};
 
 /// Requests of all clients of the node.
@@ -57,10 +57,10 @@ pub struct ClientRequest {
 /// The way back to a client, for a single answer.
 pub struct Responder {
     stream: SendStream,
-    answered: bool,
-    answer_time_max: Duration,
+    responded: bool,
+    response_time_max: Duration,
     under_way: TaskTracker,
-    _room: Option<RequestPermit>,
+    _permit: Option<RequestPermit>,
 }
 
 /// Why an answer didn't go out.
@@ -105,8 +105,8 @@ impl Responder {
     /// Answers the request, and resolves when QUIC has buffered the whole answer.
     ///
     /// The client's credit bounds the buffers, so the answer leaves as fast as the client reads, within
-    /// [`client_answer_time_max`](QuicLimits::client_answer_time_max). Before ending the transport, wait for
-    /// [`answers_arrived`](crate::QuicTransport::answers_arrived).
+    /// [`client_response_time_max`](QuicLimits::client_response_time_max). Before ending the transport, wait for
+    /// [`responses_arrived`](crate::QuicTransport::responses_arrived).
     ///
     /// Cancellation: a dropped call tells the client that the outcome of its request is unknown.
     ///
@@ -118,16 +118,16 @@ impl Responder {
             return Err(RespondError::TooLarge { header_bytes: header.len(), body_bytes: body.len() });
         }
         let counted = self.under_way.token();
-        let deadline = Instant::now() + self.answer_time_max + Duration::from_secs(body.len() as u64 / PACE_BYTES);
+        let deadline = Instant::now() + self.response_time_max + Duration::from_secs(body.len() as u64 / PACE_BYTES);
         for mut part in [Bytes::from(Preamble::of(&header, &body).encode()), header, body] {
             while !part.is_empty() {
                 let piece = part.split_to(part.len().min(PIECE_BYTES_MAX));
-                let until = deadline.min(Instant::now() + self.answer_time_max);
+                let until = deadline.min(Instant::now() + self.response_time_max);
                 let written = timeout_at(until, self.stream.write_chunk(piece)).await;
                 written.map_err(|_elapsed| RespondError::Slow)?.map_err(|_: WriteError| RespondError::Gone)?;
             }
         }
-        self.answered = true;
+        self.responded = true;
         self.stream.finish().map_err(|_| RespondError::Gone)?;
         count_until_arrived(counted, &self.stream);
         Ok(())
@@ -137,7 +137,7 @@ impl Responder {
     ///
     /// The client may ask again, here or elsewhere.
     pub fn refuse(mut self) {
-        self.answered = true;
+        self.responded = true;
         let _gone = self.stream.reset(StreamCode::Busy.code());
     }
 
@@ -158,8 +158,8 @@ fn count_until_arrived(counted: TaskTrackerToken, stream: &SendStream) {
 
 impl Drop for Responder {
     fn drop(&mut self) {
-        if !self.answered {
-            let _gone = self.stream.reset(StreamCode::Unanswered.code());
+        if !self.responded {
+            let _gone = self.stream.reset(StreamCode::NoResponse.code());
         }
     }
 }
@@ -175,9 +175,9 @@ impl fmt::Debug for Responder {
 pub(crate) struct ClientAdmission {
     cluster: ClusterId,
     limits: QuicLimits,
-    lost_keys: RevokedKeys,
+    revoked_keys: RevokedKeys,
     connections: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
-    room: Arc<RequestBudget>,
+    budget: Arc<RequestBudget>,
     requests: mpsc::Sender<ClientRequest>,
     closed: CancellationToken,
     /// Answers between the call of `respond` and their arrival.
@@ -185,15 +185,15 @@ pub(crate) struct ClientAdmission {
 }
 
 impl ClientAdmission {
-    pub(crate) fn new(cluster: ClusterId, limits: &QuicLimits, lost_keys: RevokedKeys) -> (Self, ClientListener) {
+    pub(crate) fn new(cluster: ClusterId, limits: &QuicLimits, revoked_keys: RevokedKeys) -> (Self, ClientListener) {
         let (requests, receiver) = mpsc::channel(REQUESTS_QUEUED_MAX);
         let closed = CancellationToken::new();
         let admissions = Self {
             cluster,
             limits: *limits,
-            lost_keys,
+            revoked_keys,
             connections: Arc::default(),
-            room: Arc::new(RequestBudget::new(limits.client_request_bytes_max)),
+            budget: Arc::new(RequestBudget::new(limits.client_request_bytes_max)),
             requests,
             closed: closed.clone(),
             under_way: TaskTracker::new(),
@@ -208,18 +208,18 @@ impl ClientAdmission {
             Subject::Client { .. } | Subject::Node { .. } => return Err(Refusal::WrongRole),
         };
         let key = handshake::key(connection)?;
-        self.lost_keys.check(&key)?;
-        let _place = self.place(connection.remote_address().ip()).ok_or(Refusal::TooMany)?;
+        self.revoked_keys.check(&key)?;
+        let _permit = self.try_admit(connection.remote_address().ip()).ok_or(Refusal::TooMany)?;
         widen(connection, ConnectionPurpose::Client);
         tracing::debug!(%client, remote = %connection.remote_address(), "client_connected");
         let mut serving = JoinSet::new();
         let accepting = async {
             while let Ok((send, receive)) = connection.accept_bi().await {
-                let (requests, room) = (self.requests.clone(), Arc::clone(&self.room));
+                let (requests, budget) = (self.requests.clone(), Arc::clone(&self.budget));
                 let (client, under_way, limits) = (client.clone(), self.under_way.clone(), self.limits);
                 serving.spawn(async move {
                     let streams = (send, receive);
-                    serve_request(streams, client, &requests, &room, under_way, &limits).await;
+                    serve_request(streams, client, &requests, &budget, under_way, &limits).await;
                 });
                 while serving.try_join_next().is_some() {}
             }
@@ -227,7 +227,7 @@ impl ClientAdmission {
         tokio::select! {
             () = accepting => Ok(()),
             () = self.closed.cancelled() => Ok(()),
-            refusal = self.lost_keys.until_listed(&key) => Err(refusal),
+            refusal = self.revoked_keys.until_listed(&key) => Err(refusal),
         }
     }
 
@@ -235,7 +235,7 @@ impl ClientAdmission {
         self.closed.cancel();
     }
 
-    fn place(&self, address: IpAddr) -> Option<ConnectionPermit> {
+    fn try_admit(&self, address: IpAddr) -> Option<ConnectionPermit> {
         let mut connections = self.connections.lock();
         let total: usize = connections.values().sum();
         let of_address = connections.entry(address).or_default();
@@ -271,11 +271,12 @@ async fn serve_request(
     (mut send, mut receive): (SendStream, RecvStream),
     client: ClientName,
     requests: &mpsc::Sender<ClientRequest>,
-    room: &RequestBudget,
+    budget: &RequestBudget,
     under_way: TaskTracker,
     limits: &QuicLimits,
 ) {
-    let (header, body, room) = match read_request(&mut receive, &client, room, limits.client_request_time_max).await {
+    let (header, body, budget) = match read_request(&mut receive, &client, budget, limits.client_request_time_max).await
+    {
         Ok(read) => read,
         Err(error) => {
             // No request was carried out in any case; after a slow transfer, the client may ask again.
@@ -289,8 +290,8 @@ async fn serve_request(
         }
     };
     read_end(&mut receive);
-    let answer_time_max = limits.client_answer_time_max;
-    let responder = Responder { stream: send, answered: false, answer_time_max, under_way, _room: room };
+    let response_time_max = limits.client_response_time_max;
+    let responder = Responder { stream: send, responded: false, response_time_max, under_way, _permit: budget };
     if header.is_empty() && body.is_empty() {
         // The client asks only whether the node lives, and the answer mustn't depend on the node's load.
         let _gone = responder.respond(Bytes::new(), Bytes::new()).await;
@@ -306,18 +307,18 @@ async fn serve_request(
 async fn read_request(
     receive: &mut RecvStream,
     client: &ClientName,
-    room: &RequestBudget,
-    patience: Duration,
+    budget: &RequestBudget,
+    time_limit: Duration,
 ) -> Result<(Bytes, Bytes, Option<RequestPermit>), ReadError> {
     let slow = |_elapsed| ReadError::Slow;
-    let preamble = timeout(patience, Preamble::read(receive, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX));
+    let preamble = timeout(time_limit, Preamble::read(receive, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX));
     let preamble = preamble.await.map_err(slow)??;
     if preamble.bytes() == 0 {
         return Ok((Bytes::new(), Bytes::new(), None));
     }
-    let taken = timeout(patience, room.take(client, preamble.bytes() as u64)).await.map_err(slow)?;
-    let header = room.read(receive, preamble.header_bytes as usize, &taken, patience).await?;
-    let body = room.read(receive, preamble.body_bytes as usize, &taken, patience).await?;
+    let taken = timeout(time_limit, budget.take(client, preamble.bytes() as u64)).await.map_err(slow)?;
+    let header = budget.read(receive, preamble.header_bytes as usize, &taken, time_limit).await?;
+    let body = budget.read(receive, preamble.body_bytes as usize, &taken, time_limit).await?;
     Ok((header, body, Some(taken)))
 }
 

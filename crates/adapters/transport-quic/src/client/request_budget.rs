@@ -32,7 +32,7 @@ pub(crate) struct RequestBudget {
 /// The state shared by all requests of a client.
 #[derive(Debug)]
 struct ClientBudget {
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
     received_bytes: AtomicU64,
 }
 
@@ -65,7 +65,7 @@ impl RequestBudget {
         let charge = |bytes_max: u32| u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, bytes_max);
         let _waiting = WaitingRequest::new(&self.waiting);
         let open = "nobody closes the room";
-        let of_client = Arc::clone(&share.room).acquire_many_owned(charge(self.bytes_max / 2)).await.expect(open);
+        let of_client = Arc::clone(&share.budget).acquire_many_owned(charge(self.bytes_max / 2)).await.expect(open);
         let of_all = Arc::clone(&self.all).acquire_many_owned(charge(self.bytes_max)).await.expect(open);
         RequestPermit { share, _of_client: of_client, _of_all: of_all }
     }
@@ -108,8 +108,8 @@ impl RequestBudget {
         let mut clients = self.clients.lock();
         clients.get(client).and_then(Weak::upgrade).unwrap_or_else(|| {
             clients.retain(|_, share| 0 < share.strong_count());
-            let room = Arc::new(Semaphore::new((self.bytes_max / 2) as usize));
-            let share = Arc::new(ClientBudget { room, received_bytes: AtomicU64::new(0) });
+            let budget = Arc::new(Semaphore::new((self.bytes_max / 2) as usize));
+            let share = Arc::new(ClientBudget { budget, received_bytes: AtomicU64::new(0) });
             clients.insert(client.clone(), Arc::downgrade(&share));
             share
         })

@@ -11,7 +11,7 @@ fn at(host: u8, port: u16) -> SocketAddr {
 
 fn begins(handshakes: &HandshakeLimiter, remote: SocketAddr) -> Option<HandshakePermit> {
     match handshakes.admit(remote, AddressValidation::Proven) {
-        HandshakeAdmission::Begin(place) => Some(place),
+        HandshakeAdmission::Begin(permit) => Some(permit),
         HandshakeAdmission::Prove => panic!("a proven address has to prove itself"),
         HandshakeAdmission::Refuse => None,
     }
@@ -23,7 +23,7 @@ fn all_from(handshakes: &HandshakeLimiter, host: u8) -> Vec<HandshakePermit> {
 }
 
 #[test]
-fn one_host_never_takes_the_places_of_another() {
+fn one_host_never_takes_the_permits_of_another() {
     let limits = QuicLimits::default();
     let handshakes = HandshakeLimiter::new(&limits);
     let taken = all_from(&handshakes, 1);
@@ -35,7 +35,7 @@ fn one_host_never_takes_the_places_of_another() {
 }
 
 #[test]
-fn members_find_a_place_however_many_strangers_knock() {
+fn members_find_a_permit_however_many_unknown_peers_knock() {
     let limits = QuicLimits::default();
     let handshakes = HandshakeLimiter::new(&limits);
     handshakes.set_member(NodeId(2), &[at(9, 4001)]);

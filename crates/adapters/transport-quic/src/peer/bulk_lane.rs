@@ -23,7 +23,7 @@ use crate::limits::STREAMS_MAX;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StopCode {
     Received,
-    NoRoom,
+    NoCapacity,
     Malformed,
     TooSlow,
 }
@@ -63,18 +63,18 @@ impl BulkLane {
                 }
                 Ok(())
             }
-            Some(StopCode::NoRoom) => Err(BulkError::Refused { peer }),
+            Some(StopCode::NoCapacity) => Err(BulkError::Refused { peer }),
             Some(StopCode::Malformed | StopCode::TooSlow) | None => Err(lost),
         }
     }
 }
 
 /// Receives a transfer, or stops it when no bytes come for `stillness_max`.
-pub(crate) async fn take(mut stream: RecvStream, budget: &BulkBudget, patience: Duration, stillness_max: Duration) {
+pub(crate) async fn take(mut stream: RecvStream, budget: &BulkBudget, timeout: Duration, stillness_max: Duration) {
     let received = AtomicU64::new(0);
     let code = tokio::select! {
         biased;
-        code = receive(&mut stream, budget, patience, &received) => code,
+        code = receive(&mut stream, budget, timeout, &received) => code,
         () = until_still(&received, stillness_max) => StopCode::TooSlow,
     };
     let _already_gone = stream.stop(code.code());
@@ -88,12 +88,12 @@ async fn until_still(received: &AtomicU64, stillness_max: Duration) {
     }
 }
 
-async fn receive(stream: &mut RecvStream, budget: &BulkBudget, patience: Duration, received: &AtomicU64) -> StopCode {
+async fn receive(stream: &mut RecvStream, budget: &BulkBudget, time_limit: Duration, received: &AtomicU64) -> StopCode {
     let preamble = match Preamble::read(stream, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX).await {
         Ok(preamble) => preamble,
         Err(StreamError::Malformed | StreamError::Ended | StreamError::Reset { .. }) => return StopCode::Malformed,
     };
-    let Ok(slot) = timeout(patience, budget.admit(preamble.bytes())).await else { return StopCode::NoRoom };
+    let Ok(slot) = timeout(time_limit, budget.admit(preamble.bytes())).await else { return StopCode::NoCapacity };
     let Ok(header) = read_counted(stream, preamble.header_bytes as usize, received).await else {
         return StopCode::Malformed;
     };
@@ -128,14 +128,16 @@ impl StopCode {
     fn code(self) -> VarInt {
         VarInt::from_u32(match self {
             Self::Received => 1,
-            Self::NoRoom => 2,
+            Self::NoCapacity => 2,
             Self::Malformed => 3,
             Self::TooSlow => 4,
         })
     }
 
     fn from_code(code: VarInt) -> Option<Self> {
-        [Self::Received, Self::NoRoom, Self::Malformed, Self::TooSlow].into_iter().find(|known| known.code() == code)
+        [Self::Received, Self::NoCapacity, Self::Malformed, Self::TooSlow]
+            .into_iter()
+            .find(|known| known.code() == code)
     }
 }
 

@@ -46,7 +46,7 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: TrustSou
             }
             (Refusal::TooOld, true) => return upgrade("this node's release is too old for it"),
             (Refusal::TooOld, false) => return upgrade("its release is too old"),
-            (Refusal::UnexpectedNode | Refusal::Ourselves, _) => return another_node(),
+            (Refusal::UnexpectedNode | Refusal::Identity, _) => return another_node(),
             (Refusal::LostKey, true) => "it reports this node's key as revoked",
             (Refusal::LostKey, false) => "its key was revoked",
             (Refusal::OtherIncarnation, false) => "it runs on another data directory than the member's",

@@ -24,7 +24,7 @@ use crate::trust::TrustSource;
 
 /// What the transport lends to a dial.
 pub(crate) struct DialContext<'a> {
-    pub(crate) ourselves: &'a LocalIdentity,
+    pub(crate) identity: &'a LocalIdentity,
     /// `None` once the transport is closed.
     pub(crate) endpoint: &'a Mutex<Option<quinn::Endpoint>>,
     /// The address of the endpoint.
@@ -82,7 +82,11 @@ impl DialContext<'_> {
         }
     }
 
-    async fn dial(&self, node: NodeId, address: &PeerAddress) -> Result<(Connection<LinkRoute>, ConnectionPair), DialError> {
+    async fn dial(
+        &self,
+        node: NodeId,
+        address: &PeerAddress,
+    ) -> Result<(Connection<LinkRoute>, ConnectionPair), DialError> {
         let addresses = look_up(address).await.map_err(DialError::Lookup)?;
         self.handshakes.set_member(node, &addresses);
         // Only the winner sends a Hello: a second one would replace the first connection at the peer.
@@ -182,7 +186,7 @@ impl DialContext<'_> {
     /// after its removal, and its successor does until it has caught up.
     fn is_successor(&self, found: NodeId, dialled: NodeId) -> bool {
         let address = |node| self.connections.address(node);
-        dialled < found && (found == self.ourselves.peer.node || address(found) == address(dialled))
+        dialled < found && (found == self.identity.peer.node || address(found) == address(dialled))
     }
 
     /// Closes a dial to `node` without a warning at either end.
@@ -198,7 +202,7 @@ impl DialContext<'_> {
         bulk: quinn::Connection,
     ) -> Result<(Connection<LinkRoute>, ConnectionPair), DialError> {
         let dial = rand::random();
-        let lane = |connection, lane| self.ourselves.greet(connection, node, (lane, dial));
+        let lane = |connection, lane| self.identity.greet(connection, node, (lane, dial));
         let (control, bulk) = tokio::try_join!(lane(control, Lane::Control), lane(bulk, Lane::Bulk))?;
         let pair = ConnectionPair { control, bulk };
         let peer = pair.control.hello.peer();
@@ -206,7 +210,7 @@ impl DialContext<'_> {
             pair.close(Refusal::HelloDisagrees);
             return Err(DialError::RefusedByUs(Refusal::HelloDisagrees));
         }
-        match self.connections.open(peer, self.ourselves.peer.node, pair.route()).map_err(Refusal::from) {
+        match self.connections.open(peer, self.identity.peer.node, pair.route()).map_err(Refusal::from) {
             Ok(link) => Ok((link, pair)),
             Err(refusal) => {
                 pair.close(refusal);

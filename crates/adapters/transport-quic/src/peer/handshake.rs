@@ -14,9 +14,9 @@ use rustls_pki_types::CertificateDer;
 use thiserror::Error;
 
 use crate::hello::{HELLO_BYTES_MAX, Hello, Lane};
-use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
 use crate::policy::IdentityPolicy;
 use crate::refusal::Refusal;
+use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
 use crate::subject::Subject;
 
 /// The node's own identity, versions and policy.
@@ -26,7 +26,7 @@ pub(crate) struct LocalIdentity {
     pub(crate) peer: Peer,
     pub(crate) wire_versions: RangeInclusive<u16>,
     pub(crate) policy: Arc<dyn IdentityPolicy>,
-    pub(crate) lost_keys: RevokedKeys,
+    pub(crate) revoked_keys: RevokedKeys,
 }
 
 /// A connection of a pair, after the peer's Hello was received and accepted.
@@ -77,7 +77,7 @@ impl LocalIdentity {
             if hello.node != node {
                 return Err(Refusal::UnexpectedNode);
             }
-            self.judge(&connection, &hello)?;
+            self.check(&connection, &hello)?;
             if (hello.lane, hello.dial) != (lane, dial) {
                 return Err(Refusal::HelloDisagrees);
             }
@@ -106,7 +106,7 @@ impl LocalIdentity {
         let (send, mut receive) =
             connection.accept_bi().await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
         let hello = hear(&mut receive).await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
-        self.judge(&connection, &hello)?;
+        self.check(&connection, &hello)?;
         Ok(LaneConnection { connection, send, receive, hello })
     }
 
@@ -124,7 +124,7 @@ impl LocalIdentity {
         send.write_all(&hello).await.map_err(unsaid)
     }
 
-    fn judge(&self, connection: &Connection, hello: &Hello) -> Result<(), Refusal> {
+    fn check(&self, connection: &Connection, hello: &Hello) -> Result<(), Refusal> {
         let Subject::Node { cluster, node, incarnation } = subject(connection)? else {
             return Err(Refusal::WrongRole);
         };
@@ -132,9 +132,9 @@ impl LocalIdentity {
             return Err(Refusal::HelloDisagrees);
         }
         if node == self.peer.node {
-            return Err(Refusal::Ourselves);
+            return Err(Refusal::Identity);
         }
-        let usable = self.check_versions(hello).and_then(|()| self.lost_keys.check(&key(connection)?));
+        let usable = self.check_versions(hello).and_then(|()| self.revoked_keys.check(&key(connection)?));
         // A recovered copy of a data directory runs without peers, and must not fence anybody.
         let wants_peers = hello.wire_version_max != 0 && *self.wire_versions.end() != 0;
         match usable {
@@ -164,7 +164,7 @@ impl LocalIdentity {
         if let Some(reason) = refusal.and_then(Refusal::identity)
             && let Ok(Subject::Node { cluster, node, incarnation }) = subject(connection)
             && cluster == self.cluster
-            && key(connection).is_ok_and(|key| self.lost_keys.check(&key).is_ok())
+            && key(connection).is_ok_and(|key| self.revoked_keys.check(&key).is_ok())
             && (reason != IdentityRefusal::Removed || self.policy.heeds_removal_by(node, incarnation))
         {
             self.policy.refused_by(node, reason);

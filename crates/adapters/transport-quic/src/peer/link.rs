@@ -9,11 +9,11 @@ use tokio::task::JoinSet;
 use crate::endpoint::{ConnectionPurpose, widen};
 use crate::frame::read_bytes;
 use crate::limits::QuicLimits;
-use crate::revoked_keys::RevokedKeys;
 use crate::peer::bulk_lane::BulkLane;
 use crate::peer::pairing::ConnectionPair;
 use crate::peer::{bulk_lane, handshake};
 use crate::refusal::Refusal;
+use crate::revoked_keys::RevokedKeys;
 
 /// The parts of a link that transfers and status reports use.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ pub(crate) async fn carry(
     mut pair: ConnectionPair,
     budget: BulkBudget,
     limits: &QuicLimits,
-    lost_keys: &RevokedKeys,
+    revoked_keys: &RevokedKeys,
 ) -> String {
     widen(&pair.control.connection, ConnectionPurpose::Control);
     widen(&pair.bulk.connection, ConnectionPurpose::Bulk);
@@ -54,8 +54,8 @@ pub(crate) async fn carry(
         // The lanes have different keys if the peer renewed its certificate between the two dials.
         let (Ok(one), Ok(other)) = (handshake::key(&control), handshake::key(&bulk)) else { return Refusal::Handshake };
         tokio::select! {
-            refusal = lost_keys.until_listed(&one) => refusal,
-            refusal = lost_keys.until_listed(&other) => refusal,
+            refusal = revoked_keys.until_listed(&one) => refusal,
+            refusal = revoked_keys.until_listed(&other) => refusal,
         }
     };
     let why = tokio::select! {
@@ -115,8 +115,8 @@ async fn take_transfers(bulk: &quinn::Connection, budget: &BulkBudget, limits: &
             Ok(stream) => stream,
             Err(error) => return error.to_string(),
         };
-        let (budget, patience, time_max) = (budget.clone(), limits.bulk_patience, limits.bulk_transfer_time_max);
-        taking.spawn(async move { bulk_lane::take(stream, &budget, patience, time_max).await });
+        let (budget, timeout, time_max) = (budget.clone(), limits.bulk_timeout, limits.bulk_transfer_time_max);
+        taking.spawn(async move { bulk_lane::take(stream, &budget, timeout, time_max).await });
         while taking.try_join_next().is_some() {}
     }
 }

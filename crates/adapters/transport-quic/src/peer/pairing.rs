@@ -28,7 +28,11 @@ pub(crate) struct ConnectionPair {
 impl LanePairing {
     /// Joins a half with its counterpart. The second half to arrive gets the pair. The first gets `None` once paired,
     /// or is closed when no counterpart arrives in time.
-    pub(crate) async fn meet(&self, half: LaneConnection, patience: Duration) -> Result<Option<ConnectionPair>, Refusal> {
+    pub(crate) async fn meet(
+        &self,
+        half: LaneConnection,
+        time_limit: Duration,
+    ) -> Result<Option<ConnectionPair>, Refusal> {
         let dial = (half.hello.peer(), half.hello.dial);
         let taken = {
             let mut waiting = self.waiting.lock();
@@ -41,7 +45,7 @@ impl LanePairing {
             waiting.insert(dial, UnpairedLane { half, taken: sender });
             taken
         };
-        if timeout(patience, taken).await.is_ok() {
+        if timeout(time_limit, taken).await.is_ok() {
             return Ok(None);
         }
         match self.waiting.lock().remove(&dial) {

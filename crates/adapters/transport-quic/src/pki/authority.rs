@@ -15,10 +15,10 @@ use rcgen::{
 use thiserror::Error;
 use x509_parser::parse_x509_certificate;
 
-use crate::revoked_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::credentials::{Credentials, certificate, certificate_with_key};
 use crate::provider::provider;
+use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 
 pub use crate::pki::validity::Validity;

@@ -12,10 +12,10 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem};
 use thiserror::Error;
 
-use crate::revoked_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::validity::Validity;
 use crate::provider::provider;
+use crate::revoked_keys::KeyFingerprint;
 use crate::subject::{Subject, SubjectError};
 
 /// A certificate, its private key and the cluster's authorities, as PEM texts.

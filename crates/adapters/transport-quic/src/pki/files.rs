@@ -107,8 +107,8 @@ fn check_private(path: &Path) -> Result<(), ReadSecretError> {
 /// Each mount gives the group the rights of the owner, so an operator can't take the rights back.
 #[cfg(unix)]
 fn is_opened_to_volume_group(path: &Path, file: &fs::Metadata) -> bool {
-    let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    fs::metadata(folder).is_ok_and(|folder| folder.mode() & SETGID != 0 && folder.gid() == file.gid())
+    let dir = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    fs::metadata(dir).is_ok_and(|dir| dir.mode() & SETGID != 0 && dir.gid() == file.gid())
 }
 
 #[cfg(unix)]

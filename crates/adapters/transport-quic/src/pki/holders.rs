@@ -3,9 +3,9 @@
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 
-use crate::revoked_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::validity::Validity;
+use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 
 /// A certificate of a node or client.

@@ -70,8 +70,8 @@ async fn honest_traffic_flows(node: &Node, cluster: &Cluster) {
 
 #[tokio::test]
 async fn a_node_of_another_authority_is_refused_by_both_ends() {
-    let (cluster, stranger) = (Cluster::new(), Cluster::new());
-    let (node, intruder) = (cluster.start(peer(1, 1)), stranger.start(peer(2, 1)));
+    let (cluster, other_cluster) = (Cluster::new(), Cluster::new());
+    let (node, intruder) = (cluster.start(peer(1, 1)), other_cluster.start(peer(2, 1)));
     intruder.dial(&node, 1);
     node.refuses(Refusal::Handshake).await;
     node.dial(&intruder, 2);
@@ -181,7 +181,7 @@ async fn a_dialler_that_drops_its_connection_is_not_blamed() {
 
 /// The ends of dropped streams may arrive before the close.
 #[tokio::test]
-async fn a_dialler_that_waits_for_the_answer_no_more_is_not_blamed() {
+async fn a_dialler_that_waits_for_the_response_no_more_is_not_blamed() {
     let cluster = Cluster::new();
     let (node, credentials, mut lanes) = (cluster.start(peer(1, 1)), cluster.credentials(peer(2, 1)), Vec::new());
     for _ in 0..2 {
@@ -198,7 +198,7 @@ async fn a_dialler_that_waits_for_the_answer_no_more_is_not_blamed() {
 }
 
 #[tokio::test]
-async fn a_lone_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
+async fn a_single_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
     let (cluster, limits) = (Cluster::new(), limits());
     let bind = |server| endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), server, &limits).unwrap().0;
     let server = tls::config::server(&cluster.credentials(peer(1, 1)), CLUSTER).unwrap();
@@ -219,7 +219,12 @@ async fn a_lone_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
             dialled.close(code.into(), &[]);
             soon("a close", connection.closed()).await;
         }
-        let half = LaneConnection { connection, send, receive, hello: Hello::new(CLUSTER, peer(2, 1), Lane::Bulk, 1, &(1..=1)) };
+        let half = LaneConnection {
+            connection,
+            send,
+            receive,
+            hello: Hello::new(CLUSTER, peer(2, 1), Lane::Bulk, 1, &(1..=1)),
+        };
         assert_eq!(LanePairing::default().meet(half, Duration::ZERO).await.unwrap_err(), expected);
     }
 }
@@ -525,7 +530,7 @@ async fn a_node_with_our_own_id_is_refused() {
     let cluster = Cluster::new();
     let (node, double) = (cluster.start(peer(1, 1)), cluster.start(peer(1, 2)));
     double.transport.set_peer(NodeId(1), Some(node.address()));
-    node.refuses(Refusal::Ourselves).await;
+    node.refuses(Refusal::Identity).await;
 }
 
 #[tokio::test]

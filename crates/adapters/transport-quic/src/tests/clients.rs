@@ -29,18 +29,18 @@ async fn echo(clients: &ClientListener) {
 }
 
 #[tokio::test]
-async fn a_request_is_answered_and_names_its_client() {
+async fn a_request_gets_a_response_and_names_its_client() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
     let client = client(&cluster, &node).await;
     assert_eq!(client.node(), NodeId(1));
-    let (answer, ()) = tokio::join!(client.request("get".into(), "body".into()), async {
+    let (response, ()) = tokio::join!(client.request("get".into(), "body".into()), async {
         let request = node.clients.accept().await.unwrap();
         assert_eq!(request.client.as_str(), "alice");
         assert_eq!((request.header, request.body), ("get".into(), "body".into()));
         request.responder.respond("ok".into(), "bytes".into()).await.unwrap();
     });
-    assert_eq!(answer, Ok(("ok".into(), "bytes".into())));
+    assert_eq!(response, Ok(("ok".into(), "bytes".into())));
 }
 
 #[tokio::test]
@@ -52,8 +52,8 @@ async fn a_client_whose_address_changes_stays_connected() {
         client.request("one".into(), Bytes::new()).await.unwrap();
         let before = client.bytes_received();
         client.change_address();
-        let answer = soon("an answer", client.request("two".into(), Bytes::new())).await;
-        assert_eq!(answer, Ok(("two".into(), Bytes::new())));
+        let response = soon("an answer", client.request("two".into(), Bytes::new())).await;
+        assert_eq!(response, Ok(("two".into(), Bytes::new())));
         assert!(before < client.bytes_received());
     };
     tokio::select! {
@@ -63,7 +63,7 @@ async fn a_client_whose_address_changes_stays_connected() {
 }
 
 #[tokio::test]
-async fn a_node_without_room_for_a_handshake_is_busy_and_not_gone() {
+async fn a_node_without_capacity_for_a_handshake_is_busy_and_not_gone() {
     let cluster = Cluster::new();
     let mut config = cluster.config(peer(1, 1));
     config.limits.handshakes_per_address_max = 0;
@@ -83,8 +83,8 @@ async fn requests_up_to_their_limits_are_carried_and_beyond_them_refused() {
         for (header, body) in
             [of(0, 0), of(BULK_HEADER_BYTES_MAX - 1, 1), of(BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX)]
         {
-            let answer = soon("an answer", client.request(header.clone(), body.clone())).await;
-            assert!(answer == Ok((header, body)), "an answer differs");
+            let response = soon("an answer", client.request(header.clone(), body.clone())).await;
+            assert!(response == Ok((header, body)), "an answer differs");
         }
         for (header, body) in [of(BULK_HEADER_BYTES_MAX + 1, 0), of(0, BULK_BODY_BYTES_MAX + 1)] {
             let refused = client.request(header.clone(), body.clone()).await;
@@ -96,7 +96,7 @@ async fn requests_up_to_their_limits_are_carried_and_beyond_them_refused() {
 }
 
 #[tokio::test]
-async fn hundreds_of_requests_at_once_are_all_answered() {
+async fn hundreds_of_requests_at_once_all_get_responses() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
     let client = Arc::new(client(&cluster, &node).await);
@@ -123,17 +123,17 @@ async fn a_dropped_request_reaches_its_responder_and_leaves_the_lane_usable() {
     for _ in 0..200 {
         let asking = client.request("slow".into(), Bytes::new());
         let request = tokio::select! {
-            answer = asking => panic!("nobody answered, and yet: {answer:?}"),
+            response = asking => panic!("nobody answered, and yet: {response:?}"),
             request = node.clients.accept() => request.unwrap(),
         };
         soon("the cancellation", request.responder.cancelled()).await;
         assert_eq!(request.responder.respond("late".into(), Bytes::new()).await, Err(RespondError::Gone));
     }
-    let (answer, ()) = tokio::join!(client.request("again".into(), Bytes::new()), async {
+    let (response, ()) = tokio::join!(client.request("again".into(), Bytes::new()), async {
         let request = node.clients.accept().await.unwrap();
         request.responder.respond("yes".into(), Bytes::new()).await.unwrap();
     });
-    assert_eq!(answer, Ok(("yes".into(), Bytes::new())));
+    assert_eq!(response, Ok(("yes".into(), Bytes::new())));
 }
 
 #[tokio::test]
@@ -141,20 +141,20 @@ async fn only_a_refusal_says_that_nothing_was_done() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
     let client = client(&cluster, &node).await;
-    let (answer, ()) = tokio::join!(client.request("a".into(), Bytes::new()), async {
+    let (response, ()) = tokio::join!(client.request("a".into(), Bytes::new()), async {
         node.clients.accept().await.unwrap().responder.refuse();
     });
-    assert_eq!(answer, Err(RequestError::Busy));
-    let (answer, ()) = tokio::join!(client.request("b".into(), Bytes::new()), async {
+    assert_eq!(response, Err(RequestError::Busy));
+    let (response, ()) = tokio::join!(client.request("b".into(), Bytes::new()), async {
         drop(node.clients.accept().await.unwrap());
     });
-    assert_eq!(answer, Err(RequestError::Unknown));
-    let (answer, _unanswered) = tokio::join!(client.request("c".into(), Bytes::new()), async {
+    assert_eq!(response, Err(RequestError::Unknown));
+    let (response, _unanswered) = tokio::join!(client.request("c".into(), Bytes::new()), async {
         let request = node.clients.accept().await.unwrap();
         node.transport.close().await;
         request
     });
-    assert_eq!(answer, Err(RequestError::Unknown));
+    assert_eq!(response, Err(RequestError::Unknown));
     assert_eq!(client.request("d".into(), Bytes::new()).await, Err(RequestError::NotSent));
     assert!(!client.is_open());
     assert_eq!(client.refusal(), Some(Refusal::Closing));
@@ -162,7 +162,7 @@ async fn only_a_refusal_says_that_nothing_was_done() {
 
 /// Two requests fill a client's half of the room; a third waits unread until the first is answered.
 #[tokio::test]
-async fn requests_beyond_the_memory_budget_wait_for_an_answer_to_others() {
+async fn requests_beyond_the_memory_budget_wait_for_a_response_to_others() {
     let cluster = Cluster::new();
     let mut config = cluster.config(peer(1, 1));
     config.limits.client_request_bytes_max = 4 << 20;
@@ -219,8 +219,8 @@ async fn accepting_ends_with_the_transport() {
         assert!(taken.is_some() && ended.is_none());
         assert!(soon("the end", node.clients.accept()).await.is_none());
     };
-    let (answer, ()) = tokio::join!(asking, closing);
-    assert_eq!(answer, Err(RequestError::Unknown));
+    let (response, ()) = tokio::join!(asking, closing);
+    assert_eq!(response, Err(RequestError::Unknown));
 }
 
 #[tokio::test]
@@ -253,10 +253,10 @@ async fn requests_that_never_come_hold_up_nobody() {
     let serving = echo(&node.clients);
     let asking = async {
         let body = Bytes::from(vec![1; 1 << 20]);
-        for asker in [&bob, &idle] {
-            let answer =
-                soon("nobody waits for bytes that never come", asker.request("put".into(), body.clone())).await;
-            assert_eq!(answer.err(), None);
+        for requester in [&bob, &idle] {
+            let response =
+                soon("nobody waits for bytes that never come", requester.request("put".into(), body.clone())).await;
+            assert_eq!(response.err(), None);
         }
         let refused = announced[0].1.read_chunk(1, true).await;
         let busy = quinn::ReadError::Reset(StreamCode::Busy.code());
@@ -266,10 +266,10 @@ async fn requests_that_never_come_hold_up_nobody() {
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_read_its_answer_loses_it() {
+async fn a_client_that_does_not_read_its_response_loses_it() {
     let cluster = Cluster::new();
     let mut config = cluster.config(peer(1, 1));
-    config.limits.client_answer_time_max = Duration::from_millis(300);
+    config.limits.client_response_time_max = Duration::from_millis(300);
     let node = start(config);
     let client = client(&cluster, &node).await;
     let (mut send, _unread) = client.open_stream().await;
@@ -282,7 +282,7 @@ async fn a_client_that_does_not_read_its_answer_loses_it() {
 }
 
 #[tokio::test]
-async fn answered_requests_cost_no_frames_to_stop_their_streams() {
+async fn completed_requests_cost_no_frames_to_stop_their_streams() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
     let client = client(&cluster, &node).await;
@@ -294,7 +294,7 @@ async fn answered_requests_cost_no_frames_to_stop_their_streams() {
 }
 
 #[tokio::test]
-async fn requests_that_wait_for_room_leave_the_credit_to_the_admitted_request() {
+async fn requests_that_wait_for_capacity_leave_the_credit_to_the_admitted_request() {
     let cluster = Cluster::new();
     let mut config = cluster.config(peer(1, 1));
     config.limits.client_request_bytes_max = 12 << 20;
@@ -307,7 +307,7 @@ async fn requests_that_wait_for_room_leave_the_credit_to_the_admitted_request() 
         requests.spawn(async move { client.request(Bytes::new(), body).await.map(|(_, body)| body.len()) });
     }
     tokio::select! {
-        answers = soon("the answers", requests.join_all()) => assert_eq!(answers, [Ok(5 << 20); 8]),
+        responses = soon("the answers", requests.join_all()) => assert_eq!(responses, [Ok(5 << 20); 8]),
         () = echo(&node.clients) => unreachable!("the node goes on"),
     }
 }

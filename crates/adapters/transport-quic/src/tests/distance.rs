@@ -61,17 +61,17 @@ async fn a_long_line_carries_more_frames_than_the_credit_in_both_directions() {
 /// Returns when all frames have arrived.
 async fn carry(from: &Node, to: &Node, id: NodeId) {
     let frame = Bytes::from(vec![7; FRAME_BYTES]);
-    let room = Semaphore::new(QUEUED_FRAMES_MAX);
+    let capacity = Semaphore::new(QUEUED_FRAMES_MAX);
     let sending = async {
         for _ in 0..FRAMES {
-            room.acquire().await.unwrap().forget();
+            capacity.acquire().await.unwrap().forget();
             from.transport.send(id, frame.clone()).unwrap();
         }
     };
     let receiving = async {
         for _ in 0..FRAMES {
             assert!(matches!(to.next().await, Incoming::Message { .. }));
-            room.add_permits(1);
+            capacity.add_permits(1);
         }
     };
     tokio::join!(sending, receiving);
@@ -79,10 +79,10 @@ async fn carry(from: &Node, to: &Node, id: NodeId) {
 
 /// An answer leaves in several round trips. Closing the transport at once cuts the answer off, as the control shows.
 #[tokio::test]
-async fn an_answer_that_was_given_arrives_if_the_node_waits_before_it_closes() {
-    assert_eq!(answer_of_a_node_that_closes(Closing::AtOnce).await, Err(RequestError::Unknown));
-    let answer = answer_of_a_node_that_closes(Closing::Patiently).await;
-    assert!(answer.is_ok_and(|(_, body)| body.len() == 1 << 20));
+async fn a_response_that_was_given_arrives_if_the_node_waits_before_it_closes() {
+    assert_eq!(response_of_a_node_that_closes(Closing::AtOnce).await, Err(RequestError::Unknown));
+    let response = response_of_a_node_that_closes(Closing::Patiently).await;
+    assert!(response.is_ok_and(|(_, body)| body.len() == 1 << 20));
 }
 
 /// QUIC's own wait after a close would last at least three round trips. The clock is paused, so load adds no time.
@@ -104,20 +104,20 @@ enum Closing {
     Patiently,
 }
 
-async fn answer_of_a_node_that_closes(closing: Closing) -> Result<(Bytes, Bytes), RequestError> {
+async fn response_of_a_node_that_closes(closing: Closing) -> Result<(Bytes, Bytes), RequestError> {
     let cluster = Cluster::new();
     let (node, credentials) = (cluster.start(peer(1, 1)), cluster.client("alice"));
     let address = far(node.transport.local_address(), ROUND_TRIP / 2).into();
     let client = soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap();
-    let answering = async {
+    let responding = async {
         let request = soon("the request", node.clients.accept()).await.unwrap();
         request.responder.respond(Bytes::new(), vec![1; 1 << 20].into()).await.unwrap();
         if closing == Closing::Patiently {
-            soon("the answer has arrived", node.transport.answers_arrived()).await;
+            soon("the answer has arrived", node.transport.responses_arrived()).await;
         }
         node.transport.close().await;
     };
-    tokio::join!(client.request("get".into(), Bytes::new()), answering).0
+    tokio::join!(client.request("get".into(), Bytes::new()), responding).0
 }
 
 const ROUND_TRIP: Duration = Duration::from_millis(100);

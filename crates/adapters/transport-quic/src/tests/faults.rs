@@ -65,10 +65,10 @@ async fn a_closed_transport_has_given_its_port_back() {
     let (one, two) = connected(&cluster).await;
     let (address, credentials) = (one.address(), cluster.client("alice"));
     let client = soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap();
-    let (answer, ()) = tokio::join!(client.request("a".into(), Bytes::new()), async {
+    let (response, ()) = tokio::join!(client.request("a".into(), Bytes::new()), async {
         one.clients.accept().await.unwrap().responder.refuse();
     });
-    assert_eq!(answer, Err(RequestError::Busy));
+    assert_eq!(response, Err(RequestError::Busy));
 
     // Both nodes and the client still hold their ends.
     one.transport.close().await;
@@ -78,7 +78,7 @@ async fn a_closed_transport_has_given_its_port_back() {
 }
 
 #[tokio::test]
-async fn an_unanswered_dial_does_not_keep_the_port_of_a_closed_transport() {
+async fn a_dial_without_a_response_does_not_keep_the_port_of_a_closed_transport() {
     let node = Cluster::new().start(peer(1, 1));
     let silent = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     node.transport.set_peer(NodeId(2), Some(silent.local_addr().unwrap().into()));
@@ -182,7 +182,7 @@ async fn after_a_restart_with(key: ResetKey) -> (Node, quinn::Endpoint) {
 #[tokio::test]
 async fn bulk_that_nobody_reads_delays_no_frame() {
     let cluster = Cluster::new();
-    let limits = QuicLimits { bulk_patience: NEVER, ..limits() };
+    let limits = QuicLimits { bulk_timeout: NEVER, ..limits() };
     let [one, two] = [1, 2].map(|id| start(QuicConfig { limits, ..cluster.config(peer(id, 1)) }));
     connect(&one, &two).await;
     let rain = async {
@@ -217,7 +217,7 @@ async fn bulk_that_nobody_reads_delays_no_frame() {
 
 /// A transfer without room is refused after a while, so that the sender doesn't wait for ever.
 #[tokio::test]
-async fn a_transfer_that_finds_no_room_is_refused_in_bounded_time() {
+async fn a_transfer_that_finds_no_capacity_is_refused_in_bounded_time() {
     let cluster = Cluster::new();
     let (one, two) = connected(&cluster).await;
     let transfer = Bulk { header: "h".into(), body: vec![1; 8 << 20].into() };

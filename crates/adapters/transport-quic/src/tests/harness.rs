@@ -88,7 +88,7 @@ impl Node {
                 tokio::task::yield_now().await;
             }
         };
-        let waited = timeout(PATIENCE, noted).await;
+        let waited = timeout(TEST_TIMEOUT, noted).await;
         assert!(waited.is_ok(), "expected {refusal:?}, found {:?}", self.transport.refusals());
     }
 }
@@ -113,7 +113,7 @@ pub(crate) fn limits() -> QuicLimits {
         idle_time_max: NEVER,
         bulk_transfer_time_max: NEVER,
         client_request_time_max: NEVER,
-        client_answer_time_max: NEVER,
+        client_response_time_max: NEVER,
         ..QuicLimits::default()
     }
 }
@@ -136,11 +136,11 @@ pub(crate) fn subject(cluster: ClusterId, peer: Peer) -> Subject {
 }
 
 pub(crate) async fn soon<T>(expected: &str, future: impl Future<Output = T>) -> T {
-    timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("expected within {PATIENCE:?}: {expected}"))
+    timeout(TEST_TIMEOUT, future).await.unwrap_or_else(|_| panic!("expected within {TEST_TIMEOUT:?}: {expected}"))
 }
 
 /// Only turns a hang into a failure.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A timeout that outlasts every wait of a test.
 pub(crate) const NEVER: Duration = Duration::from_secs(3_600);

@@ -7,7 +7,7 @@ use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 
 #[test]
-fn mutated_subjects_have_one_spelling() {
+fn mutated_subjects_have_one_encoding() {
     let id = "0123456789abcdef".repeat(2);
     check_parser(&[format!("blockraft://{id}/node/300/{id}"), format!("blockraft://{id}/client/backup-7")], |bytes| {
         let text = String::from_utf8_lossy(bytes);

@@ -6,9 +6,9 @@ use blockraft_transport::{Incoming, Transport};
 use bytes::Bytes;
 
 use crate::client::connection::ClientConnection;
-use crate::revoked_keys::{KeyFingerprint, ParseFingerprintError};
 use crate::pki::credentials::Credentials;
 use crate::refusal::Refusal;
+use crate::revoked_keys::{KeyFingerprint, ParseFingerprintError};
 use crate::tests::harness::{CLUSTER, Cluster, Node, peer, soon, start};
 use crate::transport::QuicConfig;
 

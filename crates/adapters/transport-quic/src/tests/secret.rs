@@ -40,10 +40,10 @@ async fn refuses(transport: &QuicTransport, refusal: Refusal) {
 #[tokio::test]
 async fn only_members_with_the_same_secret_connect() {
     let one = quic().bind(&binding(1)).unwrap();
-    let stranger = Quic::from_secret(SECRET.replace('0', "1")).unwrap().bind(&binding(3)).unwrap();
-    stranger.set_peer(NodeId(1), Some(one.local_address().into()));
+    let unknown_peer = Quic::from_secret(SECRET.replace('0', "1")).unwrap().bind(&binding(3)).unwrap();
+    unknown_peer.set_peer(NodeId(1), Some(one.local_address().into()));
     // A dialler counts a failed handshake only with the warning about the secret.
-    refuses(&stranger, Refusal::Handshake).await;
+    refuses(&unknown_peer, Refusal::Handshake).await;
     refuses(&one, Refusal::Handshake).await;
 
     let two = Quic::from_secret(format!("\u{feff} {SECRET}\r\n")).unwrap().open(binding(2)).await.unwrap();

@@ -25,14 +25,18 @@ async fn meet(node: &Node, client: &Credentials) -> bool {
 }
 
 #[tokio::test]
-async fn each_authority_in_a_bundle_is_trusted_by_both_ends_and_a_stranger_isnt() {
-    let (one, two, stranger) = (Cluster::new(), Cluster::new(), Cluster::new());
+async fn each_authority_in_a_bundle_is_trusted_by_both_ends_and_an_unknown_one_isnt() {
+    let (one, two, other_cluster) = (Cluster::new(), Cluster::new(), Cluster::new());
     let pem = |cluster: &Cluster| cluster.authority.certificate_pem().replace('\n', "\r\n");
     let bundle = format!("\u{feff}one:\r\n{}and two:\r\n{}", pem(&one), pem(&two));
     let trusting = |credentials: Credentials| Credentials { authority_pem: bundle.clone(), ..credentials };
-    for (nodes, clients, expected) in
-        [(&one, &two, true), (&two, &one, true), (&two, &two, true), (&one, &stranger, false), (&stranger, &one, false)]
-    {
+    for (nodes, clients, expected) in [
+        (&one, &two, true),
+        (&two, &one, true),
+        (&two, &two, true),
+        (&one, &other_cluster, false),
+        (&other_cluster, &one, false),
+    ] {
         let node = node(trusting(nodes.credentials(peer(1, 1))));
         assert_eq!(meet(&node, &trusting(clients.client("alice"))).await, expected);
     }

@@ -46,7 +46,7 @@ impl Sharding {
 
     /// Where the file of a block belongs.
     #[must_use]
-    pub fn place(self, cid: &Cid) -> BlockPaths {
+    pub fn block_paths(self, cid: &Cid) -> BlockPaths {
         let key = encode_key(cid);
         let width = self.width;
         let last = |key: &str| format!("{:_>width$}", key.get(key.len().saturating_sub(width)..).unwrap_or_default());
@@ -100,7 +100,9 @@ mod tests {
     #[test]
     fn mutated_shard_functions_cause_no_panic() {
         check_parser(&[DEFAULT_SHARDING], |bytes| {
-            Sharding::parse(&String::from_utf8_lossy(bytes)).map(|sharding| sharding.place(&Cid::default())).is_some()
+            Sharding::parse(&String::from_utf8_lossy(bytes))
+                .map(|sharding| sharding.block_paths(&Cid::default()))
+                .is_some()
         });
     }
 }

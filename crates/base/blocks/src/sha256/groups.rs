@@ -8,19 +8,19 @@ use crate::sha256::single;
 
 /// The digests of the messages, in order; `None` if this processor hashes one message after the other.
 pub(super) fn of_many(messages: &[&[u8]]) -> Option<Vec<Digest>> {
-    let alone = if knows_sha256() { ScalarHasher::InHardware } else { ScalarHasher::InSoftware };
-    LANES.map(|lanes| in_lanes(lanes, alone, messages))
+    let scalar = if knows_sha256() { ScalarHasher::InHardware } else { ScalarHasher::InSoftware };
+    LANES.map(|lanes| in_lanes(lanes, scalar, messages))
 }
 
-fn in_lanes(lanes: SimdSupport, alone: ScalarHasher, messages: &[&[u8]]) -> Vec<Digest> {
+fn in_lanes(lanes: SimdSupport, scalar: ScalarHasher, messages: &[&[u8]]) -> Vec<Digest> {
     // A group takes as long as its longest message.
     let mut sorted: Vec<(usize, &[u8])> = messages.iter().copied().enumerate().collect();
     sorted.sort_by_key(|(_, message)| message.len());
     let mut digests = vec![[0; 32]; messages.len()];
     for group in sorted.chunks(lanes.count()) {
         let group_messages: Vec<&[u8]> = group.iter().map(|(_, message)| *message).collect();
-        for ((place, _), found) in group.iter().zip(of_group(lanes, alone, &group_messages)) {
-            if let Some(digest) = digests.get_mut(*place) {
+        for ((index, _), found) in group.iter().zip(of_group(lanes, scalar, &group_messages)) {
+            if let Some(digest) = digests.get_mut(*index) {
                 *digest = found;
             }
         }
@@ -29,8 +29,8 @@ fn in_lanes(lanes: SimdSupport, alone: ScalarHasher, messages: &[&[u8]]) -> Vec<
 }
 
 /// Hashes at most as many messages as there are lanes.
-fn of_group(lanes: SimdSupport, alone: ScalarHasher, messages: &[&[u8]]) -> Vec<Digest> {
-    if lanes.pays(messages, alone) {
+fn of_group(lanes: SimdSupport, scalar: ScalarHasher, messages: &[&[u8]]) -> Vec<Digest> {
+    if lanes.pays(messages, scalar) {
         lanes.of_group(messages)
     } else {
         messages.iter().map(|message| single::of(message)).collect()
@@ -43,20 +43,20 @@ static LANES: LazyLock<Option<SimdSupport>> = LazyLock::new(|| {
     // instructions. Earlier processors with both may split each wide operation in two. A debug build's lanes are slow.
     let beat_hardware = std::arch::is_x86_feature_detected!("avx512fp16") && !cfg!(debug_assertions);
     let may_pay = !knows_sha256() || beat_hardware;
-    SimdSupport::available().find(|lanes| may_pay && are_sound(lanes.count(), |group| lanes.of_group(group)))
+    SimdSupport::available().find(|lanes| may_pay && are_correct(lanes.count(), |group| lanes.of_group(group)))
 });
 
 /// Whether `of_group` computes correct digests for messages with lengths around the borders of SHA-256's blocks. Groups
 /// of half the lanes may take other code than full groups, and so may the blocks that all messages of a group have.
-fn are_sound(lanes: usize, of_group: impl Fn(&[&[u8]]) -> Vec<Digest>) -> bool {
+fn are_correct(lanes: usize, of_group: impl Fn(&[&[u8]]) -> Vec<Digest>) -> bool {
     let bytes: Vec<u8> = (0..=u8::MAX).collect();
     let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 127, 128, 129, 183, 184, 192, 200];
     let messages: Vec<&[u8]> =
         (0..lengths.len()).filter_map(|from| bytes.get(from..from + lengths.get(from)?)).collect();
     let long: Vec<&[u8]> = (0..lanes).filter_map(|from| bytes.get(from..)).collect();
-    let is_sound = |group: &[&[u8]]| group.iter().map(|message| library::of(message)).eq(of_group(group));
+    let is_correct = |group: &[&[u8]]| group.iter().map(|message| library::of(message)).eq(of_group(group));
     messages.len() == lengths.len()
-        && [messages, long].iter().all(|all| all.chunks(lanes).chain(all.chunks(lanes / 2)).all(is_sound))
+        && [messages, long].iter().all(|all| all.chunks(lanes).chain(all.chunks(lanes / 2)).all(is_correct))
 }
 
 #[cfg(test)]

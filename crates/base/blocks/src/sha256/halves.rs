@@ -48,7 +48,8 @@ impl WithSimd for Avx512HashJob<'_> {
     fn with_simd<Enabled: Simd>(self, _: Enabled) -> Digest {
         let (simd, message) = (self.avx512, PaddedMessage::new(self.message));
         let [a, b, c, d, e, f, g, h] = STATE;
-        let mut state: StateVectors = [halves(h, 0), halves(g, 0), halves(f, d), halves(e, c), halves(0, b), halves(0, a)];
+        let mut state: StateVectors =
+            [halves(h, 0), halves(g, 0), halves(f, d), halves(e, c), halves(0, b), halves(0, a)];
         let mut schedules = [[0; 8]; 64];
         for first in (0..message.blocks()).step_by(8) {
             schedule(*simd, &message, first, &mut schedules);

@@ -45,11 +45,11 @@ impl SimdSupport {
 
     /// Whether the messages take less time as a group than one after the other. A group takes as long as its longest
     /// message does in a lane, which is longer than hashing that message alone.
-    pub(crate) fn pays(self, messages: &[&[u8]], alone: ScalarHasher) -> bool {
+    pub(crate) fn pays(self, messages: &[&[u8]], scalar: ScalarHasher) -> bool {
         let lengths = || messages.iter().map(|message| message.len());
         let longest = lengths().max().unwrap_or(0);
         let is_narrow = messages.len() <= V3::U32_LANES;
-        let bytes_min = match (self, alone) {
+        let bytes_min = match (self, scalar) {
             (Self::Avx512(_), ScalarHasher::InSoftware) if is_narrow => longest.saturating_add(longest / 4 * 3),
             (Self::Avx512(_) | Self::Avx2(_), ScalarHasher::InSoftware) => longest.saturating_mul(3),
             (Self::Avx512(_), ScalarHasher::InHardware) => longest.saturating_mul(if is_narrow { 6 } else { 10 }),
@@ -100,7 +100,8 @@ impl<S: Simd> WithSimd for MessageGroup<'_, S> {
     #[inline(always)]
     fn with_simd<Enabled: Simd>(self, _: Enabled) -> Vec<Digest> {
         let simd = self.vectors;
-        let messages: Vec<PaddedMessage<'_>> = self.messages.iter().map(|message| PaddedMessage::new(message)).collect();
+        let messages: Vec<PaddedMessage<'_>> =
+            self.messages.iter().map(|message| PaddedMessage::new(message)).collect();
         let zero = simd.splat_u32s(0);
         let mut state = STATE.map(|word| simd.splat_u32s(word));
         // Up to the end of the shortest message, no lane needs a check of its own. Idle lanes repeat the first message.

@@ -23,11 +23,11 @@ const HALVES_BYTES_MIN: usize = 512;
 /// AVX-512, if that code is correct and the fastest here. In a debug build, only the library's assembly code is fast.
 static HALVES: LazyLock<Option<V4>> = LazyLock::new(|| {
     let is_fastest = !knows_sha256() && !cfg!(debug_assertions);
-    V4::try_new().filter(|avx512| is_fastest && is_sound(|message| halves::of(*avx512, message)))
+    V4::try_new().filter(|avx512| is_fastest && is_correct(|message| halves::of(*avx512, message)))
 });
 
 /// Whether `of` computes correct digests for lengths around the borders of a block, and of a schedule's eight blocks.
-fn is_sound(of: impl Fn(&[u8]) -> Digest) -> bool {
+fn is_correct(of: impl Fn(&[u8]) -> Digest) -> bool {
     let is_right = |length| {
         let message: Vec<u8> = (0..251).cycle().take(length).collect();
         of(&message) == library::of(&message)
@@ -37,7 +37,7 @@ fn is_sound(of: impl Fn(&[u8]) -> Digest) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{V4, halves, is_sound, library, of};
+    use super::{V4, halves, is_correct, library, of};
 
     #[test]
     fn every_length_gives_the_digest_of_the_library() {
@@ -53,8 +53,8 @@ mod tests {
     }
 
     #[test]
-    fn code_that_is_wrong_for_one_length_is_unsound() {
-        assert!(is_sound(library::of));
-        assert!(!is_sound(|message| library::of(if message.len() == 1_016 { &[] } else { message })));
+    fn code_that_is_wrong_for_one_length_is_incorrect() {
+        assert!(is_correct(library::of));
+        assert!(!is_correct(|message| library::of(if message.len() == 1_016 { &[] } else { message })));
     }
 }

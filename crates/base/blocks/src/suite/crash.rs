@@ -72,13 +72,15 @@ pub fn kill_and_check(
         survived.kills += 1;
         let store = open().map_err(|error| broken(round, &error))?;
         let (mut kept, mut gone) = (0, 0);
-        for (n, said) in &acknowledged {
+        for (n, last_report) in &acknowledged {
             let found = block_on(store.get(*numbered(*n).multihash())).map_err(|error| broken(round, &error))?;
-            match (said, found) {
+            match (last_report, found) {
                 (LastChildReport::Put, Lookup::Present(_)) => kept += 1,
                 (LastChildReport::Deleted, Lookup::Absent) => gone += 1,
                 (LastChildReport::Trying, Lookup::Present(_) | Lookup::Absent) => {}
-                (said, found) => return Err(broken(round, &format!("block {n}: it was {said:?}, and is {found:?}"))),
+                (last_report, found) => {
+                    return Err(broken(round, &format!("block {n}: it was {last_report:?}, and is {found:?}")));
+                }
             }
         }
         (survived.kept, survived.gone) = (kept, gone);
@@ -102,8 +104,8 @@ fn run_until(mut command: Command, lines: u64, acknowledged: &mut BTreeMap<u64, 
     let mut output = BufReader::new(output);
     // A line without its end was cut by the kill, and perhaps its number too.
     while output.read_line(&mut line)? > 0 && line.ends_with('\n') {
-        if let Some((n, said)) = parse(line.trim_end()) {
-            acknowledged.insert(n, said);
+        if let Some((n, last_report)) = parse(line.trim_end()) {
+            acknowledged.insert(n, last_report);
             heard += 1;
             if heard == lines {
                 child.kill()?;
@@ -117,13 +119,13 @@ fn run_until(mut command: Command, lines: u64, acknowledged: &mut BTreeMap<u64, 
 
 fn parse(line: &str) -> Option<(u64, LastChildReport)> {
     let (verb, n) = line.split_once(' ')?;
-    let said = match verb {
+    let last_report = match verb {
         "put" => LastChildReport::Put,
         "try" => LastChildReport::Trying,
         "del" => LastChildReport::Deleted,
         _ => return None,
     };
-    Some((n.parse().ok()?, said))
+    Some((n.parse().ok()?, last_report))
 }
 
 fn say(line: &str) {

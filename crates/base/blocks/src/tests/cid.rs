@@ -150,12 +150,12 @@ fn near_cids() -> impl Strategy<Value = Vec<u8>> {
         Cid::v1(Codec(codec >> (codec % 60)), Multihash::of(HashCode::ALL[hash], &seed)).to_bytes()
     });
     let damaged =
-        (valid, any::<prop::sample::Index>(), any::<u8>(), 0..3).prop_map(|(mut bytes, place, byte, kind)| {
-            let place = place.index(bytes.len());
+        (valid, any::<prop::sample::Index>(), any::<u8>(), 0..3).prop_map(|(mut bytes, position, byte, kind)| {
+            let position = position.index(bytes.len());
             match kind {
                 0 => {}
-                1 => bytes[place] = byte,
-                _ => bytes.insert(place, byte),
+                1 => bytes[position] = byte,
+                _ => bytes.insert(position, byte),
             }
             bytes
         });

@@ -28,7 +28,7 @@ fn every_hash_and_version_converts_to_what_the_libraries_compute() {
 }
 
 #[test]
-fn an_identity_cid_converts_if_the_target_has_room() {
+fn an_identity_cid_converts_if_the_target_is_large_enough() {
     for bytes in 0..=INLINE_BYTES_MAX {
         let ours = Cid::try_from(raw(0, bytes)).unwrap();
         assert_eq!(CidGeneric::<128>::try_from(&ours).unwrap().to_bytes(), raw(0, bytes).to_bytes());

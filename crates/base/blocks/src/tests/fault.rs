@@ -24,7 +24,8 @@ fn history(faults: FaultConfig) -> Vec<String> {
 
 #[test]
 fn the_same_seed_gives_the_same_faults() {
-    let faults = |seed| FaultConfig { seed, full_puts: 100, damaged_reads: 100, failed_writes: 5, ..FaultConfig::default() };
+    let faults =
+        |seed| FaultConfig { seed, full_puts: 100, damaged_reads: 100, failed_writes: 5, ..FaultConfig::default() };
     assert_eq!(history(faults(3)), history(faults(3)));
     assert_ne!(history(faults(3)), history(faults(4)));
 }

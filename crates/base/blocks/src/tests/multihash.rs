@@ -23,8 +23,8 @@ fn every_byte_of_a_digest_counts_for_equality_and_for_hash_tables() {
     let hasher = std::hash::RandomState::new();
     let hashed = |name: Multihash| std::hash::BuildHasher::hash_one(&hasher, name);
     for hash in [HashCode::Sha2_256, HashCode::Sha2_512, HashCode::Blake2b256] {
-        let with_one_at = |place| {
-            let digest: Vec<u8> = (0..hash.digest_bytes()).map(|byte| u8::from(Some(byte) == place)).collect();
+        let with_one_at = |position| {
+            let digest: Vec<u8> = (0..hash.digest_bytes()).map(|byte| u8::from(Some(byte) == position)).collect();
             Multihash::wrap(hash, &digest).unwrap()
         };
         for name in (0..hash.digest_bytes()).map(Some).map(with_one_at) {
@@ -60,8 +60,8 @@ fn many_digests_are_those_of_another_library_whatever_their_lengths() {
             assert_eq!(name.digest(), Code::Sha2_256.digest(message).digest(), "{} bytes", message.len());
             assert_eq!(name, Multihash::of(HashCode::Sha2_256, message));
         }
-        let turn = 31 % lengths.len();
-        lengths.rotate_left(turn);
+        let rotation = 31 % lengths.len();
+        lengths.rotate_left(rotation);
         lengths.truncate(lengths.len() / 2);
     }
 }

@@ -16,7 +16,7 @@ use crate::{
 /// A memory store that survives its handle, with injected faults and mistakes.
 struct Remembering {
     faults: FaultConfig,
-    mistake: Mutation,
+    mutation: Mutation,
 }
 
 #[async_trait]
@@ -34,7 +34,7 @@ impl StoreFactory for Remembering {
     async fn open(&self, place: &Self::Place) -> Result<Arc<dyn BlockStore>, OpenFailure> {
         place.reopen();
         let faulty = FaultyStore::new(place.clone(), self.faults);
-        Ok(Arc::new(WrongStore { inner: faulty, mistake: self.mistake, closed: AtomicBool::new(false) }))
+        Ok(Arc::new(WrongStore { inner: faulty, mutation: self.mutation, closed: AtomicBool::new(false) }))
     }
 
     async fn damage(&self, place: &Self::Place, multihash: &Multihash) -> Damage {
@@ -52,7 +52,7 @@ enum Mutation {
     None,
     SaysCreatedTwice,
     SaysDeletedTwice,
-    AnswersBackwards,
+    RespondsBackwards,
     CallsDamageAbsent,
     ListsTheCursorAgain,
     EndsListingsEarly,
@@ -67,13 +67,13 @@ enum Mutation {
 #[derive(Debug)]
 struct WrongStore {
     inner: FaultyStore,
-    mistake: Mutation,
+    mutation: Mutation,
     closed: AtomicBool,
 }
 
 impl WrongStore {
-    fn makes(&self, mistake: Mutation) -> bool {
-        self.mistake == mistake
+    fn makes(&self, mutation: Mutation) -> bool {
+        self.mutation == mutation
     }
 }
 
@@ -93,7 +93,7 @@ impl BlockStore for WrongStore {
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         let mut lookups = self.inner.get_many(multihashes).await?;
-        if self.makes(Mutation::AnswersBackwards) {
+        if self.makes(Mutation::RespondsBackwards) {
             lookups.reverse();
         }
         if self.makes(Mutation::CallsDamageAbsent) {
@@ -178,8 +178,8 @@ impl VouchedStore for WrongStore {
     }
 }
 
-fn verdict(faults: FaultConfig, mistake: Mutation) -> Result<(), Violation> {
-    block_on(suite::run(&Remembering { faults, mistake }))
+fn verdict(faults: FaultConfig, mutation: Mutation) -> Result<(), Violation> {
+    block_on(suite::run(&Remembering { faults, mutation }))
 }
 
 #[test]
@@ -189,10 +189,10 @@ fn the_memory_store_passes() {
 
 #[test]
 fn every_wrong_store_is_flagged() {
-    for mistake in [
+    for mutation in [
         Mutation::SaysCreatedTwice,
         Mutation::SaysDeletedTwice,
-        Mutation::AnswersBackwards,
+        Mutation::RespondsBackwards,
         Mutation::CallsDamageAbsent,
         Mutation::ListsTheCursorAgain,
         Mutation::EndsListingsEarly,
@@ -203,13 +203,14 @@ fn every_wrong_store_is_flagged() {
         Mutation::ForgetsVouchedPuts,
         Mutation::VouchesForDamage,
     ] {
-        assert!(verdict(FaultConfig::default(), mistake).is_err(), "{mistake:?} was not flagged");
+        assert!(verdict(FaultConfig::default(), mutation).is_err(), "{mutation:?} was not flagged");
     }
 }
 
 #[test]
 fn swallowed_syncs_are_flagged_as_loss() {
-    let violation = verdict(FaultConfig { syncs: SyncBehavior::Swallowed, ..FaultConfig::default() }, Mutation::None).unwrap_err();
+    let violation =
+        verdict(FaultConfig { syncs: SyncBehavior::Swallowed, ..FaultConfig::default() }, Mutation::None).unwrap_err();
     assert!(["any history matches a map", "what was acknowledged survives without closing"].contains(&violation.check));
 }
 

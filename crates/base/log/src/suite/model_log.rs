@@ -40,9 +40,9 @@ impl ModelLog {
 
     /// Makes the group in `store`.
     pub(super) fn born(group: u32, store: &mut dyn LogStore) -> Result<Self, String> {
-        let author = Self::new(group);
-        ok("create_group", store.create_group(author.group, author.anchor))?;
-        Ok(author)
+        let model = Self::new(group);
+        ok("create_group", store.create_group(model.group, model.anchor))?;
+        Ok(model)
     }
 
     pub(super) fn batch(&mut self) -> Batch {

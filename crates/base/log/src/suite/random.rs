@@ -2,8 +2,8 @@
 
 use blockraft_types::{LogIndex, Position, Term};
 
-use super::model_log::{ModelLog, ok, same};
 use super::directory::{Directory, PowerCut};
+use super::model_log::{ModelLog, ok, same};
 use crate::batch::Batch;
 use crate::rng::SeededRng;
 use crate::state::Anchor;
@@ -17,15 +17,15 @@ pub(super) fn check(directory: &dyn Directory, seed: u64) -> Result<(), String> 
 }
 
 fn operate(directory: &dyn Directory, seed: u64) -> Result<(), String> {
-    let mut chance = SeededRng::new(seed);
+    let mut rng = SeededRng::new(seed);
     let mut store = directory.open();
     let mut authors = Vec::new();
     for id in 0..GROUPS {
         authors.push(ModelLog::born(id, store.as_mut())?);
     }
     for _ in 0..OPERATIONS {
-        let chosen = chance.below(authors.len() as u64) as usize;
-        match chance.below(20) {
+        let chosen = rng.below(authors.len() as u64) as usize;
+        match rng.below(20) {
             0 => {
                 drop(store);
                 store = directory.open();
@@ -36,24 +36,24 @@ fn operate(directory: &dyn Directory, seed: u64) -> Result<(), String> {
                 let (PowerCut::Done | PowerCut::Impossible) = directory.cut_power();
                 store = directory.open();
             }
-            2 | 3 => compact(&mut authors[chosen], &mut chance, store.as_mut())?,
-            4 => reset(&mut authors[chosen], &mut chance, store.as_mut())?,
-            5 | 6 => read(&authors[chosen], &mut chance, store.as_ref())?,
-            _ => persist(&mut authors, &mut chance, store.as_mut())?,
+            2 | 3 => compact(&mut authors[chosen], &mut rng, store.as_mut())?,
+            4 => reset(&mut authors[chosen], &mut rng, store.as_mut())?,
+            5 | 6 => read(&authors[chosen], &mut rng, store.as_ref())?,
+            _ => persist(&mut authors, &mut rng, store.as_mut())?,
         }
-        authors.iter().try_for_each(|author| author.check(store.as_ref()))?;
+        authors.iter().try_for_each(|model| model.check(store.as_ref()))?;
     }
     drop(store);
     let store = directory.open();
-    authors.iter().try_for_each(|author| author.check(store.as_ref()))
+    authors.iter().try_for_each(|model| model.check(store.as_ref()))
 }
 
-fn persist(authors: &mut [ModelLog], chance: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
-    let count = 1 + chance.below(5);
+fn persist(authors: &mut [ModelLog], rng: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
+    let count = 1 + rng.below(5);
     let mut batches = Vec::new();
     for _ in 0..count {
-        let chosen = chance.below(authors.len() as u64) as usize;
-        batches.push(random_batch(&mut authors[chosen], chance));
+        let chosen = rng.below(authors.len() as u64) as usize;
+        batches.push(random_batch(&mut authors[chosen], rng));
     }
     let tickets: Vec<_> = batches.iter().map(|batch| (batch.ticket.group(), batch.ticket.number())).collect();
     let receipts = ok("persist", store.persist(batches))?;
@@ -61,50 +61,50 @@ fn persist(authors: &mut [ModelLog], chance: &mut SeededRng, store: &mut dyn Log
     same("the receipts", &receipts, &tickets)
 }
 
-fn random_batch(author: &mut ModelLog, chance: &mut SeededRng) -> Batch {
-    let mut batch = author.batch();
-    if chance.one_in(3) {
-        let current = author.hard_state;
-        let term = current.term.0 + chance.below(3);
+fn random_batch(model: &mut ModelLog, rng: &mut SeededRng) -> Batch {
+    let mut batch = model.batch();
+    if rng.one_in(3) {
+        let current = model.hard_state;
+        let term = current.term.0 + rng.below(3);
         let kept = current.voted_for.filter(|_| term == current.term.0).map(|node| node.0);
-        author.vote(&mut batch, term, kept.or_else(|| (!chance.one_in(3)).then(|| 1 + chance.below(3))));
+        model.vote(&mut batch, term, kept.or_else(|| (!rng.one_in(3)).then(|| 1 + rng.below(3))));
     }
-    if chance.one_in(4) {
-        let kept = author.entries.len() as u64;
-        let from = author.anchor.position.index.0 + 1 + chance.below(kept + 2);
-        author.truncate(&mut batch, from);
+    if rng.one_in(4) {
+        let kept = model.entries.len() as u64;
+        let from = model.anchor.position.index.0 + 1 + rng.below(kept + 2);
+        model.truncate(&mut batch, from);
     }
-    for _ in 0..chance.below(7) {
-        let term = author.last().position.term.0.max(1) + u64::from(chance.one_in(5));
-        if chance.one_in(9) {
-            author.append_membership(&mut batch, term, 1 + chance.below(5));
+    for _ in 0..rng.below(7) {
+        let term = model.last().position.term.0.max(1) + u64::from(rng.one_in(5));
+        if rng.one_in(9) {
+            model.append_membership(&mut batch, term, 1 + rng.below(5));
         } else {
-            let bytes = if chance.one_in(20) { 5_000 } else { chance.below(60) };
-            author.append(&mut batch, term, &vec![chance.next() as u8; bytes as usize]);
+            let bytes = if rng.one_in(20) { 5_000 } else { rng.below(60) };
+            model.append(&mut batch, term, &vec![rng.next() as u8; bytes as usize]);
         }
     }
     batch
 }
 
-fn compact(author: &mut ModelLog, chance: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
-    let through = chance.below(author.last_index() + 1);
-    let anchor = ok("compact", store.compact(author.group, LogIndex(through)))?;
-    author.compacted(through);
-    same("the anchor", &anchor, &author.anchor)
+fn compact(model: &mut ModelLog, rng: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
+    let through = rng.below(model.last_index() + 1);
+    let anchor = ok("compact", store.compact(model.group, LogIndex(through)))?;
+    model.compacted(through);
+    same("the anchor", &anchor, &model.anchor)
 }
 
-fn reset(author: &mut ModelLog, chance: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
-    let last = author.last();
-    let index = LogIndex((last.position.index.0 + chance.below(9)).saturating_sub(3));
+fn reset(model: &mut ModelLog, rng: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
+    let last = model.last();
+    let index = LogIndex((last.position.index.0 + rng.below(9)).saturating_sub(3));
     let anchor = Anchor { position: Position { term: Term(last.position.term.0 + 1), index }, chain: last.chain };
-    author.reset(anchor);
-    ok("reset", store.reset(author.group, anchor))
+    model.reset(anchor);
+    ok("reset", store.reset(model.group, anchor))
 }
 
-fn read(author: &ModelLog, chance: &mut SeededRng, store: &dyn LogStore) -> Result<(), String> {
-    let first = author.anchor.position.index.0 + 1 + chance.below(author.entries.len() as u64 + 2);
-    let last = first + chance.below(9);
-    author.check_read(store, LogIndex(first), LogIndex(last), chance.below(900))
+fn read(model: &ModelLog, rng: &mut SeededRng, store: &dyn LogStore) -> Result<(), String> {
+    let first = model.anchor.position.index.0 + 1 + rng.below(model.entries.len() as u64 + 2);
+    let last = first + rng.below(9);
+    model.check_read(store, LogIndex(first), LogIndex(last), rng.below(900))
 }
 
 const OPERATIONS: u32 = 50;

@@ -8,7 +8,7 @@ use blockraft_types::{Entry, GroupId, LogIndex, PersistNumber, PersistReceipt, P
 use crate::batch::Batch;
 use crate::memory::MemoryLog;
 use crate::reader::{LogReader, ReadError};
-use crate::state::{Anchor, LogState, InvalidChange};
+use crate::state::{Anchor, InvalidChange, LogState};
 use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

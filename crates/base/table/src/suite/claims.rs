@@ -202,15 +202,15 @@ fn a_power_cut_leaves_whole_batches_in_order(directory: &dyn Directory) -> Resul
 fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<(), String> {
     let mut table = directory.open();
     let mut map: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
-    let mut dice = TestRng(SplitMix64::seed_from_u64(7));
+    let mut rng = TestRng(SplitMix64::seed_from_u64(7));
     for round in 0..400u32 {
         let mut changes = Vec::new();
-        for _ in 0..dice.below(6) {
-            let key = dice.key();
-            changes.push(match dice.below(13) {
-                0 => Change::RemoveRange { first: key, end: dice.key() },
+        for _ in 0..rng.below(6) {
+            let key = rng.key();
+            changes.push(match rng.below(13) {
+                0 => Change::RemoveRange { first: key, end: rng.key() },
                 1..5 => Change::Remove { key },
-                _ => Change::Set { key, value: round.to_be_bytes().repeat(dice.below(9)) },
+                _ => Change::Set { key, value: round.to_be_bytes().repeat(rng.below(9)) },
             });
         }
         for change in changes.clone() {
@@ -221,24 +221,24 @@ fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<()
             }
         }
         write(table.as_ref(), changes)?;
-        if dice.below(20) == 0 {
+        if rng.below(20) == 0 {
             flush(table.as_ref())?;
-            if dice.below(3) == 0 {
+            if rng.below(3) == 0 {
                 table = after_power_cut(directory, table);
             }
         }
         let view = table.view();
-        let key = dice.key();
+        let key = rng.key();
         expect(
             &format!("the value of {key:02x?} in round {round}"),
             &get(view.as_ref(), &key)?,
             &map.get(&key).cloned(),
         )?;
-        let keys: Vec<Vec<u8>> = (0..round % 9).map(|_| dice.key()).collect();
+        let keys: Vec<Vec<u8>> = (0..round % 9).map(|_| rng.key()).collect();
         let values = view.get_many(&keys.iter().map(Vec::as_slice).collect::<Vec<_>>()).map_err(told("get_many"))?;
         let expected = keys.iter().map(|key| map.get(key).cloned()).collect();
         expect(&format!("the values of {keys:02x?} in round {round}"), &values, &expected)?;
-        let (first, end, limit) = (dice.key(), dice.key(), dice.below(9));
+        let (first, end, limit) = (rng.key(), rng.key(), rng.below(9));
         let found = scan(view.as_ref(), KeyRange { first: &first, end: &end }, limit)?;
         let expected = map.iter().filter(|(key, _)| first <= **key && **key < end).take(limit);
         let expected: Vec<Pair> = expected.map(|(key, value)| (key.clone(), value.clone())).collect();

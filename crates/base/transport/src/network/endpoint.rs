@@ -24,16 +24,17 @@ use crate::transport::{Incoming, Transport};
 pub struct Endpoint {
     wiring: SharedNetworkState,
     peer: Peer,
-    plug: EndpointId,
+    attached: EndpointId,
     receivers: Arc<EndpointReceivers>,
 }
 
 impl Endpoint {
     pub(crate) fn start(wiring: SharedNetworkState, peer: Peer, policy: Option<Arc<dyn IdentityPolicy>>) -> Self {
-        let receivers = EndpointReceivers { control: Inbox::new(CONTROL_BYTES_MAX), bulk: BulkInbox::new(BULK_BYTES_MAX) };
+        let receivers =
+            EndpointReceivers { control: Inbox::new(CONTROL_BYTES_MAX), bulk: BulkInbox::new(BULK_BYTES_MAX) };
         let receivers = Arc::new(receivers);
-        let plug = wiring.lock().plug(peer, Arc::clone(&receivers), policy);
-        Self { wiring, peer, plug, receivers }
+        let attached = wiring.lock().attach(peer, Arc::clone(&receivers), policy);
+        Self { wiring, peer, attached, receivers }
     }
 
     /// The identity of the endpoint.
@@ -47,20 +48,20 @@ impl Endpoint {
 impl Transport for Endpoint {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         SendError::check_size(&frame)?;
-        self.wiring.lock().send(self.peer.node, self.plug, to, frame)
+        self.wiring.lock().send(self.peer.node, self.attached, to, frame)
     }
 
     async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
         transfer.check_size()?;
         let flight = InFlightTransfer::start(self, to, transfer.bytes())?;
         let slot = flight.land(transfer.bytes()).await.ok_or(BulkError::Lost { peer: to })?;
-        let mut switchboard = self.wiring.lock();
-        if flight.route.ended.is_cancelled() || switchboard.is_cut(self.peer.node, to) {
+        let mut network_state = self.wiring.lock();
+        if flight.route.ended.is_cancelled() || network_state.is_cut(self.peer.node, to) {
             return Err(BulkError::Lost { peer: to });
         }
         slot.deliver(transfer);
-        switchboard.bulk_arrived(self.peer.node, self.plug, to);
-        drop(switchboard);
+        network_state.bulk_arrived(self.peer.node, self.attached, to);
+        drop(network_state);
         Ok(())
     }
 
@@ -73,11 +74,11 @@ impl Transport for Endpoint {
     }
 
     fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        self.wiring.lock().set_address(self.peer.node, self.plug, node, address);
+        self.wiring.lock().set_address(self.peer.node, self.attached, node, address);
     }
 
     fn peers(&self) -> Vec<PeerStatus> {
-        self.wiring.lock().peers(self.peer.node, self.plug)
+        self.wiring.lock().peers(self.peer.node, self.attached)
     }
 
     fn exchanges_versions(&self) -> bool {
@@ -90,13 +91,13 @@ impl Transport for Endpoint {
     }
 
     async fn close(&self) {
-        self.wiring.lock().unplug(self.peer.node, self.plug);
+        self.wiring.lock().detach(self.peer.node, self.attached);
     }
 }
 
 impl Drop for Endpoint {
     fn drop(&mut self) {
-        self.wiring.lock().unplug(self.peer.node, self.plug);
+        self.wiring.lock().detach(self.peer.node, self.attached);
     }
 }
 
@@ -111,11 +112,11 @@ struct InFlightTransfer<'a> {
 impl<'a> InFlightTransfer<'a> {
     fn start(endpoint: &'a Endpoint, target: NodeId, bytes: usize) -> Result<Self, BulkError> {
         let bytes = bytes as u64;
-        let mut switchboard = endpoint.wiring.lock();
-        if !switchboard.is_plugged(endpoint.peer.node, endpoint.plug) {
+        let mut network_state = endpoint.wiring.lock();
+        if !network_state.is_plugged(endpoint.peer.node, endpoint.attached) {
             return Err(BulkError::Closed);
         }
-        let route = switchboard.bulk_started(endpoint.peer.node, target, bytes);
+        let route = network_state.bulk_started(endpoint.peer.node, target, bytes);
         let route = route.ok_or(BulkError::NotConnected { peer: target })?;
         Ok(Self { endpoint, target, bytes, route })
     }
@@ -128,8 +129,8 @@ impl<'a> InFlightTransfer<'a> {
 
 impl Drop for InFlightTransfer<'_> {
     fn drop(&mut self) {
-        let Endpoint { wiring, peer, plug, .. } = self.endpoint;
-        wiring.lock().bulk_ended(peer.node, *plug, self.target, self.bytes);
+        let Endpoint { wiring, peer, attached, .. } = self.endpoint;
+        wiring.lock().bulk_ended(peer.node, *attached, self.target, self.bytes);
     }
 }
 

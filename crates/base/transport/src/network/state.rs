@@ -91,15 +91,15 @@ impl SharedNetworkState {
 }
 
 impl NetworkState {
-    pub(crate) fn plug(
+    pub(crate) fn attach(
         &mut self,
         peer: Peer,
         receivers: Arc<EndpointReceivers>,
         policy: Option<Arc<dyn IdentityPolicy>>,
     ) -> EndpointId {
-        if let Some(plug) = self.plugs.get(&peer.node) {
-            let number = plug.number;
-            self.unplug(peer.node, number);
+        if let Some(attached) = self.plugs.get(&peer.node) {
+            let number = attached.number;
+            self.detach(peer.node, number);
         }
         self.plugged += 1;
         let number = EndpointId(self.plugged);
@@ -114,7 +114,7 @@ impl NetworkState {
         number
     }
 
-    pub(crate) fn unplug(&mut self, node: NodeId, number: EndpointId) {
+    pub(crate) fn detach(&mut self, node: NodeId, number: EndpointId) {
         if !self.is_plugged(node, number) {
             return;
         }
@@ -122,9 +122,9 @@ impl NetworkState {
         for other in others {
             self.hang_up(node, other);
         }
-        if let Some(plug) = self.plugs.remove(&node) {
-            plug.receivers.control.close();
-            plug.receivers.bulk.close();
+        if let Some(attached) = self.plugs.remove(&node) {
+            attached.receivers.control.close();
+            attached.receivers.bulk.close();
         }
     }
 
@@ -138,9 +138,9 @@ impl NetworkState {
         if !self.is_plugged(node, number) {
             return;
         }
-        let Some(plug) = self.plugs.get_mut(&node) else { return };
+        let Some(attached) = self.plugs.get_mut(&node) else { return };
         let wanted = address.is_some();
-        plug.ports.entry(target).or_default().address = address;
+        attached.ports.entry(target).or_default().address = address;
         if !wanted {
             self.hang_up(node, target);
         }
@@ -155,13 +155,14 @@ impl NetworkState {
         target: NodeId,
         frame: Bytes,
     ) -> Result<(), SendError> {
-        for refuser in self.plug_of(node, number).map(|plug| core::mem::take(&mut plug.removed_by)).unwrap_or_default()
+        for refuser in
+            self.endpoint_of(node, number).map(|attached| core::mem::take(&mut attached.removed_by)).unwrap_or_default()
         {
             self.connect(node, refuser);
         }
         let cut = self.cut.contains(&(node, target));
-        let plug = self.plug_of(node, number).ok_or(SendError::Closed)?;
-        let port = plug.ports.get_mut(&target).ok_or(SendError::NotConnected { peer: target })?;
+        let attached = self.endpoint_of(node, number).ok_or(SendError::Closed)?;
+        let port = attached.ports.get_mut(&target).ok_or(SendError::NotConnected { peer: target })?;
         let sent = match &port.link {
             None => Err(SendError::NotConnected { peer: target }),
             Some(_) if cut => Ok(()),
@@ -189,21 +190,21 @@ impl NetworkState {
     }
 
     pub(crate) fn bulk_ended(&mut self, node: NodeId, number: EndpointId, target: NodeId, bytes: u64) {
-        let port = self.plug_of(node, number).and_then(|plug| plug.ports.get_mut(&target));
+        let port = self.endpoint_of(node, number).and_then(|attached| attached.ports.get_mut(&target));
         if let Some(port) = port {
             port.bulk_bytes_in_flight = port.bulk_bytes_in_flight.saturating_sub(bytes);
         }
     }
 
     pub(crate) fn bulk_arrived(&mut self, node: NodeId, number: EndpointId, target: NodeId) {
-        let port = self.plug_of(node, number).and_then(|plug| plug.ports.get_mut(&target));
+        let port = self.endpoint_of(node, number).and_then(|attached| attached.ports.get_mut(&target));
         if let Some(port) = port {
             port.bulks_sent += 1;
         }
     }
 
     pub(crate) fn is_plugged(&self, node: NodeId, number: EndpointId) -> bool {
-        self.plugs.get(&node).is_some_and(|plug| plug.number == number)
+        self.plugs.get(&node).is_some_and(|attached| attached.number == number)
     }
 
     pub(crate) fn is_cut(&self, source: NodeId, target: NodeId) -> bool {
@@ -211,8 +212,8 @@ impl NetworkState {
     }
 
     pub(crate) fn peers(&self, node: NodeId, number: EndpointId) -> Vec<PeerStatus> {
-        let plug = self.plugs.get(&node).filter(|plug| plug.number == number);
-        let ports = plug.into_iter().flat_map(|plug| &plug.ports);
+        let attached = self.plugs.get(&node).filter(|attached| attached.number == number);
+        let ports = attached.into_iter().flat_map(|attached| &attached.ports);
         ports
             .filter(|(_, port)| port.address.is_some() || port.link.is_some())
             .map(|(&node, port)| PeerStatus {
@@ -249,34 +250,37 @@ impl NetworkState {
 
     fn connect(&mut self, one: NodeId, other: NodeId) {
         let wants = |node, target| {
-            let port = self.plugs.get(&node).and_then(|plug: &AttachedEndpoint| plug.ports.get(&target));
+            let port = self.plugs.get(&node).and_then(|attached: &AttachedEndpoint| attached.ports.get(&target));
             port.is_some_and(|port| port.address.is_some())
         };
-        let linked =
-            self.plugs.get(&one).and_then(|plug| plug.ports.get(&other)).is_some_and(|port| port.link.is_some());
+        let linked = self
+            .plugs
+            .get(&one)
+            .and_then(|attached| attached.ports.get(&other))
+            .is_some_and(|port| port.link.is_some());
         let wanted = wants(one, other) || wants(other, one);
         if one == other || linked || !wanted || self.apart.contains(&pair(one, other)) {
             return;
         }
         let (Some(first), Some(second)) = (self.plugs.get(&one), self.plugs.get(&other)) else { return };
         let (mut admitted, mut removals) = (true, Vec::new());
-        for (judge, judged) in [(first, second), (second, first)] {
-            let Some(Err(reason)) = judge.policy.as_ref().map(|policy| policy.admit(judged.peer)) else { continue };
+        for (checking, checked) in [(first, second), (second, first)] {
+            let Some(Err(reason)) = checking.policy.as_ref().map(|policy| policy.admit(checked.peer)) else { continue };
             admitted = false;
-            if let Some(policy) = &judged.policy
-                && wants(judged.peer.node, judge.peer.node)
+            if let Some(policy) = &checked.policy
+                && wants(checked.peer.node, checking.peer.node)
             {
                 if reason != IdentityRefusal::Removed {
-                    policy.refused_by(judge.peer.node, reason);
-                } else if policy.heeds_removal_by(judge.peer.node, judge.peer.incarnation) {
-                    policy.refused_by(judge.peer.node, reason);
-                    removals.push((judged.peer.node, judge.peer.node));
+                    policy.refused_by(checking.peer.node, reason);
+                } else if policy.heeds_removal_by(checking.peer.node, checking.peer.incarnation) {
+                    policy.refused_by(checking.peer.node, reason);
+                    removals.push((checked.peer.node, checking.peer.node));
                 }
             }
         }
         if !admitted {
             for (removed, by) in removals {
-                self.plugs.entry(removed).and_modify(|plug| _ = plug.removed_by.insert(by));
+                self.plugs.entry(removed).and_modify(|attached| _ = attached.removed_by.insert(by));
             }
             return;
         }
@@ -288,23 +292,23 @@ impl NetworkState {
             ended: ended.clone(),
         });
         for (link, (source, target)) in links.into_iter().zip([(one, other), (other, one)]) {
-            if let Some(plug) = self.plugs.get_mut(&source) {
-                plug.ports.entry(target).or_default().link = Some(link);
+            if let Some(attached) = self.plugs.get_mut(&source) {
+                attached.ports.entry(target).or_default().link = Some(link);
             }
         }
     }
 
     fn hang_up(&mut self, one: NodeId, other: NodeId) {
         for (source, target) in [(one, other), (other, one)] {
-            let port = self.plugs.get_mut(&source).and_then(|plug| plug.ports.get_mut(&target));
+            let port = self.plugs.get_mut(&source).and_then(|attached| attached.ports.get_mut(&target));
             if let Some(link) = port.and_then(|port| port.link.take()) {
                 link.ended.cancel();
             }
         }
     }
 
-    fn plug_of(&mut self, node: NodeId, number: EndpointId) -> Option<&mut AttachedEndpoint> {
-        self.plugs.get_mut(&node).filter(|plug| plug.number == number)
+    fn endpoint_of(&mut self, node: NodeId, number: EndpointId) -> Option<&mut AttachedEndpoint> {
+        self.plugs.get_mut(&node).filter(|attached| attached.number == number)
     }
 }
 

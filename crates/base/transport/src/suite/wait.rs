@@ -51,8 +51,8 @@ pub(crate) async fn send(fixture: &impl Fixture, from: &Started, to: NodeId, fra
 
 /// The future's value; panics with the expectation when the future takes too long.
 pub(crate) async fn within<T>(fixture: &impl Fixture, expected: &str, future: impl Future<Output = T>) -> T {
-    let value = race(future, fixture.sleep(PATIENCE)).await;
-    value.unwrap_or_else(|| panic!("expected within {PATIENCE:?}: {expected}"))
+    let value = race(future, fixture.sleep(TEST_TIMEOUT)).await;
+    value.unwrap_or_else(|| panic!("expected within {TEST_TIMEOUT:?}: {expected}"))
 }
 
 /// The future's value, or `None` when `limit` is over first.
@@ -78,4 +78,4 @@ pub(crate) async fn all<'a>(tasks: impl IntoIterator<Item = Pin<Box<dyn Future<O
 }
 
 /// Only turns a hang into a failure; a correct transport needs milliseconds.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);

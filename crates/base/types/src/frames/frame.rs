@@ -402,8 +402,8 @@ pub(crate) fn seal(kind: FrameKind, header: HeaderWriter, bodies: Vec<Bytes>) ->
     }
     // The limits are of type u32, so the lengths fit.
     let prelude = Prelude { kind, header_bytes: header_bytes as u32, body_bytes: body_bytes as u32 };
-    for (room, byte) in head.iter_mut().zip(prelude.encode()) {
-        *room = byte;
+    for (slot, byte) in head.iter_mut().zip(prelude.encode()) {
+        *slot = byte;
     }
     Ok(Frame { head: head.into(), bodies })
 }

@@ -6,8 +6,8 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_files::TreeOptions;
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::profile::{LeafFormat, Profile};
-use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use blockraft_files::dag::unixfs::UnixFsTime;
+use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use blockraft_input::{date, size, value};
 use clap::{Args, ValueEnum, value_parser};
 
@@ -95,13 +95,15 @@ impl ShapeArguments {
         let has_metadata = self.preserve_mode || self.preserve_mtime || !metadata.is_empty();
         recipe.profile.leaves = match (self.raw_leaves, has_metadata) {
             (Some(true), true) => {
-                return Err(CommandError::usage("raw leaves can't hold a mode or a time").hint("leave --raw-leaves out"));
+                return Err(
+                    CommandError::usage("raw leaves can't hold a mode or a time").hint("leave --raw-leaves out")
+                );
             }
             (Some(true), false) => LeafFormat::Raw,
             (Some(false), _) | (None, true) => LeafFormat::DagPb,
             (None, false) => recipe.profile.leaves,
         };
-        let options = TreeOptions::with_recipe(recipe).metadata(metadata);
+        let options = TreeOptions::with_unixfs_options(recipe).metadata(metadata);
         Ok(options.preserve_mode(self.preserve_mode).preserve_time(self.preserve_mtime))
     }
 

@@ -13,7 +13,7 @@ use crate::commands::backup::ls;
 use crate::commands::backup::target::{LockArgument, TargetArgument};
 use crate::commands::status::responses::reports;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::output::Output;
 use crate::size;
 

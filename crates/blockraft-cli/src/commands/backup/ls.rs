@@ -5,17 +5,17 @@ use std::sync::Arc;
 use blockraft_blocks::Cid;
 use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::{FOLDERS_REFERENCE, Owner, PinMode, PinRoot};
+use blockraft_catalog::{MFS_REFERENCE, Owner, PinMode, PinRoot};
 use blockraft_files::BlockAccess;
 use blockraft_input::escape::escaped;
-use blockraft_server::backup::repository::{BackupManifest, BackupError, Repository};
+use blockraft_server::backup::repository::{BackupError, BackupManifest, Repository};
 use clap::Args;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
 
 use crate::commands::backup::target::{TargetArgument, parse_id};
 use crate::commands::reference::is_reserved;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size;
 
@@ -44,7 +44,8 @@ pub(super) async fn run(
     let failed = |error| target.failure(&error);
     if let Some(id) = id {
         let backup = repository.find(Some(&id)).await.map_err(failed)?;
-        let (mut pages, mut roots) = (repository.catalog(&backup), PinRootResolver { repository: &repository, blocks: None });
+        let (mut pages, mut roots) =
+            (repository.catalog(&backup), PinRootResolver { repository: &repository, blocks: None });
         while let Some(page) = pages.try_next().await.map_err(failed)? {
             for (cid, kind, owner, name) in entries(&page, &mut roots).await? {
                 let owner = owner.as_ref().map(Owner::as_str);
@@ -84,13 +85,14 @@ pub(super) async fn run(
     } else {
         output.remark(encryption(&repository));
     }
-    for backup @ BackupManifest { id, cluster, formation, blocks, bytes, .. } in &listing.backups {
+    for backup @ BackupManifest { id, cluster, formation: bootstrap_id, blocks, bytes, .. } in &listing.backups {
         let bytes = size::human(*bytes);
-        let has_twin = listing.backups.iter().any(|other| other.cluster == *cluster && other.formation != *formation);
-        let formation =
-            formation.filter(|_| has_twin).map(|number| format!("  formation {number}")).unwrap_or_default();
+        let has_twin =
+            listing.backups.iter().any(|other| other.cluster == *cluster && other.formation != *bootstrap_id);
+        let bootstrap_id =
+            bootstrap_id.filter(|_| has_twin).map(|number| format!("  formation {number}")).unwrap_or_default();
         let lost = if backup.lost_blocks == 0 { String::new() } else { format!("  {} lost", backup.lost_blocks) };
-        let text = format!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}{formation}{lost}");
+        let text = format!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}{bootstrap_id}{lost}");
         line(output, id, &text, object(backup, &repository))?;
     }
     ids.retain(|id| !histories.is_discarded(id));
@@ -107,10 +109,12 @@ pub(super) const fn encryption(repository: &Repository) -> &'static str {
 }
 
 pub(super) fn object(
-    BackupManifest { id, cluster, formation, time, position, blocks, bytes, lost_blocks, swarm_keys, .. }: &BackupManifest,
+    BackupManifest {
+        id, cluster, formation: bootstrap_id, time, position, blocks, bytes, lost_blocks, swarm_keys, ..
+    }: &BackupManifest,
     repository: &Repository,
 ) -> Value {
-    json!({ "id": id, "cluster": cluster, "formation": formation, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes, "lost_blocks": lost_blocks, "encrypted": repository.is_encrypted(), "has_keys": swarm_keys.is_some() })
+    json!({ "id": id, "cluster": cluster, "formation": bootstrap_id, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes, "lost_blocks": lost_blocks, "encrypted": repository.is_encrypted(), "has_keys": swarm_keys.is_some() })
 }
 
 /// Finds the CIDs of pins. The catalog has only the stand-in of an identity CID.
@@ -123,18 +127,20 @@ struct PinRootResolver<'a> {
 impl PinRootResolver<'_> {
     async fn cid_of(&mut self, root: PinRoot) -> Result<Cid, CommandError> {
         const ATTEMPT: &str = "reading the root of a pin";
-        if !root.is_stand_in() {
+        if !root.is_placeholder() {
             return Ok(root.cid());
         }
         let blocks = match &self.blocks {
             Some(blocks) => blocks,
-            None => {
-                self.blocks.insert(self.repository.blocks().await.map_err(|error| CommandError::failed(ATTEMPT, &error))?)
-            }
+            None => self
+                .blocks
+                .insert(self.repository.blocks().await.map_err(|error| CommandError::failed(ATTEMPT, &error))?),
         };
-        let vertex = root.vertex();
-        let found = blocks.get_blocks(&[vertex.multihash]).await.map_err(|error| CommandError::failed(ATTEMPT, &error))?;
-        let identity = found.into_iter().flatten().find_map(|block| IdentityPlaceholder::identity_cid(&block, vertex.codec));
+        let dag_node = root.dag_node();
+        let found =
+            blocks.get_blocks(&[dag_node.multihash]).await.map_err(|error| CommandError::failed(ATTEMPT, &error))?;
+        let identity =
+            found.into_iter().flatten().find_map(|block| IdentityPlaceholder::identity_cid(&block, dag_node.codec));
         Ok(identity.unwrap_or_else(|| root.cid()))
     }
 }
@@ -150,11 +156,8 @@ async fn entries(
         let kind = if pin.mode == PinMode::Direct { "direct" } else { "recursive" };
         pins.push((roots.cid_of(pin.root).await?, kind, pin.owner, String::from(pin.name)));
     }
-    let references = page
-        .references()
-        .map_err(unread)?
-        .into_iter()
-        .filter(|(name, _)| !is_reserved(name) || name == FOLDERS_REFERENCE);
+    let references =
+        page.references().map_err(unread)?.into_iter().filter(|(name, _)| !is_reserved(name) || name == MFS_REFERENCE);
     pins.extend(references.map(|(name, reference)| (reference.target.0, "reference", None, name)));
     Ok(pins)
 }

@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args, value_parser};
 use serde_json::json;
 
 use crate::commands::backup::target::{LockArgument, TargetArgument, parse_id};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size;
 use crate::value_parsers;
@@ -65,7 +65,8 @@ pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Resul
             None => output.warn("backups may have been removed before the failure; check with `blockraft backup ls`"),
         }
     }
-    let PruneReport { removed, kept, freed_bytes, kept_for_keys, .. } = pruned.map_err(|error| target.failure(&error))?;
+    let PruneReport { removed, kept, freed_bytes, kept_for_keys, .. } =
+        pruned.map_err(|error| target.failure(&error))?;
     let (verb, freed) = if dry_run { ("would be removed", None) } else { ("removed", Some(freed_bytes)) };
     let lines: String = removed.iter().map(|id| format!("{id}  {verb}\n")).collect();
     let space = freed.map(|bytes| format!("; freed: {}", size::human(bytes))).unwrap_or_default();

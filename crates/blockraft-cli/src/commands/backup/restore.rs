@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_input::shell::{ShellCommand, word};
 use blockraft_input::escape::escaped;
+use blockraft_input::shell::{ShellCommand, word};
 use blockraft_server::address;
-use blockraft_server::backup::repository::{BackupError, OnMissingBlocks, IntactSearchOptions};
-use blockraft_server::backup::{RestoreOptions, RestoreOutcome, BucketTakeover, restore, s3_opener};
+use blockraft_server::backup::repository::{BackupError, IntactSearchOptions, OnMissingBlocks};
+use blockraft_server::backup::{BucketTakeover, RestoreOptions, RestoreOutcome, restore, s3_opener};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;
 use blockraft_transport::PeerAddress;
@@ -21,7 +21,7 @@ use crate::commands::bucket::parse_target;
 use crate::commands::cluster_config::read_lists;
 use crate::commands::pin::expiry;
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size;
 use crate::value_parsers;
@@ -85,7 +85,7 @@ pub(super) async fn run(mut arguments: RestoreArguments, output: &mut Output) ->
     }
     let RestoreArguments { id, data, root, connection, .. } = &arguments;
     match (data, root) {
-        (Some(folder), _) => new_node(&arguments, target, folder, output).await,
+        (Some(dir), _) => new_node(&arguments, target, dir, output).await,
         (_, Some(root)) => restore_root::run(target, id.as_deref(), root, &arguments.pins, connection, output).await,
         _ => Err(CommandError::usage("specify --data or --root")),
     }
@@ -94,14 +94,14 @@ pub(super) async fn run(mut arguments: RestoreArguments, output: &mut Output) ->
 async fn new_node(
     arguments: &RestoreArguments,
     target: &TargetArgument,
-    folder: &Path,
+    dir: &Path,
     output: &mut Output,
 ) -> Result<Exit, CommandError> {
     let denylists = read_lists(&arguments.denylist)?;
     let (repository, progress) = target.open(output).await?;
     let mut search = IntactSearchOptions::default();
     search.up_to.clone_from(&arguments.id);
-    search.on_lack = if arguments.accept_data_loss { OnMissingBlocks::GoOn } else { OnMissingBlocks::Fail };
+    search.on_missing = if arguments.accept_data_loss { OnMissingBlocks::GoOn } else { OnMissingBlocks::Fail };
     let id = arguments.id.as_deref().filter(|_| arguments.at.is_none());
     let mut backup =
         state::choose(&repository, id, (&search, arguments.take_over), output).await.map_err(|error| match error {
@@ -113,7 +113,8 @@ async fn new_node(
     options.address.clone_from(&arguments.address);
     options.bucket.clone_from(&arguments.bucket);
     if arguments.take_over {
-        let unfit = || CommandError::usage("--take-over needs a cluster's own prefix, such as s3://bucket/prefix/FOLDER");
+        let unfit =
+            || CommandError::usage("--take-over needs a cluster's own prefix, such as s3://bucket/prefix/FOLDER");
         let (bucket, name) = target.split().ok_or_else(unfit)?;
         let mut takeover = BucketTakeover::new(name);
         takeover.wait = arguments.wait.map_or(takeover.wait, Duration::from_secs);
@@ -125,8 +126,8 @@ async fn new_node(
         options.bucket_opener = Some(s3_opener(target.settings()?.clone()));
     }
     (options.with_tokens, options.with_keys) = (arguments.with_tokens, arguments.with_keys);
-    options.on_lack = search.on_lack;
-    let mut restored = restore(&repository, &backup, folder, &options).await;
+    options.on_missing = search.on_missing;
+    let mut restored = restore(&repository, &backup, dir, &options).await;
     // Corrupted blocks show only when they are read.
     search.reads_blocks = true;
     if restored.as_ref().is_err_and(|error| error.find_cause().is_some_and(BackupError::is_damage))
@@ -134,33 +135,35 @@ async fn new_node(
         && intact != backup
     {
         backup = intact;
-        restored = restore(&repository, &backup, folder, &options).await;
+        restored = restore(&repository, &backup, dir, &options).await;
     }
     progress.finish();
-    let RestoreOutcome { lack, bucket_folder, abandoned_folder, is_pin_expiry_paused, .. } = restored.map_err(|error| {
-        let failure = CommandError::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
-        match (error.find_cause(), error.find_cause()) {
-            (Some(BackupError::Incomplete { .. } | BackupError::Lost { .. }), _) => failure.hint(LACKS_BLOCKS),
-            (Some(BackupError::Damaged { key, .. }), _) if key.ends_with("keys") => {
-                failure.hint("restore without --with-keys, or choose another backup with --id")
+    let RestoreOutcome { lack: missing, bucket_folder: bucket_prefix, abandoned_prefix, is_pin_expiry_paused, .. } =
+        restored.map_err(|error| {
+            let failure = CommandError::failed(format_args!("restoring {} into {}", backup.id, dir.display()), &error);
+            match (error.find_cause(), error.find_cause()) {
+                (Some(BackupError::Incomplete { .. } | BackupError::Lost { .. }), _) => failure.hint(LACKS_BLOCKS),
+                (Some(BackupError::Damaged { key, .. }), _) if key.ends_with("keys") => {
+                    failure.hint("restore without --with-keys, or choose another backup with --id")
+                }
+                (Some(cause), _) => CommandError { hint: target.failure(cause).hint, ..failure },
+                (_, Some(InitError::Directory(DataDirError::Exists { .. }))) => {
+                    failure.hint("a restore creates a new cluster: name a directory without the files of a node")
+                }
+                _ => failure,
             }
-            (Some(cause), _) => CommandError { hint: target.failure(cause).hint, ..failure },
-            (_, Some(InitError::Folder(DataDirError::Exists { .. }))) => {
-                failure.hint("a restore creates a new cluster: name a directory without the files of a node")
-            }
-            _ => failure,
-        }
-    })?;
-    if 0 < lack.blocks {
+        })?;
+    if 0 < missing.blocks {
         output.warn(format_args!(
             "lost blocks: {}; once the node runs, `blockraft scrub` lists them and how to repair them",
-            lack.blocks
+            missing.blocks
         ));
     }
     // The original may have stored a point, and stopped, while the restore read the catalog.
     if arguments.take_over
         && repository.find(None).await.is_ok_and(|newest| newest.id != backup.id)
-        && let Ok(Some(newest)) = repository.newest_intact(&IntactSearchOptions::default()).await.map(|intact| intact.state)
+        && let Ok(Some(newest)) =
+            repository.newest_intact(&IntactSearchOptions::default()).await.map(|intact| intact.state)
         && backup.id < newest.id
     {
         output.warn(format_args!(
@@ -169,11 +172,11 @@ async fn new_node(
             newest.id
         ));
     }
-    if let Some(folder) = abandoned_folder {
-        output.warn(format_args!("an earlier attempt has left {folder}: delete that folder unless a cluster uses it"));
+    if let Some(dir) = abandoned_prefix {
+        output.warn(format_args!("an earlier attempt has left {dir}: delete that folder unless a cluster uses it"));
     }
-    let (data_dir, client_dir) = (folder.display().to_string(), folder.join("client").display().to_string());
-    let bucket = bucket_folder.as_ref().map(|folder| format!("\n  blocks: {folder}")).unwrap_or_default();
+    let (data_dir, client_dir) = (dir.display().to_string(), dir.join("client").display().to_string());
+    let bucket = bucket_prefix.as_ref().map(|dir| format!("\n  blocks: {dir}")).unwrap_or_default();
     let text = format!(
         "restored {}: {} in {} blocks\n  node 1: {}\n  clients: export BLOCKRAFT_CLIENT={}{bucket}",
         backup.id,
@@ -190,10 +193,10 @@ async fn new_node(
         output.warn(escaped(format_args!("the backup lacks {key}")));
     }
     output.line(text, || {
-        json!({ "backup": ls::object(&backup, &repository), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder, "not_restored": not_restored, "pin_expiry_paused": is_pin_expiry_paused })
+        json!({ "backup": ls::object(&backup, &repository), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": missing.blocks, "bucket_folder": bucket_prefix, "not_restored": not_restored, "pin_expiry_paused": is_pin_expiry_paused })
     })?;
-    if bucket_folder.is_some_and(|folder| folder.starts_with("s3:")) {
-        let file = folder.join("bucket.env");
+    if bucket_prefix.is_some_and(|dir| dir.starts_with("s3:")) {
+        let file = dir.join("bucket.env");
         output.remark(format_args!(
             "The node needs the bucket to read blocks. Give it the S3 credentials in its environment or in {}.",
             file.display()

@@ -15,7 +15,7 @@ use crate::commands::backup::target::TargetArgument;
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::file_failure::file_failure;
 use crate::interrupt::await_imports_of;
 use crate::output::Output;
@@ -60,8 +60,10 @@ pub(super) async fn run(
         RootRestoreError::SeveralOwners(_) => {
             CommandError::usage(error.to_string()).hint("choose whose pins to restore, with --owner NAME or --no-owner")
         }
-        RootRestoreError::NotPinnedBy(_) => CommandError { exit: Exit::Absent, ..CommandError::failed(&attempt, &error) }
-            .hint("choose a state with --at or --id; `blockraft backup ls TARGET --id ID --long` shows the owners"),
+        RootRestoreError::NotPinnedBy(_) => {
+            CommandError { exit: Exit::Absent, ..CommandError::failed(&attempt, &error) }
+                .hint("choose a state with --at or --id; `blockraft backup ls TARGET --id ID --long` shows the owners")
+        }
         error => CommandError::failed(&attempt, &error),
     };
     let (repository, _) = target.open(output).await?;

@@ -1,6 +1,8 @@
 //! Chooses the state for `blockraft backup restore --data`, and tells what was skipped.
 
-use blockraft_server::backup::repository::{BackupManifest, BackupError, NewestIntactState, Repository, IntactSearchOptions};
+use blockraft_server::backup::repository::{
+    BackupError, BackupManifest, IntactSearchOptions, NewestIntactState, Repository,
+};
 
 use crate::output::Output;
 

@@ -15,7 +15,7 @@ use blockraft_transport_quic::pki::files::{ReadSecretError, read_secret};
 use clap::Args;
 
 use crate::commands::bucket::parse_target;
-use crate::exit::{CommandError, of_graph};
+use crate::exit::{CommandError, of_dag};
 use crate::output::Output;
 use crate::progress::TransferProgress;
 use crate::value_parsers;
@@ -82,17 +82,17 @@ impl TargetArgument {
     /// The place to read from: the target, or the only folder of a cluster in a target without backups.
     async fn located(self, output: &Output) -> Result<Self, CommandError> {
         let (repository, failure) = (self.repository(output, None).await?, |error| self.failure(&error));
-        let Some(name) = repository.find_cluster_folder().await.map_err(failure)? else {
+        let Some(name) = repository.find_cluster_prefix().await.map_err(failure)? else {
             // The backups can be read without this hint.
-            for (name, id) in repository.cluster_folders().await.unwrap_or_default() {
-                let folder = self.below(&name);
-                output.warn(format_args!("{folder} has checkpoints up to {id}; name that folder to use them"));
+            for (name, id) in repository.cluster_prefixes().await.unwrap_or_default() {
+                let prefix = self.below(&name);
+                output.warn(format_args!("{prefix} has checkpoints up to {id}; name that folder to use them"));
             }
             return Ok(self);
         };
-        let folder = self.below(&name);
-        output.remark(format_args!("Reading the checkpoints in {folder}."));
-        let target = folder.parse().map_err(|error| self.failure(&BackupError::Store(error)))?;
+        let prefix = self.below(&name);
+        output.remark(format_args!("Reading the checkpoints in {prefix}."));
+        let target = prefix.parse().map_err(|error| self.failure(&BackupError::Store(error)))?;
         Ok(Self { target, ..self })
     }
 
@@ -120,12 +120,12 @@ impl TargetArgument {
     async fn repository(&self, output: &Output, bar: Option<TransferProgress>) -> Result<Repository, CommandError> {
         let store = self.target.open(self.settings()?).map_err(|error| self.failure(&error.into()))?;
         let format = output.format();
-        let patience = OutageRetry::new(Duration::from_secs(self.access.retry_for), move |error, left| {
+        let outage_retry = OutageRetry::new(Duration::from_secs(self.access.retry_for), move |error, left| {
             let text = format!("{error}. Trying again for up to {:.0} s (--retry-for)", left.as_secs_f64());
             let warn = || Output::new(format).warn(&text);
             bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
         });
-        let open = |key| Repository::new(Arc::clone(&store)).with_patience(patience.clone()).with_key(key);
+        let open = |key| Repository::new(Arc::clone(&store)).with_outage_retry(outage_retry.clone()).with_key(key);
         // A new location accepts any key, and gets the last.
         let mut keys = self.encryption_keys(output)?.to_vec();
         loop {
@@ -196,7 +196,7 @@ impl TargetArgument {
             BackupError::Source(cause) => match cause.downcast_ref() {
                 Some(DagError::Refused { reason: GiveUpReason::Forbidden, .. }) => failure
                     .hint("only the client `admin` may make backups; pass its credentials directory with --client"),
-                Some(cause) => CommandError { exit: of_graph(cause), ..failure },
+                Some(cause) => CommandError { exit: of_dag(cause), ..failure },
                 None => failure.hint(
                     "a lost block is skipped only if all members answer: check `blockraft status`, and start or \
                     remove the members that are down",
@@ -213,9 +213,9 @@ impl TargetArgument {
             BackupError::Incomplete { .. } | BackupError::KeptIncomplete { .. } => {
                 failure.hint("`blockraft backup verify` lists the damaged packs and how to repair them")
             }
-            BackupError::SeveralFolders { folders } => {
+            BackupError::SeveralPrefixes { prefixes } => {
                 let line = |(name, id): &(String, String)| format!("\n  {}  {id}", self.below(name));
-                let lines: String = folders.iter().map(line).collect();
+                let lines: String = prefixes.iter().map(line).collect();
                 failure.hint(format!(
                     "the folders, each with its newest checkpoint, whose id begins with the time in UTC:{lines}"
                 ))

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::commands::backup::ls;
 use crate::commands::backup::target::TargetArgument;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
@@ -23,7 +23,10 @@ pub(crate) struct VerifyArguments {
     repair: bool,
 }
 
-pub(super) async fn run(VerifyArguments { target, quick, repair }: VerifyArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(super) async fn run(
+    VerifyArguments { target, quick, repair }: VerifyArguments,
+    output: &mut Output,
+) -> Result<Exit, CommandError> {
     let target = target.for_reading(output).await?;
     let (repository, progress) = target.open(output).await?;
     let depth = match (quick, repair) {
@@ -33,7 +36,8 @@ pub(super) async fn run(VerifyArguments { target, quick, repair }: VerifyArgumen
     };
     let verified = repository.verify(depth).await;
     progress.finish();
-    let VerifyReport { backups, damaged, fallback, missing_keys, .. } = verified.map_err(|error| target.failure(&error))?;
+    let VerifyReport { backups, damaged, fallback, missing_keys, .. } =
+        verified.map_err(|error| target.failure(&error))?;
     for (id, result) in &backups {
         let error = result.as_ref().err().map(ToString::to_string);
         let keys = missing_keys.get(id).map(Vec::as_slice).unwrap_or_default();
@@ -74,7 +78,7 @@ pub(super) async fn run(VerifyArguments { target, quick, repair }: VerifyArgumen
             ),
         ),
     };
-    let is_of_cluster = repository.is_cluster_folder().await.map_err(|error| target.failure(&error))?;
+    let is_of_cluster = repository.is_cluster_prefix().await.map_err(|error| target.failure(&error))?;
     let hint = if is_of_cluster { OF_A_CLUSTER.to_owned() } else { hint };
     Err(CommandError::new(Exit::Failed, message).hint(hint))
 }

@@ -18,7 +18,7 @@ pub(super) enum Bottleneck {
     /// Hashing the blocks at the nodes that receive them.
     Hash,
     /// More puts arrive at once than a node works on.
-    Room,
+    Capacity,
     /// The disk with a node's blocks.
     BlockDisk(NodeId),
     /// The disk with a node's log.
@@ -36,7 +36,7 @@ impl fmt::Display for Bottleneck {
                 f.write_str("what is outside of the nodes: the network, or this machine's processor and its queue")
             }
             Self::Hash => f.write_str("hashing at the nodes: more cores, or cores with SHA instructions, would help"),
-            Self::Room => f.write_str("waiting for other puts: fewer --clients would be as fast"),
+            Self::Capacity => f.write_str("waiting for other puts: fewer --clients would be as fast"),
             Self::BlockDisk(node) => write!(f, "the disk of node {node}, which writes the blocks"),
             Self::LogDisk(node) => write!(f, "the disk of node {node}, which writes the log"),
             Self::Copies => f.write_str("the bytes' way to the other nodes: the network, or the nodes' processors"),
@@ -77,7 +77,7 @@ pub(super) fn bottleneck(
     };
     Some(match stage {
         "hash" => Bottleneck::Hash,
-        "room" => Bottleneck::Room,
+        "room" => Bottleneck::Capacity,
         "copies" => disk("block_write").map_or(Bottleneck::Copies, Bottleneck::BlockDisk),
         _ => disk("log_write").map_or(Bottleneck::Entry, Bottleneck::LogDisk),
     })

@@ -183,7 +183,7 @@ const STEP: f64 = 1.05;
 mod tests {
     use core::time::Duration;
 
-    use super::{BLOCK_BYTES_MIN, BlockGenerator, BenchResult, BenchOperation, LatencyHistogram};
+    use super::{BLOCK_BYTES_MIN, BenchOperation, BenchResult, BlockGenerator, LatencyHistogram};
 
     #[test]
     fn no_two_blocks_are_equal() {

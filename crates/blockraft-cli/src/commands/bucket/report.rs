@@ -15,7 +15,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
     if status.phase == BucketPhase::None {
         return match status.folder.as_str() {
             "" => "the cluster has no bucket".to_owned(),
-            folder => format!("the cluster has no bucket; its last folder was {}", escaped(folder)),
+            prefix => format!("the cluster has no bucket; its last folder was {}", escaped(prefix)),
         };
     }
     let mut lines = vec![
@@ -46,12 +46,12 @@ pub(crate) fn summary(status: &BucketStatus) -> String {
 }
 
 /// What an operator should know or do.
-pub(crate) fn troubles(status: &BucketStatus) -> Vec<String> {
+pub(crate) fn problems(status: &BucketStatus) -> Vec<String> {
     let members = status.members.iter().filter_map(|member| {
         Some(format!("node {} has trouble with the bucket: {}", member.node, escaped(member.trouble.as_ref()?)))
     });
     let damage = (0 < status.damaged_packs)
-        .then(|| format!("damaged packs in the bucket: {}; {DAMAGE_CURE}", status.damaged_packs));
+        .then(|| format!("damaged packs in the bucket: {}; {DAMAGE_ADVICE}", status.damaged_packs));
     members.chain(damage).chain(status.awaits_adoption.then(|| ADOPTION.to_owned())).collect()
 }
 
@@ -156,7 +156,7 @@ fn now() -> u64 {
 
 fn readiness(status: &BucketStatus, member: &BucketMember) -> String {
     match (&member.trouble, status.phase == BucketPhase::Detaching, member.is_ready) {
-        (Some(trouble), _, _) => format!("trouble: {}", escaped(trouble)),
+        (Some(problem), _, _) => format!("trouble: {}", escaped(problem)),
         (None, true, true) => "has all blocks".to_owned(),
         (None, true, false) => "hasn't reported all blocks yet".to_owned(),
         (None, false, true) => "ready".to_owned(),
@@ -196,7 +196,7 @@ fn requests(traffic: &BucketTraffic) -> String {
     format!("{gets} gets ({read}), {puts} puts ({written}), {lists} lists, {deletes} deletes; {failures} failed")
 }
 
-pub(super) const DAMAGE_CURE: &str = "restore the objects that the log events `pack_damaged` and `pack_missing` name, or store \
+pub(super) const DAMAGE_ADVICE: &str = "restore the objects that the log events `pack_damaged` and `pack_missing` name, or store \
 the blocks again that `blockraft scrub` lists";
 
 /// The same limit as in the alert `BlockraftBucketTimeInFuture`.

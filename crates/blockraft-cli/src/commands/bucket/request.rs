@@ -5,7 +5,7 @@ use blockraft_input::escape::escaped;
 use blockraft_protocol::client::GiveUpReason;
 use blockraft_types::NodeId;
 
-use crate::exit::{Exit, CommandError, of_unavailable};
+use crate::exit::{CommandError, Exit, of_unavailable};
 
 /// The node that answered, and the status after the request.
 pub(super) async fn ask(

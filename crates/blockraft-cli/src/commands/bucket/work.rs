@@ -8,10 +8,10 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::commands::bucket::report::{DAMAGE_CURE, blocks, troubles};
+use crate::commands::bucket::report::{DAMAGE_ADVICE, blocks, problems};
 use crate::commands::bucket::request::{LOST_BUCKET, ask};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size;
 
@@ -50,9 +50,9 @@ impl BucketWork {
         let (_, begun) = ask(client, &format!("beginning the {}", self.name()), &self.operation()).await?;
         let is_left = arguments.no_wait && self.state(&begun, &begun) == WorkState::UnderWay;
         if !is_left {
-            let mut farewell = InterruptNotice { work: Some(self), output };
+            let mut notice = InterruptNotice { work: Some(self), output };
             let waited = self.wait(client, &begun, output).await;
-            farewell.work = None;
+            notice.work = None;
             waited?;
         }
         let outcome = if is_left { "under way" } else { "done" };
@@ -75,7 +75,7 @@ impl BucketWork {
                 WorkState::UnderWay => {}
                 WorkState::Done if self == Self::Checkpoint && 0 < now.damaged_packs => {
                     let message = format!("the checkpoint is stored, but needs damaged packs: {}", now.damaged_packs);
-                    return Err(CommandError::new(Exit::Failed, message).hint(DAMAGE_CURE));
+                    return Err(CommandError::new(Exit::Failed, message).hint(DAMAGE_ADVICE));
                 }
                 WorkState::Done => return Ok(()),
                 WorkState::Ended(why) => {
@@ -88,12 +88,12 @@ impl BucketWork {
                 output.remark(format_args!("{attempt}: {progress}"));
                 (shown, show_at) = (progress, Instant::now() + PROGRESS_PAUSE);
             }
-            let troubles = troubles(&now);
-            troubles.iter().filter(|trouble| !warned.contains(*trouble)).for_each(|trouble| output.warn(trouble));
-            if self == Self::Detach && warned.is_empty() && !troubles.is_empty() {
+            let problems = problems(&now);
+            problems.iter().filter(|problem| !warned.contains(*problem)).for_each(|problem| output.warn(problem));
+            if self == Self::Detach && warned.is_empty() && !problems.is_empty() {
                 output.remark(LOST_BUCKET);
             }
-            warned = troubles;
+            warned = problems;
             sleep(PAUSE).await;
             let asked = ask(client, &attempt, &BucketOperation::Status).await;
             (_, now) = asked.map_err(|failure| CommandError { exit: Exit::Unknown, ..failure }.hint(self.goes_on()))?;
@@ -114,7 +114,9 @@ impl BucketWork {
             _ if now.phase == BucketPhase::None => WorkState::Ended("the bucket was detached"),
             Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => WorkState::Done,
             Self::Purge if begun.purge_wanted <= now.purge_done => WorkState::Done,
-            Self::Purge if now.purge_wanted < begun.purge_wanted => WorkState::Ended("a forced recovery has cancelled it"),
+            Self::Purge if now.purge_wanted < begun.purge_wanted => {
+                WorkState::Ended("a forced recovery has cancelled it")
+            }
             _ if now.phase == BucketPhase::Attached => WorkState::UnderWay,
             _ => WorkState::Ended("the bucket is being detached"),
         }
@@ -182,7 +184,7 @@ const PROGRESS_PAUSE: Duration = Duration::from_secs(3);
 
 #[cfg(test)]
 mod tests {
-    use super::{BucketPhase, BucketStatus, WorkState, BucketWork};
+    use super::{BucketPhase, BucketStatus, BucketWork, WorkState};
 
     fn status(phase: BucketPhase, wanted: u64, done: u64) -> BucketStatus {
         let mut status = BucketStatus::default();
@@ -200,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn work_is_done_only_by_its_own_number_in_its_own_folder() {
+    fn work_is_done_only_by_its_own_number_in_its_own_prefix() {
         let (begun, gone) = (status(BucketPhase::Attached, 5, 2), status(BucketPhase::None, 0, 0));
         let mut other = status(BucketPhase::Attached, 9, 9);
         other.folder = "/other".to_owned();

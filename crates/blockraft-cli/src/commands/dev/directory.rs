@@ -9,7 +9,7 @@ use blockraft_server::Server;
 use blockraft_server::data_dir::DataDir;
 use blockraft_server::init;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::local_http::{API_PORT, GATEWAY_PORT, HttpPorts, PortArguments, successive};
 use crate::output::Output;
 
@@ -99,7 +99,7 @@ const BASE_PORT: u16 = 4001;
 #[cfg(test)]
 mod tests {
     use super::choose;
-    use crate::output::{OutputFormat, Output};
+    use crate::output::{Output, OutputFormat};
 
     #[test]
     fn a_taken_default_port_is_skipped_and_a_taken_given_port_is_refused() {

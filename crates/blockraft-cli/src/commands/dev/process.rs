@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 
 /// A node that runs as a child process.
 #[derive(Debug)]
@@ -35,7 +35,8 @@ pub(super) struct ServingNode {
 
 impl NodeProcess {
     pub(super) fn start(data_dir: PathBuf) -> Result<Self, CommandError> {
-        Self::spawn(&data_dir).map_err(|error| CommandError::failed(format_args!("starting {}", data_dir.display()), &error))
+        Self::spawn(&data_dir)
+            .map_err(|error| CommandError::failed(format_args!("starting {}", data_dir.display()), &error))
     }
 
     fn spawn(data_dir: &Path) -> io::Result<Self> {

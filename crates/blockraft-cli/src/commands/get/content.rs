@@ -13,9 +13,9 @@ use blockraft_input::escape::escaped;
 use futures::StreamExt;
 use serde_json::json;
 
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::file_failure::file_failure;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::output_file::{FORCE_HINT, OutputStream};
 use crate::progress::TransferProgress;
 use crate::size;
@@ -139,7 +139,7 @@ pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> Comma
     let failure = CommandError::failed(attempt(target), error);
     match error {
         RestoreError::FileExists => failure.hint(FORCE_HINT),
-        RestoreError::FolderExists => failure.hint(format!(
+        RestoreError::DirectoryExists => failure.hint(format!(
             "a directory is never replaced: resume the download with --continue, or name a new path with \
              --output, such as {}",
             escaped(target.join(name).display())
@@ -148,7 +148,8 @@ pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> Comma
         RestoreError::Read { path, source } => file_failure(attempt(path), &**source),
         RestoreError::Write { path, source } => CommandError::failed(attempt(path), source),
         RestoreError::OtherContent { path } => {
-            CommandError::failed(attempt(path), &io::Error::other("it has other content")).hint("replace it with --force")
+            CommandError::failed(attempt(path), &io::Error::other("it has other content"))
+                .hint("replace it with --force")
         }
         RestoreError::OtherKind { path } => {
             CommandError::failed(attempt(path), &io::Error::other("another kind of entry is there"))
@@ -188,8 +189,8 @@ mod tests {
     }
 
     #[test]
-    fn an_existing_folder_is_answered_with_a_path_inside() {
-        let hint = failure("Documents".as_ref(), "may.txt".as_ref(), &RestoreError::FolderExists).hint.unwrap();
+    fn an_existing_directory_gets_a_hint_with_a_path_inside() {
+        let hint = failure("Documents".as_ref(), "may.txt".as_ref(), &RestoreError::DirectoryExists).hint.unwrap();
         assert!(hint.contains("Documents/may.txt") && !hint.contains("remove"), "{hint}");
     }
 }

@@ -10,7 +10,7 @@ use blockraft_input::escape::escaped;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::commands::pin::is_kept_whole;
-use crate::exit::{Exit, of_graph};
+use crate::exit::{Exit, of_dag};
 use crate::output::Output;
 
 /// The first stored block, if the file has no roots. The bytes that were read go to `front`.
@@ -48,7 +48,7 @@ pub(super) async fn check(client: &Client, files: &[(&Path, Option<&Cid>)], root
     for root in roots {
         // The command pins all roots again, and then reports failures.
         let pinned = client.pin_set().add(root, &PinOptions::default()).await;
-        if pinned.is_err_and(|error| of_graph(&error) == Exit::Unreachable) {
+        if pinned.is_err_and(|error| of_dag(&error) == Exit::Unreachable) {
             return Exit::Unreachable;
         }
     }

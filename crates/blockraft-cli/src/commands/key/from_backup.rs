@@ -3,13 +3,13 @@
 use blockraft_client::{KeyList, NodeId, PrivateKey, SELF_KEY};
 use blockraft_input::escape::escaped;
 use blockraft_objects_s3::Target;
-use blockraft_server::backup::repository::{BackupManifest, BackupError, Repository};
+use blockraft_server::backup::repository::{BackupError, BackupManifest, Repository};
 use blockraft_server::internal::SwarmKey;
 use blockraft_swarm::ipns_name_of;
 use clap::Args;
 
 use crate::commands::backup::target::{AccessArguments, TargetArgument, parse_id};
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::value_parsers;

@@ -6,20 +6,20 @@ use std::time::{Duration, Instant};
 use blockraft_blocks::Cid;
 use blockraft_catalog::Owner;
 use blockraft_client::{
-    Client, FetchRequestOutcome, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, PinSet, SwarmError,
+    Client, FetchPhase, FetchRequestOutcome, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, PinSet, SwarmError,
 };
-use blockraft_input::shell::ShellCommand;
 use blockraft_input::escape::escaped;
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::value;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 
+use crate::block_counter::BlockCounter;
 use crate::commands::pin::outcome::{print_outcome, word_of};
-use crate::exit::{Exit, CommandError, causes};
+use crate::exit::{CommandError, Exit, causes};
 use crate::output::Output;
 use crate::reachability::Reachability;
 use crate::swarm_failure::exit_of;
-use crate::block_counter::BlockCounter;
 
 /// Orders all fetches, and then follows them. Each result is printed when it is known.
 pub(super) async fn add(
@@ -31,13 +31,14 @@ pub(super) async fn add(
     origins: &[String],
     output: &mut Output,
 ) -> Result<Exit, CommandError> {
-    let (reach, mut placed, mut exit) = (Reachability::default(), Vec::new(), Exit::Done);
+    let (reachability, mut placed, mut exit) = (Reachability::default(), Vec::new(), Exit::Done);
     let notice = FetchNotice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
-    let mut cids = core::pin::pin!(reach.while_there(roots));
+    let mut cids = core::pin::pin!(reachability.while_there(roots));
     while let Some(cid) = cids.next().await {
         // An order without an answer may have been placed.
         notice.unfinished.set(placed.len() + 1);
-        let ordered = BlockCounter::new(output.format()).of_pin(client, cid, pins.add_or_fetch(cid, options, origins)).await;
+        let ordered =
+            BlockCounter::new(output.format()).of_pin(client, cid, pins.add_or_fetch(cid, options, origins)).await;
         let result = match ordered {
             Ok(FetchRequestOutcome::Placed(pin)) => {
                 placed.push((cid, pin));
@@ -45,7 +46,7 @@ pub(super) async fn add(
             }
             Ok(FetchRequestOutcome::Needless(outcome)) => Ok(word_of(outcome)),
             Err(error) => {
-                reach.heard(exit_of(&error));
+                reachability.heard(exit_of(&error));
                 Err(CommandError::new(exit_of(&error), causes(&error)).caused_by(&error))
             }
         };
@@ -53,16 +54,17 @@ pub(super) async fn add(
         exit = exit.max(print_outcome(cid, options.extent, result, output)?);
         output.flush()?;
     }
-    reach.report(roots.len(), output);
+    reachability.report(roots.len(), output);
     let watch = FetchDisplay { tally: BlockCounter::new(output.format()), totals: Cell::default(), notice };
     let mut ends = stream::iter(placed).map(|(cid, pin)| watch.follow(client, cid, pin)).buffer_unordered(FOLLOWED_MAX);
     while let Some((cid, ended)) = ends.next().await {
         let is_lost = ended.as_ref().is_err_and(|error| exit_of(error) == Exit::Unreachable);
         let result = ended.map(|()| word_of(PinOutcome::Pinned)).map_err(|error| match error {
             SwarmError::Unfetched { .. } => CommandError::new(exit_of(&error), causes(&error)),
-            error => {
-                CommandError::new(Exit::Unknown, format!("the fetch continues, but can't be followed: {}", causes(&error)))
-            }
+            error => CommandError::new(
+                Exit::Unknown,
+                format!("the fetch continues, but can't be followed: {}", causes(&error)),
+            ),
         });
         watch.notice.unfinished.set(watch.notice.unfinished.get().saturating_sub(1));
         let mut printed = Ok(Exit::Done);

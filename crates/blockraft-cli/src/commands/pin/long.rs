@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::commands::pin::outcome::extent_name;
 use crate::exit::CommandError;
-use crate::output::{OutputFormat, Output};
+use crate::output::{Output, OutputFormat};
 use crate::span;
 
 pub(super) fn print_heading(output: &mut Output) -> Result<(), CommandError> {

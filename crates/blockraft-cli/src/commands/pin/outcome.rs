@@ -5,8 +5,8 @@ use blockraft_client::{PinExtent, PinOutcome};
 use blockraft_input::escape::escaped;
 use serde_json::json;
 
-use crate::exit::{Exit, CommandError};
-use crate::output::{OutputFormat, Output};
+use crate::exit::{CommandError, Exit};
+use crate::output::{Output, OutputFormat};
 
 /// Prints the word for a success, or the text of a failure. Returns the root's exit code.
 pub(super) fn print_outcome(

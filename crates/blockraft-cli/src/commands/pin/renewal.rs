@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use crate::commands::pin::outcome::extent_name;
-use crate::exit::{Exit, CommandError, of_graph};
+use crate::exit::{CommandError, Exit, of_dag};
 use crate::output::Output;
 
 pub(super) fn is_overdue(pin: &PinRow, now: ClusterTime) -> bool {
@@ -25,7 +25,7 @@ pub(super) async fn renew_overdue(
     now: ClusterTime,
     output: &mut Output,
 ) -> Result<Exit, CommandError> {
-    let failed = |error| CommandError { exit: of_graph(&error), ..CommandError::failed("renewing overdue pins", &error) };
+    let failed = |error| CommandError { exit: of_dag(&error), ..CommandError::failed("renewing overdue pins", &error) };
     let renewals = rows(pins).try_filter(|pin| std::future::ready(is_overdue(pin, now))).map_ok(|pin| async move {
         let mut options = PinOptions::new(pin.extent).named(pin.name.as_str());
         options.is_exact = true;
@@ -56,8 +56,8 @@ pub(super) async fn renew_overdue(
 pub(super) async fn suggest_options(pins: &PinSet, roots: &[Cid], output: &Output) {
     output.remark("hint: this command needs the pin's own --owner, --name and --direct; `pin ls --long` shows them");
     let [root] = roots else { return };
-    let vertex = PinRoot::for_cid(root).vertex();
-    let found = rows(pins).try_filter(|pin| std::future::ready(PinRoot::for_cid(&pin.cid).vertex() == vertex));
+    let dag_node = PinRoot::for_cid(root).dag_node();
+    let found = rows(pins).try_filter(|pin| std::future::ready(PinRoot::for_cid(&pin.cid).dag_node() == dag_node));
     let mut found = Box::pin(found.take(SUGGESTIONS_MAX).take_until(sleep(SEARCH_TIME)));
     while let Some(Ok(pin)) = found.next().await {
         let options = selector(&pin);

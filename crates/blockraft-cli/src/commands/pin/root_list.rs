@@ -17,14 +17,17 @@ pub(super) async fn read() -> Result<Vec<ContentPath>, CommandError> {
         read.map_err(|error| CommandError::failed("reading standard input", &error))?;
     }
     if LIST_BYTES_MAX < bytes.len() as u64 {
-        return Err(CommandError::usage(format!("the list has more than {LIST_BYTES_MAX} bytes")).hint("split the list"));
+        return Err(
+            CommandError::usage(format!("the list has more than {LIST_BYTES_MAX} bytes")).hint("split the list")
+        );
     }
-    let text =
-        text::read(&bytes[..], LIST_BYTES_MAX).map_err(|error| CommandError::usage(format!("standard input: {error}")))?;
+    let text = text::read(&bytes[..], LIST_BYTES_MAX)
+        .map_err(|error| CommandError::usage(format!("standard input: {error}")))?;
     let mut roots = Vec::new();
-    for (place, line) in text.lines().enumerate() {
+    for (index, line) in text.lines().enumerate() {
         if !line.trim().is_empty() {
-            let wrong = |reason| CommandError::usage(format!("line {} of standard input: {reason}", place + 1)).hint(FORM);
+            let wrong =
+                |reason| CommandError::usage(format!("line {} of standard input: {reason}", index + 1)).hint(FORM);
             roots.push(parse_path(line).map_err(wrong)?);
         }
     }

@@ -6,7 +6,7 @@
 use blockraft_blocks::HashCode;
 use tokio::sync::mpsc;
 
-use super::pieces::{self, InputFiles, FilePiece, PieceError, ReceiverClosed};
+use super::pieces::{self, FilePiece, InputFiles, PieceError, ReceiverClosed};
 
 /// Pieces and read errors, in the order of the files.
 pub(super) type PieceBatch = Vec<Result<FilePiece, PieceError>>;

@@ -84,7 +84,9 @@ pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<InputFiles, Com
                 sources.push(InputSource::Unreadable(path.clone(), error));
                 continue;
             }
-            Err(error) => return Err(CommandError::failed(format_args!("putting {}", escaped(path.display())), &error)),
+            Err(error) => {
+                return Err(CommandError::failed(format_args!("putting {}", escaped(path.display())), &error));
+            }
         };
         if metadata.is_dir() && !recursive {
             let hint = "--recursive puts every file below it";
@@ -105,13 +107,13 @@ pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<InputFiles, Com
     Ok(InputFiles { sources, bytes })
 }
 
-fn walk(folder: &Path, found: &mut Vec<(InputSource, u64)>) {
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        let mut entries = match fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
+fn walk(dir: &Path, found: &mut Vec<(InputSource, u64)>) {
+    let mut dirs = vec![dir.to_owned()];
+    while let Some(dir) = dirs.pop() {
+        let mut entries = match fs::read_dir(&dir).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
             Ok(entries) => entries,
             Err(error) => {
-                found.push((InputSource::Unreadable(folder, error), 0));
+                found.push((InputSource::Unreadable(dir, error), 0));
                 continue;
             }
         };
@@ -129,7 +131,7 @@ fn walk(folder: &Path, found: &mut Vec<(InputSource, u64)>) {
                 Ok(_) | Err(_) => (InputSource::NoFile(path), 0),
             });
         }
-        folders.extend(below.into_iter().rev());
+        dirs.extend(below.into_iter().rev());
     }
 }
 
@@ -167,9 +169,9 @@ impl<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>> Unha
 
     fn name_all(&mut self) -> Result<(), ReceiverClosed> {
         self.bytes = 0;
-        let (places, bodies): (Vec<_>, Vec<_>) =
+        let (positions, bodies): (Vec<_>, Vec<_>) =
             self.pieces.drain(..).map(|(source, offset, bytes)| ((source, offset), bytes)).unzip();
-        let mut named = places.into_iter().zip(Block::hash_many(self.hash, bodies));
+        let mut named = positions.into_iter().zip(Block::hash_many(self.hash, bodies));
         named.try_for_each(|((source, offset), block)| (self.take)(Ok(FilePiece { source, offset, block })))
     }
 

@@ -57,7 +57,7 @@ async fn follow(client: &Client, nodes: &[NodeId], scope: AuditScope) -> Result<
     };
     let progress = |audit: &CatalogAudit| (audit.index, nodes.len() - awaited(audit), audit.is_in_force);
     let mut worked = Instant::now();
-    while (0 < awaited(&audit) || !audit.is_in_force) && worked.elapsed() < PATIENCE {
+    while (0 < awaited(&audit) || !audit.is_in_force) && worked.elapsed() < WAIT_TIMEOUT {
         sleep(LOOK_PAUSE).await;
         for told in join_all(nodes.iter().map(|node| client.catalog_audit_of(*node))).await.into_iter().flatten() {
             if told.is_reading {
@@ -86,7 +86,7 @@ fn has_recount(audit: &CatalogAudit) -> bool {
 
 impl CatalogComparisonResult {
     /// Whether all was checked and found right.
-    pub(super) fn is_sound(&self) -> bool {
+    pub(super) fn is_intact(&self) -> bool {
         let is_equal = |audit: &CatalogAudit| audit.members.iter().all(|(node, _)| self.state(*node) == EQUAL);
         self.audit.as_ref().is_ok_and(|audit| audit.alarm.is_none() && is_equal(audit))
     }
@@ -149,7 +149,7 @@ impl CatalogComparisonResult {
 const EQUAL: &str = "equal";
 
 /// How long reports are awaited while no member reads its catalog.
-const PATIENCE: Duration = Duration::from_secs(15);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(15);
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
@@ -160,24 +160,24 @@ mod tests {
     use super::CatalogComparisonResult;
 
     /// The state of node 2 beside a sound node 1, and whether the scrub passes.
-    fn judged(digest: u8, faults: u64, alarm: Option<CatalogAlarm>) -> (&'static str, bool) {
+    fn checked(digest: u8, faults: u64, alarm: Option<CatalogAlarm>) -> (&'static str, bool) {
         let read = |digest, faults| AuditFinding::Read { digest: [digest; 16], faults: Some(faults) };
         let mut audit = CatalogAudit::default();
         (audit.members, audit.alarm) = (vec![(NodeId(1), read(1, 0)), (NodeId(2), read(digest, faults))], alarm);
         let catalogs = CatalogComparisonResult { scope: AuditScope::Holds, audit: Ok(audit) };
-        (catalogs.state(NodeId(2)), catalogs.is_sound())
+        (catalogs.state(NodeId(2)), catalogs.is_intact())
     }
 
     #[test]
     fn an_earlier_alarm_blames_no_member_that_is_equal_now() {
         for alarm in [CatalogAlarm::Differs(vec![NodeId(2)]), CatalogAlarm::Undecided] {
-            assert_eq!(judged(1, 0, Some(alarm.clone())), ("equal", false));
-            assert_eq!(judged(2, 0, Some(alarm)), ("differs", false));
+            assert_eq!(checked(1, 0, Some(alarm.clone())), ("equal", false));
+            assert_eq!(checked(2, 0, Some(alarm)), ("differs", false));
         }
     }
 
     #[test]
     fn a_failed_recount_fails_the_scrub_also_with_equal_digests() {
-        assert_eq!([judged(1, 0, None), judged(1, 1, None)], [("equal", true), ("miscounted", false)]);
+        assert_eq!([checked(1, 0, None), checked(1, 1, None)], [("equal", true), ("miscounted", false)]);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use blockraft_blocks::{Cid, Codec, Multihash};
-use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
+use blockraft_catalog::{MFS_PIN, MFS_REFERENCE};
 use blockraft_client::{Client, Consistency, NamedPin, PinExtent};
 use blockraft_files::dag::links::{LinksLimits, links, stored};
 use blockraft_server::internal::denylist_blocks;
@@ -12,7 +12,7 @@ use futures::future::join_all;
 
 use crate::commands::cluster_config;
 use crate::commands::pin::failure;
-use crate::exit::{Exit, CommandError};
+use crate::exit::{CommandError, Exit};
 
 #[derive(Debug, Default)]
 pub(super) struct LostBlocks {
@@ -46,10 +46,10 @@ impl LostBlocks {
     }
 
     /// Whether a block belongs to the mutable folders, whose pin no command removes.
-    pub(super) fn affect_folders(&self) -> bool {
-        self.blocks.values().any(|loss| {
-            loss.references.contains(FOLDERS_REFERENCE) || loss.pins.iter().any(|(_, name)| name == FOLDERS_PIN)
-        })
+    pub(super) fn affect_mfs(&self) -> bool {
+        self.blocks
+            .values()
+            .any(|loss| loss.references.contains(MFS_REFERENCE) || loss.pins.iter().any(|(_, name)| name == MFS_PIN))
     }
 
     /// Finds the pins and references of the blocks. After a failure, the findings so far stay.

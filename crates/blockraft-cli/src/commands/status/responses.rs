@@ -7,7 +7,7 @@ use blockraft_client::internal::reports::observe;
 pub(crate) use blockraft_client::internal::reports::{QueriedMember, group, leads, of_leader, of_node, reports};
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, BucketStatus, Client, PutTimes};
-use blockraft_protocol::health::{NodeNames, ClusterObservations};
+use blockraft_protocol::health::{ClusterObservations, NodeNames};
 use blockraft_server::backup::last_backup_lacks_keys;
 use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused};
 use blockraft_server::internal::recorded_names;
@@ -42,9 +42,9 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<StatusRespon
     let mut nodes = client.status_all().await;
     let days = |node| Some((node, client.certificate_of(node)?.days_left()));
     let certificate_days = nodes.iter().filter_map(|(member, _)| days(member.node)).collect();
-    let answered = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
+    let responsive = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
     let asked = &client;
-    let asking = answered.map(|node| async move { (node, asked.put_times_of(node).await) });
+    let asking = responsive.map(|node| async move { (node, asked.put_times_of(node).await) });
     let times = join_all(asking).await.into_iter();
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
     let seen = observe(&client, &nodes).await;
@@ -62,7 +62,16 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<StatusRespon
         Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
     };
     client.close().await;
-    Ok(StatusResponses { backup_lacks_keys, nodes, certificate_days, put_times, seen, differences, is_expiry_paused, recorded })
+    Ok(StatusResponses {
+        backup_lacks_keys,
+        nodes,
+        certificate_days,
+        put_times,
+        seen,
+        differences,
+        is_expiry_paused,
+        recorded,
+    })
 }
 
 /// Replaces each status with the later one in the node's report, so that the table agrees with the verdict.
@@ -88,8 +97,8 @@ pub(crate) async fn has_lost_blocks(client: &Client) -> bool {
 }
 
 pub(crate) async fn buckets(client: &Client, nodes: &[QueriedMember]) -> BucketStatuses {
-    let answered = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
-    let told = join_all(answered.map(|node| async move { Some((node, client.bucket_status_of(node).await.ok()?)) }));
+    let responsive = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
+    let told = join_all(responsive.map(|node| async move { Some((node, client.bucket_status_of(node).await.ok()?)) }));
     told.await.into_iter().flatten().filter(|(_, status)| status.phase != BucketPhase::None).collect()
 }
 

@@ -18,17 +18,17 @@ pub(crate) async fn until_ready(
     needs_health: bool,
 ) -> Result<(StatusResponses, Option<String>), CommandError> {
     let begun = Instant::now();
-    let lack_of = |heard: &StatusResponses| match needs_health {
-        true => (HealthVerdict::of(&heard.seen).state != HealthState::Healthy)
+    let unmet_condition_of = |statuses: &StatusResponses| match needs_health {
+        true => (HealthVerdict::of(&statuses.seen).state != HealthState::Healthy)
             .then(|| "the cluster did not become healthy in time".to_owned()),
-        false => lack(heard.nodes.iter().map(known)),
+        false => unmet_condition(statuses.nodes.iter().map(known)),
     };
     loop {
         let asked = ask(connection).await;
         let is_late = time_max <= begun.elapsed();
-        match asked.map(|heard| (lack_of(&heard), heard)) {
-            Ok((None, heard)) => return Ok((heard, None)),
-            Ok((lack, heard)) if is_late => return Ok((heard, lack)),
+        match asked.map(|statuses| (unmet_condition_of(&statuses), statuses)) {
+            Ok((None, statuses)) => return Ok((statuses, None)),
+            Ok((unmet_condition, statuses)) if is_late => return Ok((statuses, unmet_condition)),
             Err(failure) if is_late => return Err(failure),
             Ok(_) | Err(_) => tokio::time::sleep(PAUSE).await,
         }
@@ -44,9 +44,9 @@ fn known((member, status): &QueriedMember) -> (NodeId, Option<ReportedLeader>) {
 }
 
 /// Why the cluster isn't ready, or `None` if it is.
-fn lack(answers: impl IntoIterator<Item = (NodeId, Option<ReportedLeader>)>) -> Option<String> {
+fn unmet_condition(responses: impl IntoIterator<Item = (NodeId, Option<ReportedLeader>)>) -> Option<String> {
     let mut agreed = None;
-    for (node, known) in answers {
+    for (node, known) in responses {
         let Some((leader, term)) = known else {
             return Some(format!("node {node} doesn't answer"));
         };

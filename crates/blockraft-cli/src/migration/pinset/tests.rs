@@ -94,7 +94,14 @@ fn only_text_before_the_first_object_is_skipped() {
 fn other_pin_lists_are_read_or_named() {
     let read = pins(r#"{"Cid":"a","Type":"direct"} {"Cid":"b","Type":"indirect"} {"Cid":"c","Name":"n"}"#);
     let found: Vec<_> = read.iter().map(|pin| (pin.kind, pin.name.as_str(), pin.flaw.is_some())).collect();
-    assert_eq!(found, [(ForeignPinKind::Direct, "", false), (ForeignPinKind::Shard, "", false), (ForeignPinKind::Recursive, "n", false)]);
+    assert_eq!(
+        found,
+        [
+            (ForeignPinKind::Direct, "", false),
+            (ForeignPinKind::Shard, "", false),
+            (ForeignPinKind::Recursive, "n", false)
+        ]
+    );
     assert!(pins(r#"{"cid":"a","metadata":{"size":5}}"#)[0].flaw.as_ref().unwrap().contains("\"size\""));
     for (text, cause) in [
         (r#"{"Keys":{"a":{}}}"#, "--stream"),

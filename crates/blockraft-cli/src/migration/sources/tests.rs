@@ -8,7 +8,7 @@ use std::time::Duration;
 use blockraft_blocks::{Block, Codec, HashCode};
 
 use crate::migration::rpc::KuboRpc;
-use crate::migration::sources::{FetchFailure, OnSilence, BlockSearch, KuboSources};
+use crate::migration::sources::{BlockSearch, FetchFailure, KuboSources, OnSilence};
 
 #[tokio::test]
 async fn a_slow_kubo_comes_first_only_if_the_quick_one_is_busy_or_lacks_the_pin() {

@@ -68,7 +68,7 @@ impl Cluster {
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
-        self.process(1).0.folder().join(name)
+        self.process(1).0.dir().join(name)
     }
 
     /// The data directory or volume of a machine.

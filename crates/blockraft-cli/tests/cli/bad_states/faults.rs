@@ -8,8 +8,8 @@ use blockraft_table::{Change, KeyRange, WriteBatch};
 
 use super::cluster::Cluster;
 use crate::bucket::new_bucket;
-use crate::harness::{PATIENCE, wait_until};
-use crate::health::{NO_ROOM, damage};
+use crate::harness::{TEST_TIMEOUT, wait_until};
+use crate::health::{NO_SPACE, damage};
 use crate::http_client::HTTP_API;
 use crate::trio::free_addresses;
 
@@ -38,7 +38,7 @@ pub(super) fn return_removed(cluster: &mut Cluster) {
     recover_node_1(cluster);
     // A removed node that finds no majority of the old voters exits.
     (2..=3).for_each(|node| cluster.start(node));
-    wait_until("the old majority's leader", PATIENCE, || cluster.http(2).request("GET /ready", None).status == 200);
+    wait_until("the old majority's leader", TEST_TIMEOUT, || cluster.http(2).request("GET /ready", None).status == 200);
     cluster.start(1);
 }
 
@@ -58,7 +58,7 @@ pub(super) fn unmount_majority(cluster: &mut Cluster) {
 pub(super) fn fill_disk(cluster: &mut Cluster) {
     cluster.trio().stop(3);
     cluster.trio().put(&vec![8; 100_000]);
-    fs::write(cluster.path("full.toml"), [NO_ROOM, HTTP_API].concat()).unwrap();
+    fs::write(cluster.path("full.toml"), [NO_SPACE, HTTP_API].concat()).unwrap();
     cluster.trio().serve_with(3, 3, &["--config", "full.toml"]);
 }
 

@@ -4,7 +4,7 @@ use serde_json::Value;
 use xtask::live::wait;
 
 use super::cluster::{BLOCK, Cluster};
-use crate::harness::{PATIENCE, wait_until};
+use crate::harness::{TEST_TIMEOUT, wait_until};
 
 /// What the front ends must report in a bad state.
 pub(super) struct Expected {
@@ -56,7 +56,7 @@ impl Verdict {
 /// Waits until all front ends show the same verdict, and it is a wanted one. Nodes take seconds to notice a change.
 pub(super) fn agreed_verdict(cluster: &Cluster, is_wanted: impl Fn(&Verdict) -> bool) -> Verdict {
     let mut objection = String::new();
-    let agreed = wait::until(PATIENCE * 2, || compare(cluster, &is_wanted).map_err(|error| objection = error).ok());
+    let agreed = wait::until(TEST_TIMEOUT * 2, || compare(cluster, &is_wanted).map_err(|error| objection = error).ok());
     agreed.unwrap_or_else(|| panic!("{objection}"))
 }
 
@@ -139,7 +139,7 @@ pub(super) fn assert_consequences(cluster: &Cluster, verdict: &Verdict, unready:
     for machine in cluster.running.iter().filter(|machine| is_member(cluster, **machine)) {
         let status = if unready.contains(machine) { 503 } else { 200 };
         let is_right = || cluster.http(*machine).request("GET /ready", None).status == status;
-        wait_until(&format!("status {status} from /ready of machine {machine}"), PATIENCE, is_right);
+        wait_until(&format!("status {status} from /ready of machine {machine}"), TEST_TIMEOUT, is_right);
     }
 
     if 0 < verdict.tolerates {

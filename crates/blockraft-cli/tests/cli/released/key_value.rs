@@ -9,7 +9,7 @@ use blockraft_log_rocksdb::RocksLog;
 use blockraft_raft::{App, Network, NodeId, RaftConfig, RaftNode, Snapshot, SnapshotReader};
 use futures::future::{join_all, try_join_all};
 
-use crate::harness::PATIENCE;
+use crate::harness::TEST_TIMEOUT;
 use crate::released::unpacked;
 
 #[tokio::test]
@@ -20,7 +20,7 @@ async fn the_raft_nodes_of_5d76c4c_keep_their_values_and_accept_new_ones() {
         let network = Network::new();
         let start = |id| {
             let mut config = RaftConfig::default();
-            config.request_timeout = PATIENCE;
+            config.request_timeout = TEST_TIMEOUT;
             RaftNode::builder(NodeId(id), Store(BTreeMap::new()))
                 .members(MEMBERS)
                 .config(config)

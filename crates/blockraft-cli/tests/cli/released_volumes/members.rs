@@ -5,7 +5,7 @@ use std::fs;
 use blockraft_server::{ClusterPlan, ClusterSecret, Server};
 use blockraft_types::{MembershipChange, NodeId};
 
-use crate::harness::{PATIENCE, wait_until};
+use crate::harness::{TEST_TIMEOUT, wait_until};
 use crate::released_volumes::Archive;
 use crate::trio::free_addresses;
 
@@ -68,7 +68,7 @@ fn wait_for_addresses(servers: &[Server], addresses: &[String]) {
     let has_addresses = |server: &Server| {
         server.node().memberships().borrow().membership.addresses.values().take(addresses.len()).eq(addresses)
     };
-    wait_until("the new addresses", PATIENCE, || servers.iter().all(has_addresses));
+    wait_until("the new addresses", TEST_TIMEOUT, || servers.iter().all(has_addresses));
 }
 
 const NAMES: [&str; 3] = ["m1", "m2", "m3"];

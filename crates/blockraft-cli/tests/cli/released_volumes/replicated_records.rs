@@ -9,7 +9,7 @@ use blockraft_node::swarm::SwarmErrorKind;
 use blockraft_server::Server;
 use serde_json::{Value, json};
 
-use crate::harness::{PATIENCE, run_in, wait_until};
+use crate::harness::{TEST_TIMEOUT, run_in, wait_until};
 use crate::released_volumes::Archive;
 use crate::released_volumes::denylists_and_keys::{open_members_with_keys, restore_encrypted_backup};
 use crate::released_volumes::sample::Sample;
@@ -58,11 +58,11 @@ impl SampleWithRecords {
 
         let servers = archive.start_members();
         let has_keys = || archive.run("key ls --client client").text() == archive.text("keys.txt");
-        wait_until("updating the keys", PATIENCE, has_keys);
+        wait_until("updating the keys", TEST_TIMEOUT, has_keys);
         let has_text =
             |file: &str, expected: &str| fs::read_to_string(archive.path(file)).is_ok_and(|text| text == expected);
-        wait_until("copying the client records", PATIENCE, || has_text("m3/issued/cluster.txt", &client_records));
-        wait_until("copying the revoked key", PATIENCE, || has_text("m3/node/lost-keys", &revoked_keys));
+        wait_until("copying the client records", TEST_TIMEOUT, || has_text("m3/issued/cluster.txt", &client_records));
+        wait_until("copying the revoked key", TEST_TIMEOUT, || has_text("m3/node/lost-keys", &revoked_keys));
         assert_eq!(clients(&archive, "m3"), archive.text("clients.txt"));
 
         // Only the volume of member 2 has this client's certificate.
@@ -85,7 +85,7 @@ impl SampleWithRecords {
         let mut bytes = fs::read(&pack).unwrap();
         *bytes.last_mut().unwrap() ^= 1;
         fs::write(pack, bytes).unwrap();
-        let verified = run_in(archive.folder.path(), &["backup", "verify", "backups", "--json"], b"");
+        let verified = run_in(archive.dir.path(), &["backup", "verify", "backups", "--json"], b"");
         assert_eq!(verified.code, 1, "{}", verified.stderr);
         assert!(verified.objects().iter().any(|backup| backup["restorable"] == false), "{}", verified.text());
 

@@ -9,7 +9,7 @@ use std::fs;
 use blockraft_server::Server;
 use serde_json::{Value, json};
 
-use crate::harness::{PATIENCE, wait_until};
+use crate::harness::{TEST_TIMEOUT, wait_until};
 use crate::http_client::HttpClient;
 use crate::released_volumes::{Archive, SOURCES};
 
@@ -57,7 +57,7 @@ impl Sample {
             let server = archive.restore(source);
             // A restore point may have been saved in the middle of a pin, which the new node has to finish.
             let is_complete = || !archive.run("pin ls --client restored/client").text().contains("incomplete");
-            wait_until("complete pins", PATIENCE, is_complete);
+            wait_until("complete pins", TEST_TIMEOUT, is_complete);
             archive.assert_earlier_state(&server, source, blocks, pins);
             discard(&archive, server);
         }

@@ -17,7 +17,7 @@ use crate::backup::repository::lineage;
 
 /// The formation, if this page has its reference.
 pub(crate) fn on_page(page: &DumpPage) -> Option<u64> {
-    let (_, reference) = page.references().ok()?.into_iter().find(|(name, _)| name == FORMATION_REFERENCE)?;
+    let (_, reference) = page.references().ok()?.into_iter().find(|(name, _)| name == BOOTSTRAP_ID_REFERENCE)?;
     reference.target.record().ok()
 }
 
@@ -25,12 +25,12 @@ pub(crate) fn on_page(page: &DumpPage) -> Option<u64> {
 /// backup may have gone to another target. A restored cluster continues its original too.
 pub(crate) fn continues(one: &BackupManifest, next: &BackupManifest) -> bool {
     let is_named_since = next.formation.is_some_and(|time| (one.time..=next.time).contains(&time));
-    let is_same_formation = one.formation == next.formation || (one.formation.is_none() && is_named_since);
-    (one.cluster == next.cluster && is_same_formation) || lineage::descends(one, next)
+    let is_same_bootstrap_id = one.formation == next.formation || (one.formation.is_none() && is_named_since);
+    (one.cluster == next.cluster && is_same_bootstrap_id) || lineage::descends(one, next)
 }
 
 /// The reference whose [record](blockraft_catalog::ReferenceTarget::record) becomes [`BackupManifest::formation`].
 ///
 /// A [`Source`](crate::backup::repository::BackupSource) sets it once, before a dump: to the time of the cluster's last backup, or without one to a
 /// random number.
-pub const FORMATION_REFERENCE: &str = Reserved::Formation.prefix();
+pub const BOOTSTRAP_ID_REFERENCE: &str = Reserved::Formation.prefix();

@@ -15,7 +15,7 @@ impl Repository {
     ///
     /// # Errors
     /// [`BackupError::Store`].
-    pub async fn is_cluster_folder(&self) -> Result<bool, BackupError> {
+    pub async fn is_cluster_prefix(&self) -> Result<bool, BackupError> {
         // The marker may have been lost.
         Ok(read(&*self.store, CLUSTER_MARKER, 0..1).await?.is_some()
             || !list(&*self.store, HOLDERS, |_| Some(())).await?.is_empty()
@@ -25,25 +25,25 @@ impl Repository {
     /// In a store without backups: the name of the only cluster's folder that has a checkpoint. Lists the whole store then.
     ///
     /// # Errors
-    /// [`BackupError::SeveralFolders`], or [`BackupError::Store`].
-    pub async fn find_cluster_folder(&self) -> Result<Option<String>, BackupError> {
+    /// [`BackupError::SeveralPrefixes`], or [`BackupError::Store`].
+    pub async fn find_cluster_prefix(&self) -> Result<Option<String>, BackupError> {
         if !list(&*self.store, MANIFESTS, manifest::parse_id).await?.is_empty() {
             return Ok(None);
         }
-        let mut folders = self.cluster_folders().await?;
-        if 1 < folders.len() {
-            return Err(BackupError::SeveralFolders { folders });
+        let mut prefixes = self.cluster_prefixes().await?;
+        if 1 < prefixes.len() {
+            return Err(BackupError::SeveralPrefixes { prefixes });
         }
-        Ok(folders.pop().map(|(name, _)| name))
+        Ok(prefixes.pop().map(|(name, _)| name))
     }
 
     /// The clusters' folders with a saved state, each with the id of the newest, in the order of those ids. Lists the whole store.
     ///
     /// # Errors
     /// [`BackupError::Store`].
-    pub async fn cluster_folders(&self) -> Result<Vec<(String, String)>, BackupError> {
+    pub async fn cluster_prefixes(&self) -> Result<Vec<(String, String)>, BackupError> {
         // A cluster's objects are never encrypted.
-        let raw = self.patience().around(self.raw.clone());
+        let raw = self.outage_retry().around(self.raw.clone());
         let (mut objects, mut newest) = (raw.list(""), BTreeMap::<String, String>::new());
         while let Some(object) = objects.next().await {
             let key = match object {
@@ -51,15 +51,15 @@ impl Repository {
                 Err(error) if error.kind() == ErrorKind::Refused => continue,
                 object => object?.key,
             };
-            if let Some((folder, id)) = checkpoint_of(&key) {
+            if let Some((prefix, id)) = checkpoint_of(&key) {
                 // Ids sort by time.
-                let known = newest.entry(folder.to_owned()).or_default();
+                let known = newest.entry(prefix.to_owned()).or_default();
                 *known = id.max(std::mem::take(known));
             }
         }
-        let mut folders = Vec::from_iter(newest);
-        folders.sort_by(|(_, one), (_, other)| one.cmp(other));
-        Ok(folders)
+        let mut prefixes = Vec::from_iter(newest);
+        prefixes.sort_by(|(_, one), (_, other)| one.cmp(other));
+        Ok(prefixes)
     }
 
     /// The address to which the cluster began to move this prefix, unless a state was saved here afterwards.
@@ -67,8 +67,8 @@ impl Repository {
     /// # Errors
     /// [`BackupError::Store`].
     pub async fn moved_to(&self) -> Result<Option<String>, BackupError> {
-        let (folder, name) = MOVE_NOTICE.split_once('/').unwrap_or_default();
-        let length = list(&*self.store, folder, |other| (other == name).then_some(())).await?.remove(&());
+        let (prefix, name) = MOVE_NOTICE.split_once('/').unwrap_or_default();
+        let length = list(&*self.store, prefix, |other| (other == name).then_some(())).await?.remove(&());
         let notice = read(&*self.store, MOVE_NOTICE, 0..length.unwrap_or(0).min(NOTICE_BYTES_MAX)).await?;
         let notice = notice.as_deref().and_then(|bytes| str::from_utf8(bytes).ok());
         let Some((last, address)) = notice.and_then(|text| text.strip_suffix('\n')?.split_once('\n')) else {
@@ -76,8 +76,8 @@ impl Repository {
         };
         let histories = self.histories().await?;
         let is_later = |id: &String| last < id.as_str() && !histories.is_discarded(id);
-        for folder in [MANIFESTS, POINTS] {
-            if list(&*self.store, folder, manifest::parse_id).await?.keys().any(is_later) {
+        for prefix in [MANIFESTS, POINTS] {
+            if list(&*self.store, prefix, manifest::parse_id).await?.keys().any(is_later) {
                 return Ok(None);
             }
         }
@@ -86,18 +86,18 @@ impl Repository {
 
     /// Keeps writers out of a cluster's folder, whose packs hold live blocks.
     pub(crate) async fn refuse_bucket(&self) -> Result<(), BackupError> {
-        if self.is_cluster_folder().await? { Err(BackupError::BucketOfCluster) } else { Ok(()) }
+        if self.is_cluster_prefix().await? { Err(BackupError::BucketOfCluster) } else { Ok(()) }
     }
 }
 
 /// The folder and the id in the key of the manifest of a checkpoint or restore point.
 fn checkpoint_of(key: &str) -> Option<(&str, String)> {
-    let (folder, rest) = key.split_once('/')?;
+    let (prefix, rest) = key.split_once('/')?;
     let id =
         manifest::parse_id(rest.strip_prefix(MANIFESTS).or_else(|| rest.strip_prefix(POINTS))?.strip_prefix('/')?)?;
-    let (cluster, attachment) = folder.rsplit_once('-')?;
+    let (cluster, attachment) = prefix.rsplit_once('-')?;
     let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
-    (attachment.len() == 16 && !cluster.is_empty() && is_hex(folder)).then_some((folder, id))
+    (attachment.len() == 16 && !cluster.is_empty() && is_hex(prefix)).then_some((prefix, id))
 }
 
 const NOTICE_BYTES_MAX: u64 = 1_024;

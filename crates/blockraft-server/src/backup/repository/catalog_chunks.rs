@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 
-use blockraft_catalog::tiering::{DumpMerger, MergeStep};
 use blockraft_catalog::dump::DumpPage;
+use blockraft_catalog::tiering::{DumpMerger, MergeStep};
 use blockraft_node_core::packs::chunk::{frame, key, take_page};
 use blockraft_node_core::packs::layout::read;
 use blockraft_node_core::packs::manifest::{self, BackupManifest, DumpLayer, digest};
@@ -58,15 +58,16 @@ pub(crate) fn pages<'a>(
         return layers.remove(0);
     }
     let newer = move |_| BackupError::Newer { key: manifest::key(&backup.id) };
-    let merged = stream::try_unfold((DumpMerger::new(layers.len()), layers), move |(mut merge, mut layers)| async move {
-        loop {
-            match merge.step().map_err(newer)? {
-                MergeStep::Needs(layer) => merge.feed(layers[layer].try_next().await?).map_err(newer)?,
-                MergeStep::Page(page) => return Ok(Some((page, (merge, layers)))),
-                MergeStep::End => return Ok(None),
+    let merged =
+        stream::try_unfold((DumpMerger::new(layers.len()), layers), move |(mut merge, mut layers)| async move {
+            loop {
+                match merge.step().map_err(newer)? {
+                    MergeStep::Needs(layer) => merge.feed(layers[layer].try_next().await?).map_err(newer)?,
+                    MergeStep::Page(page) => return Ok(Some((page, (merge, layers)))),
+                    MergeStep::End => return Ok(None),
+                }
             }
-        }
-    });
+        });
     merged.fuse().boxed()
 }
 

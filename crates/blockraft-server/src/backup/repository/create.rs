@@ -13,12 +13,12 @@ use tokio::sync::mpsc;
 use crate::backup::repository::catalog_chunks::DumpSpool;
 use crate::backup::repository::clock::now;
 use crate::backup::repository::dry_import::DryImport;
-use crate::backup::repository::entries::{SortedEntries, BlockEntry, SortKey, EntrySorter};
+use crate::backup::repository::entries::{BlockEntry, EntrySorter, SortKey, SortedEntries};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{IndexAccess, PackInventory};
-use crate::backup::repository::lock::{RepositoryLock, LockPurpose};
+use crate::backup::repository::lock::{LockPurpose, RepositoryLock};
 use crate::backup::repository::opened::Repository;
-use crate::backup::repository::pack_writer::{UploadCheck, PackWriter};
+use crate::backup::repository::pack_writer::{PackWriter, UploadCheck};
 use crate::backup::repository::recheck::RecheckReport;
 use crate::backup::repository::restore::OnMissingBlocks;
 use crate::backup::repository::source::{BackupSource, SourcePage};
@@ -46,7 +46,7 @@ pub struct CreatedBackup {
 /// One state of the cluster.
 struct CatalogDump {
     state: CatalogState,
-    formation: Option<u64>,
+    bootstrap_id: Option<u64>,
     ancestors: BTreeMap<String, Position>,
     /// The names of the cluster's IPNS keys.
     ipns_keys: Vec<String>,
@@ -74,17 +74,21 @@ impl Repository {
     ///
     /// # Errors
     /// See [`BackupError`].
-    pub async fn create_with(&self, source: &mut dyn BackupSource, on_lack: OnMissingBlocks) -> Result<CreatedBackup, BackupError> {
+    pub async fn create_with(
+        &self,
+        source: &mut dyn BackupSource,
+        on_missing: OnMissingBlocks,
+    ) -> Result<CreatedBackup, BackupError> {
         self.refuse_bucket().await?;
         self.mark_if_encrypted().await?;
-        let lock = RepositoryLock::store(&self.direct, self.patience(), LockPurpose::Create).await?;
-        lock.around(self.lock_lifetime, self.create_locked(source, on_lack, &lock)).await
+        let lock = RepositoryLock::store(&self.direct, self.outage_retry(), LockPurpose::Create).await?;
+        lock.around(self.lock_lifetime, self.create_locked(source, on_missing, &lock)).await
     }
 
     async fn create_locked(
         &self,
         source: &mut dyn BackupSource,
-        on_lack: OnMissingBlocks,
+        on_missing: OnMissingBlocks,
         lock: &RepositoryLock<'_>,
     ) -> Result<CreatedBackup, BackupError> {
         let (mut new_blocks, mut written_bytes) = (0, 0);
@@ -98,7 +102,7 @@ impl Repository {
                 None => PackInventory::load(&self.store, IndexAccess::Write).await?,
             };
             let time = source.time().await.unwrap_or_else(now);
-            let Some(CatalogDump { state, formation, ancestors, ipns_keys, spool, lacking }) =
+            let Some(CatalogDump { state, bootstrap_id, ancestors, ipns_keys, spool, lacking }) =
                 read_dump(source, &inventory).await?
             else {
                 continue;
@@ -109,7 +113,7 @@ impl Repository {
             let earlier = std::mem::replace(&mut missed, missing);
             // The next state lacks the deleted blocks, and has few new ones.
             let Some(lost) = missed_twice(&earlier, &missed)? else { continue };
-            if let (Some(&first), OnMissingBlocks::Fail) = (lost.first(), on_lack) {
+            if let (Some(&first), OnMissingBlocks::Fail) = (lost.first(), on_missing) {
                 return Err(BackupError::Lost { blocks: missed.count, first });
             }
             let (id, CatalogState { position, blocks, bytes, .. }) = (manifest::id(time, rand::random()), state);
@@ -117,7 +121,7 @@ impl Repository {
             written_bytes += chunks.iter().map(|(length, _)| length).sum::<u64>();
             let cluster = source.cluster().to_string();
             let mut backup = BackupManifest::new(id, cluster, time, position, (blocks, bytes));
-            (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, formation, missed.count);
+            (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, bootstrap_id, missed.count);
             backup.ancestors = ancestors;
             backup.recheck = Some(record);
             match KeyStore::of(self) {
@@ -134,7 +138,11 @@ impl Repository {
     }
 
     /// Copies the blocks that the source still has. Returns the others by name, and the bytes written.
-    async fn copy(&self, source: &dyn BackupSource, lacking: &SortedEntries) -> Result<(SortedEntries, u64), BackupError> {
+    async fn copy(
+        &self,
+        source: &dyn BackupSource,
+        lacking: &SortedEntries,
+    ) -> Result<(SortedEntries, u64), BackupError> {
         let fetch = |batch: std::io::Result<Vec<BlockEntry>>| async move {
             let batch = batch?;
             let wanted = batch.iter().map(|entry| (entry.name, entry.length)).collect();
@@ -143,23 +151,24 @@ impl Repository {
             Ok::<Vec<_>, BackupError>(batch.into_iter().zip(blocks).collect())
         };
         // A request begins only with a place for its answer. So no request runs out of time while an upload is slow.
-        let (answers, mut answered) = mpsc::channel(REQUESTS_MAX);
+        let (response_sender, mut response_receiver) = mpsc::channel(REQUESTS_MAX);
         let fetching = async move {
-            let places = stream::iter(lacking.cursor().batches(joins_request)).then(|batch| {
-                let place = answers.reserve();
-                async move { (place.await, batch) }
+            let permits = stream::iter(lacking.cursor().batches(joins_request)).then(|batch| {
+                let permit = response_sender.reserve();
+                async move { (permit.await, batch) }
             });
-            let requests = places.map(|(place, batch)| async move { fetch(batch).await.map(|blocks| (place, blocks)) });
+            let requests =
+                permits.map(|(permit, batch)| async move { fetch(batch).await.map(|blocks| (permit, blocks)) });
             let mut requests = std::pin::pin!(requests.buffered(REQUESTS_MAX));
-            while let Some((Ok(place), blocks)) = requests.try_next().await? {
-                place.send(blocks);
+            while let Some((Ok(permit), blocks)) = requests.try_next().await? {
+                permit.send(blocks);
             }
             Ok::<_, BackupError>(())
         };
         let packing = async move {
             let (mut packs, mut bytes) = (PackWriter::new(&self.store, UploadCheck::Acknowledged), 0);
             let mut missing = EntrySorter::new(SortKey::Name)?;
-            while let Some(blocks) = answered.recv().await {
+            while let Some(blocks) = response_receiver.recv().await {
                 for (entry, block) in blocks {
                     let Some(block) = block else {
                         missing.push(entry)?;
@@ -191,9 +200,13 @@ impl Repository {
 }
 
 /// `None` if the dump was lost before its end.
-async fn read_dump(source: &mut dyn BackupSource, inventory: &PackInventory) -> Result<Option<CatalogDump>, BackupError> {
-    let (mut spool, mut lacking, mut copies) = (DumpSpool::new()?, EntrySorter::new(SortKey::Place)?, inventory.copies.cursor());
-    let (mut state, mut formation, mut ancestors, mut import) = (None, None, BTreeMap::new(), DryImport::new());
+async fn read_dump(
+    source: &mut dyn BackupSource,
+    inventory: &PackInventory,
+) -> Result<Option<CatalogDump>, BackupError> {
+    let (mut spool, mut lacking, mut copies) =
+        (DumpSpool::new()?, EntrySorter::new(SortKey::Location)?, inventory.copies.cursor());
+    let (mut state, mut bootstrap_id, mut ancestors, mut import) = (None, None, BTreeMap::new(), DryImport::new());
     let mut ipns_keys = Vec::new();
     for number in 0.. {
         let bytes = match source.page(number).await.map_err(BackupError::Source)? {
@@ -204,7 +217,7 @@ async fn read_dump(source: &mut dyn BackupSource, inventory: &PackInventory) -> 
         let page = DumpPage::decode(&bytes).map_err(|error| BackupError::Source(error.into()))?;
         import.put(&page).map_err(BackupError::InconsistentSource)?;
         state = state.or(page.state());
-        formation = formation.or_else(|| bootstrap_id::on_page(&page));
+        bootstrap_id = bootstrap_id.or_else(|| bootstrap_id::on_page(&page));
         ancestors.extend(lineage::on_page(&page));
         ipns_keys.extend(omitted_keys::on_page(&page));
         for row in page.rows() {
@@ -217,7 +230,7 @@ async fn read_dump(source: &mut dyn BackupSource, inventory: &PackInventory) -> 
     }
     import.finish().map_err(BackupError::InconsistentSource)?;
     let state = state.ok_or_else(|| BackupError::InconsistentSource("the dump has no state".into()))?;
-    Ok(Some(CatalogDump { state, formation, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
+    Ok(Some(CatalogDump { state, bootstrap_id, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
 }
 
 /// The first blocks of `missed`, if an earlier state missed each with the same row. Such a block wasn't deleted: it is lost.

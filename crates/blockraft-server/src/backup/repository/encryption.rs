@@ -19,7 +19,7 @@ impl Repository {
     /// [`BackupError::KeyMissing`], [`BackupError::WrongKey`], [`BackupError::NotEncrypted`] or [`BackupError::Store`].
     /// Nothing is written.
     pub async fn with_key(self, key: Option<EncryptionKey>) -> Result<Self, BackupError> {
-        let raw = self.patience().around(self.raw.clone());
+        let raw = self.outage_retry().around(self.raw.clone());
         let is_marked = has_notice(&*raw).await?;
         let Some(key) = key else {
             let mut found = DirectoryContents::default();
@@ -48,7 +48,7 @@ impl Repository {
         }
         if has_other_key {
             Err(BackupError::WrongKey)
-        } else if !is_encrypted && (has_clear || self.is_cluster_folder().await?) {
+        } else if !is_encrypted && (has_clear || self.is_cluster_prefix().await?) {
             Err(BackupError::NotEncrypted)
         } else {
             Ok(self.encrypting(key))
@@ -58,7 +58,7 @@ impl Repository {
     /// Keeps programs that don't know about encryption from adding clear backups: they don't write to a store that has
     /// a cluster's marker.
     pub(crate) async fn mark_if_encrypted(&self) -> Result<(), BackupError> {
-        let raw = self.patience().around(self.raw.clone());
+        let raw = self.outage_retry().around(self.raw.clone());
         if self.is_encrypted() && !has_notice(&*raw).await? {
             raw.put(CLUSTER_MARKER, NOTICE.into()).await?;
         }

@@ -25,12 +25,12 @@ pub(crate) struct BlockEntry {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SortKey {
     Name,
-    Place,
+    Location,
 }
 
 /// Takes entries in any order.
 pub(crate) struct EntrySorter {
-    order: SortKey,
+    sort_key: SortKey,
     run: Vec<BlockEntry>,
     runs: BufWriter<File>,
     count: u64,
@@ -71,14 +71,14 @@ impl SortKey {
     const fn rank(self, entry: &BlockEntry) -> (u64, u32) {
         match self {
             Self::Name => (0, 0),
-            Self::Place => (entry.group, entry.offset),
+            Self::Location => (entry.group, entry.offset),
         }
     }
 }
 
 impl EntrySorter {
-    pub(crate) fn new(order: SortKey) -> io::Result<Self> {
-        Ok(Self { order, run: Vec::new(), runs: new_file()?, count: 0, bytes: 0 })
+    pub(crate) fn new(sort_key: SortKey) -> io::Result<Self> {
+        Ok(Self { sort_key, run: Vec::new(), runs: new_file()?, count: 0, bytes: 0 })
     }
 
     pub(crate) fn push(&mut self, entry: BlockEntry) -> io::Result<()> {
@@ -90,11 +90,12 @@ impl EntrySorter {
 
     pub(crate) fn finish(mut self) -> io::Result<SortedEntries> {
         self.end_run()?;
-        let Self { order, count, bytes, .. } = self;
+        let Self { sort_key, count, bytes, .. } = self;
         let runs = SortedEntries { file: Arc::new(self.runs.into_inner()?), count, bytes };
         let run = |first: u64| runs.range(first..count.min(first + RUN_ENTRIES as u64));
         let mut cursors: Vec<EntryCursor> = (0..count).step_by(RUN_ENTRIES).map(run).collect();
-        let head = |run: usize, entry: Option<BlockEntry>| entry.map(|entry| Reverse((order.rank(&entry), entry, run)));
+        let head =
+            |run: usize, entry: Option<BlockEntry>| entry.map(|entry| Reverse((sort_key.rank(&entry), entry, run)));
         let (mut heads, mut merged) = (BinaryHeap::new(), new_file()?);
         for (run, cursor) in cursors.iter_mut().enumerate() {
             heads.extend(head(run, cursor.next()?));
@@ -107,7 +108,7 @@ impl EntrySorter {
     }
 
     fn end_run(&mut self) -> io::Result<()> {
-        self.run.sort_unstable_by(|one, other| (self.order.rank(one), one).cmp(&(self.order.rank(other), other)));
+        self.run.sort_unstable_by(|one, other| (self.sort_key.rank(one), one).cmp(&(self.sort_key.rank(other), other)));
         self.run.drain(..).try_for_each(|entry| entry.write(&mut self.runs))
     }
 }

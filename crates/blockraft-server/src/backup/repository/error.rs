@@ -87,9 +87,9 @@ pub enum BackupError {
     BucketOfCluster,
     /// The store holds no backups, but the checkpoints of several clusters or attachments.
     #[error("several cluster prefixes have checkpoints: specify one prefix")]
-    SeveralFolders {
+    SeveralPrefixes {
         /// The name of each folder and the id of its newest checkpoint, oldest first.
-        folders: Vec<(String, String)>,
+        prefixes: Vec<(String, String)>,
     },
     /// All backups were removed while they were checked.
     #[error("the backups were replaced while they were checked; repeat the command")]

@@ -17,7 +17,7 @@ use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_types::{LogIndex, Position};
 use futures::TryStreamExt;
 
-use crate::backup::repository::entries::{SortedEntries, SortKey, EntrySorter};
+use crate::backup::repository::entries::{EntrySorter, SortKey, SortedEntries};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{IndexAccess, PackInventory};
 use crate::backup::repository::omitted_keys;
@@ -36,7 +36,7 @@ pub struct IntactSearchOptions {
     /// Whether to read and hash all blocks. By default, the search trusts the indexes.
     pub reads_blocks: bool,
     /// With [`OnMissingBlocks::GoOn`], a state only needs an intact catalog.
-    pub on_lack: OnMissingBlocks,
+    pub on_missing: OnMissingBlocks,
 }
 
 /// The result of [`Repository::newest_intact`].
@@ -52,7 +52,7 @@ pub struct NewestIntactState {
 /// The blocks of a state that have no good copy.
 #[derive(Default)]
 pub(crate) struct UnrecoverableBlocks {
-    pub(crate) lack: MissingBlocks,
+    pub(crate) missing_blocks: MissingBlocks,
     /// The one that was stored first, with its log index.
     oldest: Option<(LogIndex, Multihash)>,
     /// The names of the state's IPNS keys, which are missing too unless it is encrypted.
@@ -78,7 +78,11 @@ impl Repository {
     }
 
     /// As [`newest_intact`](Self::newest_intact), for a caller that may already know the good `copies`.
-    pub(crate) async fn search(&self, search: &IntactSearchOptions, mut copies: Option<SortedEntries>) -> Result<NewestIntactState, BackupError> {
+    pub(crate) async fn search(
+        &self,
+        search: &IntactSearchOptions,
+        mut copies: Option<SortedEntries>,
+    ) -> Result<NewestIntactState, BackupError> {
         // Manifests are listed first, because they are written last. Most checkpoints have one in each directory.
         let (histories, mut manifests) = (self.histories().await?, BTreeMap::new());
         for directory in [MANIFESTS, POINTS] {
@@ -90,7 +94,8 @@ impl Repository {
             manifests.extend(list(&*self.store, directory, name).await?);
         }
         let chunks = list(&*self.store, CATALOGS, chunk::listed_key).await?;
-        let (mut findings, mut intact) = (KnownDamage { chunks, blocks: BTreeMap::new() }, NewestIntactState::default());
+        let (mut findings, mut intact) =
+            (KnownDamage { chunks, blocks: BTreeMap::new() }, NewestIntactState::default());
         while let Some(((id, directory), length)) = manifests.pop_last() {
             let checked = match read_manifest(&*self.store, directory, &id, length).await? {
                 Some(Ok(state)) if search.beyond.is_some_and(|known| state.position <= known) => break,
@@ -100,7 +105,9 @@ impl Repository {
                         Some(good) => good,
                         None => self.good_copies(search).await?,
                     };
-                    self.check_state(&state, copies.insert(good), search.on_lack, &mut findings).await.map(|()| state)
+                    self.check_state(&state, copies.insert(good), search.on_missing, &mut findings)
+                        .await
+                        .map(|()| state)
                 }
                 Some(Err(error)) if !manifests.contains_key(&(id.clone(), MANIFESTS)) => Err(error),
                 _ => continue,
@@ -118,7 +125,7 @@ impl Repository {
         &self,
         state: &BackupManifest,
         copies: &SortedEntries,
-        on_lack: OnMissingBlocks,
+        on_missing: OnMissingBlocks,
         findings: &mut KnownDamage,
     ) -> Result<(), BackupError> {
         if let Some(key) = state.missing_chunk(&findings.chunks) {
@@ -132,21 +139,26 @@ impl Repository {
         if let Err(BackupError::Damaged { key, .. }) = &missing {
             findings.chunks.remove(key);
         }
-        let UnrecoverableBlocks { lack, oldest, .. } = missing?;
+        let UnrecoverableBlocks { missing_blocks, oldest, .. } = missing?;
         findings.blocks.extend(oldest.map(|oldest| (epoch.to_owned(), oldest)));
-        lack.check(state, on_lack)
+        missing_blocks.check(state, on_missing)
     }
 
     /// Checks the catalog as a restore does, and looks for each of its blocks among the good `copies`.
-    pub(crate) async fn missing_blocks(&self, state: &BackupManifest, copies: &SortedEntries) -> Result<UnrecoverableBlocks, BackupError> {
-        let (mut pages, mut copies, mut missing) = (self.checked_catalog(state), copies.cursor(), UnrecoverableBlocks::default());
+    pub(crate) async fn missing_blocks(
+        &self,
+        state: &BackupManifest,
+        copies: &SortedEntries,
+    ) -> Result<UnrecoverableBlocks, BackupError> {
+        let (mut pages, mut copies, mut missing) =
+            (self.checked_catalog(state), copies.cursor(), UnrecoverableBlocks::default());
         while let Some(page) = pages.try_next().await? {
             missing.ipns_keys.extend(omitted_keys::on_page(&page));
             for row in page.rows() {
                 if copies.seek(&row.multihash)?.is_none() {
                     let block = (row.row.created.index, row.multihash);
                     missing.oldest = Some(missing.oldest.map_or(block, |oldest| oldest.min(block)));
-                    missing.lack.add(row.multihash);
+                    missing.missing_blocks.add(row.multihash);
                 }
             }
         }
@@ -156,36 +168,36 @@ impl Repository {
     async fn good_copies(&self, search: &IntactSearchOptions) -> Result<SortedEntries, BackupError> {
         let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
         if search.reads_blocks {
-            self.sound_copies(&inventory, &mut BTreeSet::new()).await
+            self.intact_copies(&inventory, &mut BTreeSet::new()).await
         } else {
             Ok(inventory.copies.clone())
         }
     }
 
     /// Hashes all copies. Returns the sound ones by name, and adds the packs of the others to `damaged`.
-    pub(crate) async fn sound_copies(
+    pub(crate) async fn intact_copies(
         &self,
         inventory: &Arc<PackInventory>,
         damaged: &mut BTreeSet<String>,
     ) -> Result<SortedEntries, BackupError> {
-        let mut spans = inventory.spans(&by_place(&inventory.copies)?);
-        let (mut sound, mut done) = (EntrySorter::new(SortKey::Name)?, 0);
+        let mut spans = inventory.spans(&by_location(&inventory.copies)?);
+        let (mut intact_entries, mut done) = (EntrySorter::new(SortKey::Name)?, 0);
         while let Some(span) = spans.try_next().await? {
             for (entry, block) in span {
                 done += u64::from(entry.length);
                 match block {
-                    Some(_) => sound.push(entry)?,
+                    Some(_) => intact_entries.push(entry)?,
                     None => damaged.extend(inventory.pack_of(&entry).map(|pack| pack.id.pack_key())),
                 }
             }
             (self.progress)(done, inventory.copies.bytes);
         }
-        Ok(sound.finish()?)
+        Ok(intact_entries.finish()?)
     }
 }
 
-fn by_place(entries: &SortedEntries) -> std::io::Result<SortedEntries> {
-    let (mut cursor, mut sorter) = (entries.cursor(), EntrySorter::new(SortKey::Place)?);
+fn by_location(entries: &SortedEntries) -> std::io::Result<SortedEntries> {
+    let (mut cursor, mut sorter) = (entries.cursor(), EntrySorter::new(SortKey::Location)?);
     while let Some(entry) = cursor.next()? {
         sorter.push(entry)?;
     }

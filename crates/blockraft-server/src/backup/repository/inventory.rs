@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use blockraft_node_core::packs::index::Index;
-use blockraft_node_core::packs::layout::{INDEXES, PACKS, PackId, FormatError, list, read};
+use blockraft_node_core::packs::layout::{FormatError, INDEXES, PACKS, PackId, list, read};
 use blockraft_node_core::packs::pack::scan;
 use blockraft_objects::ObjectStore;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::backup::repository::entries::{SortedEntries, BlockEntry, SortKey, EntrySorter};
+use crate::backup::repository::entries::{BlockEntry, EntrySorter, SortKey, SortedEntries};
 use crate::backup::repository::error::BackupError;
 
 #[derive(Debug)]
@@ -61,7 +61,8 @@ impl PackInventory {
                 }
             };
             damaged.extend((index.pack_bytes != pack.bytes).then(|| pack.id.pack_key()));
-            let entries = index.blocks.into_iter().map(|(name, offset, length)| BlockEntry { name, group, offset, length });
+            let entries =
+                index.blocks.into_iter().map(|(name, offset, length)| BlockEntry { name, group, offset, length });
             entries.filter(|entry| entry.end() <= pack.bytes).try_for_each(|entry| copies.push(entry))?;
         }
         let (store, orphans) = (Arc::clone(store), indexes.into_keys().collect());

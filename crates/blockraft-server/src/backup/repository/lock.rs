@@ -33,7 +33,7 @@ pub(crate) struct RepositoryLock<'a> {
     store: Arc<dyn ObjectStore>,
     /// The store without patience.
     direct: &'a dyn ObjectStore,
-    patience: &'a OutageRetry,
+    outage_retry: &'a OutageRetry,
     begun: Instant,
     purpose: LockPurpose,
     key: Mutex<String>,
@@ -42,12 +42,12 @@ pub(crate) struct RepositoryLock<'a> {
 impl<'a> RepositoryLock<'a> {
     pub(crate) async fn store(
         direct: &'a Arc<dyn ObjectStore>,
-        patience: &'a OutageRetry,
+        outage_retry: &'a OutageRetry,
         purpose: LockPurpose,
     ) -> Result<Self, BackupError> {
-        let (store, begun) = (patience.around(Arc::clone(direct)), Instant::now());
+        let (store, begun) = (outage_retry.around(Arc::clone(direct)), Instant::now());
         let key = Mutex::new(put(&*store, purpose).await?);
-        Ok(Self { store, direct: &**direct, patience, begun, purpose, key })
+        Ok(Self { store, direct: &**direct, outage_retry, begun, purpose, key })
     }
 
     /// Runs `work` unless a conflicting lock exists, and unlocks. Locks count as dead from
@@ -89,14 +89,15 @@ impl<'a> RepositoryLock<'a> {
         loop {
             self.check().await?;
             let Err(error) = request().await else { return Ok(()) };
-            self.patience.wait(error, &mut since).await?;
+            self.outage_retry.wait(error, &mut since).await?;
         }
     }
 
     async fn clear_others(&self, lifetime: Duration) -> Result<(), BackupError> {
         let own = self.key.lock().await;
         let (notes, locks) = notes_and_locks(&*self.store).await?;
-        let conflicts = |lock: &LockKey| lock.key != *own && (lock.word == "prune" || self.purpose == LockPurpose::Prune);
+        let conflicts =
+            |lock: &LockKey| lock.key != *own && (lock.word == "prune" || self.purpose == LockPurpose::Prune);
         for note in &notes {
             if locks.iter().all(|lock| lock.digits != note.digits) {
                 let _harmless_otherwise = self.direct.delete(&note.key).await;

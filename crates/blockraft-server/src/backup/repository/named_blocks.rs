@@ -67,7 +67,7 @@ impl NamedBlocks {
         } else {
             stream::iter(entries).map(|entry| self.block(entry)).buffer_unordered(READS_MAX).try_collect().await?
         };
-        self.inventory.mend(span).await
+        self.inventory.repair(span).await
     }
 
     async fn block(&self, entry: BlockEntry) -> Result<(BlockEntry, Option<Block>), BackupError> {
@@ -82,8 +82,8 @@ impl NamedBlocks {
 
     /// Empty if the pack is gone.
     fn page(&self, pack: StoredPack, start: u64) -> SharedPageRead {
-        let (mut pages, place) = (self.pages.lock().unwrap_or_else(PoisonError::into_inner), (pack.id, start));
-        let page = match pages.iter().position(|known| known.0 == place).and_then(|at| pages.remove(at)) {
+        let (mut pages, page_key) = (self.pages.lock().unwrap_or_else(PoisonError::into_inner), (pack.id, start));
+        let page = match pages.iter().position(|known| known.0 == page_key).and_then(|at| pages.remove(at)) {
             Some((_, page)) if page.peek().is_none_or(Result::is_ok) => page,
             _ => {
                 let (store, range) = (Arc::clone(&self.inventory.store), start..pack.bytes.min(start + PAGE_BYTES));
@@ -92,7 +92,7 @@ impl NamedBlocks {
                     .shared()
             }
         };
-        pages.push_front((place, page.clone()));
+        pages.push_front((page_key, page.clone()));
         pages.truncate(PAGES_MAX);
         page
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_catalog::dump::DumpPage;
-use blockraft_node_core::packs::layout::{MANIFESTS, FormatError, list, read};
+use blockraft_node_core::packs::layout::{FormatError, MANIFESTS, list, read};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_objects::ObjectStore;
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
@@ -17,7 +17,7 @@ use crate::backup::repository::dry_import::DryImport;
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::histories::HistoryForks;
 use crate::backup::repository::outage_retry::OutageRetry;
-use crate::backup::repository::{catalog_chunks, bootstrap_id, lock, points};
+use crate::backup::repository::{bootstrap_id, catalog_chunks, lock, points};
 
 /// The backups in an object store. Calls need a tokio runtime with time enabled.
 pub struct Repository {
@@ -27,7 +27,7 @@ pub struct Repository {
     /// The store without timeouts, retries and encryption.
     pub(crate) raw: Arc<dyn ObjectStore>,
     key: Option<EncryptionKey>,
-    patience: OutageRetry,
+    outage_retry: OutageRetry,
     pub(crate) progress: Box<dyn Fn(u64, u64) + Send + Sync>,
     pub(crate) lock_lifetime: Duration,
 }
@@ -46,8 +46,16 @@ impl Repository {
     /// The repository in `store`, which may be empty. Call [`with_key`](Self::with_key) if it may be encrypted.
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>) -> Self {
-        let (direct, raw, patience) = (Arc::clone(&store), Arc::clone(&store), OutageRetry::default());
-        Self { store, direct, raw, key: None, patience, progress: Box::new(|_, _| ()), lock_lifetime: lock::LIFETIME }
+        let (direct, raw, outage_retry) = (Arc::clone(&store), Arc::clone(&store), OutageRetry::default());
+        Self {
+            store,
+            direct,
+            raw,
+            key: None,
+            outage_retry,
+            progress: Box::new(|_, _| ()),
+            lock_lifetime: lock::LIFETIME,
+        }
     }
 
     /// Reports the bytes done and the bytes in all, while blocks are copied or read.
@@ -58,8 +66,8 @@ impl Repository {
 
     /// Waits for the end of outages of the store, instead of failing.
     #[must_use]
-    pub fn with_patience(self, patience: OutageRetry) -> Self {
-        Self { patience, ..self }.layered()
+    pub fn with_outage_retry(self, outage_retry: OutageRetry) -> Self {
+        Self { outage_retry, ..self }.layered()
     }
 
     pub(crate) fn encrypting(self, key: EncryptionKey) -> Self {
@@ -75,7 +83,7 @@ impl Repository {
             }
         };
         let (store, direct) =
-            (encrypted(self.patience.around(Arc::clone(&self.raw))), encrypted(Arc::clone(&self.raw)));
+            (encrypted(self.outage_retry.around(Arc::clone(&self.raw))), encrypted(Arc::clone(&self.raw)));
         Self { store, direct, ..self }
     }
 
@@ -87,8 +95,8 @@ impl Repository {
 
     /// The patience of this repository, for other stores of the same job.
     #[must_use]
-    pub const fn patience(&self) -> &OutageRetry {
-        &self.patience
+    pub const fn outage_retry(&self) -> &OutageRetry {
+        &self.outage_retry
     }
 
     /// Takes the locks of other runs for dead at once, and not ten minutes after their last renewal.
@@ -219,7 +227,10 @@ impl Repository {
     }
 
     /// As [`catalog`](Self::catalog), but ends with an error if a restore would reject the pages.
-    pub(crate) fn checked_catalog<'a>(&'a self, backup: &'a BackupManifest) -> BoxStream<'a, Result<DumpPage, BackupError>> {
+    pub(crate) fn checked_catalog<'a>(
+        &'a self,
+        backup: &'a BackupManifest,
+    ) -> BoxStream<'a, Result<DumpPage, BackupError>> {
         let rejected = move |source| BackupError::Inconsistent { id: backup.id.clone(), source };
         let start = (self.catalog(backup), DryImport::new());
         let checked = stream::try_unfold(start, move |(mut pages, mut import)| async move {

@@ -34,7 +34,7 @@ impl OutageRetry {
     /// `store`, with requests that wait. A listing keeps a digest of 16 bytes for each object.
     #[must_use]
     pub fn around(&self, store: Arc<dyn ObjectStore>) -> Arc<dyn ObjectStore> {
-        if self.limit.is_zero() { store } else { Arc::new(RetryingStore { store, patience: self.clone() }) }
+        if self.limit.is_zero() { store } else { Arc::new(RetryingStore { store, outage_retry: self.clone() }) }
     }
 
     /// Pauses before the next attempt, or gives `error` back. `since` keeps the time of the request's first failure.
@@ -86,13 +86,13 @@ impl fmt::Debug for OutageRetry {
 #[derive(Clone, Debug)]
 struct RetryingStore {
     store: Arc<dyn ObjectStore>,
-    patience: OutageRetry,
+    outage_retry: OutageRetry,
 }
 
 #[async_trait]
 impl ObjectStore for RetryingStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
-        self.patience.repeat(|| self.store.put(key, bytes.clone())).await
+        self.outage_retry.repeat(|| self.store.put(key, bytes.clone())).await
     }
 
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
@@ -105,31 +105,31 @@ impl ObjectStore for RetryingStore {
         range: Range<u64>,
         progress: &(dyn Fn(usize) + Send + Sync),
     ) -> Result<Bytes, ObjectError> {
-        self.patience.repeat(|| self.store.get_watched(key, range.clone(), progress)).await
+        self.outage_retry.repeat(|| self.store.get_watched(key, range.clone(), progress)).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let (of, rest, folder) = (self.clone(), self.store.list(folder), folder.to_owned());
-        stream::try_unfold(RetryingListing { of, folder, rest, shown: HashSet::new() }, RetryingListing::next).boxed()
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let (of, rest, prefix) = (self.clone(), self.store.list(prefix), prefix.to_owned());
+        stream::try_unfold(RetryingListing { of, prefix, rest, shown: HashSet::new() }, RetryingListing::next).boxed()
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {
-        self.patience.repeat(|| self.store.delete(key)).await
+        self.outage_retry.repeat(|| self.store.delete(key)).await
     }
 
-    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
-        self.store.remove_unfinished(folder).await
+    async fn remove_unfinished(&self, prefix: &str) -> Result<(), ObjectError> {
+        self.store.remove_unfinished(prefix).await
     }
 
-    async fn remove_unfinished_of(&self, folder: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
-        self.store.remove_unfinished_of(folder, is_own).await
+    async fn remove_unfinished_of(&self, prefix: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
+        self.store.remove_unfinished_of(prefix, is_own).await
     }
 }
 
 /// A listing that begins again after an outage, and shows no object twice. The seam promises no order.
 struct RetryingListing {
     of: RetryingStore,
-    folder: String,
+    prefix: String,
     rest: BoxStream<'static, Result<ObjectInfo, ObjectError>>,
     shown: HashSet<[u64; 2]>,
 }
@@ -147,8 +147,8 @@ impl RetryingListing {
                     }
                 }
                 Err(error) => {
-                    self.of.patience.wait(error, &mut since).await?;
-                    self.rest = self.of.store.list(&self.folder);
+                    self.of.outage_retry.wait(error, &mut since).await?;
+                    self.rest = self.of.store.list(&self.prefix);
                 }
             }
         }

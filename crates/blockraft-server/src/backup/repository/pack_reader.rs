@@ -7,7 +7,7 @@ use blockraft_node_core::packs::layout::read;
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 
-use crate::backup::repository::entries::{SortedEntries, BlockEntry};
+use crate::backup::repository::entries::{BlockEntry, SortedEntries};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::PackInventory;
 
@@ -16,7 +16,10 @@ pub(crate) type SpanBlocks = Vec<(BlockEntry, Option<Block>)>;
 
 impl PackInventory {
     /// Reads the copies of a list by place, some spans ahead.
-    pub(crate) fn spans(self: &Arc<Self>, wanted: &SortedEntries) -> BoxStream<'static, Result<SpanBlocks, BackupError>> {
+    pub(crate) fn spans(
+        self: &Arc<Self>,
+        wanted: &SortedEntries,
+    ) -> BoxStream<'static, Result<SpanBlocks, BackupError>> {
         let inventory = Arc::clone(self);
         let read = move |entries: std::io::Result<Vec<BlockEntry>>| {
             let inventory = Arc::clone(&inventory);
@@ -40,7 +43,7 @@ impl PackInventory {
     }
 
     /// Replaces the bad copies of a span by copies from other packs, where any are good.
-    pub(crate) async fn mend(&self, mut span: SpanBlocks) -> Result<SpanBlocks, BackupError> {
+    pub(crate) async fn repair(&self, mut span: SpanBlocks) -> Result<SpanBlocks, BackupError> {
         for (bad, block) in &mut span {
             let mut others = if block.is_none() { self.copies.find(&bad.name)? } else { Vec::new() };
             others.retain(|other| other != bad);

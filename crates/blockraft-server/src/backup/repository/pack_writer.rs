@@ -34,7 +34,7 @@ impl PackWriter {
 
     pub(crate) async fn push(&mut self, block: Block) -> Result<(), BackupError> {
         match &mut self.open {
-            Some(pack) if pack.has_room_for(&block) => pack.push(block),
+            Some(pack) if pack.has_space_for(&block) => pack.push(block),
             _ => {
                 self.upload(UPLOADS_MAX).await?;
                 self.open = Some(OpenPack::new(block, PACK_BYTES_MAX));

@@ -1,6 +1,6 @@
 //! The restore points in the folder of a cluster. There are many, so only single manifests are read.
 
-use blockraft_node_core::packs::layout::{POINTS, FormatError, list, read};
+use blockraft_node_core::packs::layout::{FormatError, POINTS, list, read};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_objects::ObjectStore;
 

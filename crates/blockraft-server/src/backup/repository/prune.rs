@@ -11,12 +11,12 @@ use blockraft_objects_age::SUFFIX;
 use futures::TryStreamExt;
 
 use crate::backup::repository::clock::now;
-use crate::backup::repository::entries::{SortedEntries, SortKey, EntrySorter};
+use crate::backup::repository::entries::{EntrySorter, SortKey, SortedEntries};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{IndexAccess, PackInventory, StoredPack};
-use crate::backup::repository::lock::{RepositoryLock, LockPurpose, require_unlocked};
+use crate::backup::repository::lock::{LockPurpose, RepositoryLock, require_unlocked};
 use crate::backup::repository::opened::Repository;
-use crate::backup::repository::pack_writer::{UploadCheck, PackWriter};
+use crate::backup::repository::pack_writer::{PackWriter, UploadCheck};
 use crate::backup::repository::retention::RetentionPolicy;
 use crate::backup::repository::swarm_keys;
 
@@ -72,11 +72,15 @@ impl Repository {
         // A wrong store gets no lock.
         self.refuse_bucket().await?;
         retention.split(self.list().await?, now())?;
-        let lock = RepositoryLock::store(&self.direct, self.patience(), LockPurpose::Prune).await?;
+        let lock = RepositoryLock::store(&self.direct, self.outage_retry(), LockPurpose::Prune).await?;
         lock.around(self.lock_lifetime, self.prune_locked(retention, &lock)).await
     }
 
-    async fn prune_locked(&self, retention: &RetentionPolicy, lock: &RepositoryLock<'_>) -> Result<PruneReport, BackupError> {
+    async fn prune_locked(
+        &self,
+        retention: &RetentionPolicy,
+        lock: &RepositoryLock<'_>,
+    ) -> Result<PruneReport, BackupError> {
         let (kept, pruned) = self.select(retention).await?;
         let (inventory, PrunePlan { unused, rewritten, moved }) = self.prepare_prune(&kept, IndexAccess::Write).await?;
         for id in &pruned.removed {
@@ -86,8 +90,8 @@ impl Repository {
         for id in &inventory.orphans {
             self.delete(lock, &id.index_key()).await?;
         }
-        for folder in [PACKS, INDEXES, CATALOGS, MANIFESTS] {
-            self.store.remove_unfinished_of(folder, is_own).await?;
+        for prefix in [PACKS, INDEXES, CATALOGS, MANIFESTS] {
+            self.store.remove_unfinished_of(prefix, is_own).await?;
         }
         // Unused packs go before any pack is written: the store may be full.
         freed_bytes += self.delete_packs(lock, &unused).await?;
@@ -104,8 +108,8 @@ impl Repository {
         let mut kept_for_keys = Vec::new();
         for history in retention.histories(&all) {
             for (backup, _) in self.latest_keys(&history).await? {
-                if let Some(place) = removed.iter().position(|id| *id == backup.id) {
-                    kept_for_keys.push(removed.remove(place));
+                if let Some(index) = removed.iter().position(|id| *id == backup.id) {
+                    kept_for_keys.push(removed.remove(index));
                     kept.push(backup.clone());
                 }
             }
@@ -115,7 +119,11 @@ impl Repository {
     }
 
     /// Checks the backups that stay, and decides what happens to each pack.
-    async fn prepare_prune(&self, kept: &[BackupManifest], access: IndexAccess) -> Result<(Arc<PackInventory>, PrunePlan), BackupError> {
+    async fn prepare_prune(
+        &self,
+        kept: &[BackupManifest],
+        access: IndexAccess,
+    ) -> Result<(Arc<PackInventory>, PrunePlan), BackupError> {
         let inventory = PackInventory::load(&self.store, access).await?;
         let plan = plan(&inventory, &self.needed(&inventory, kept).await?)?;
         Ok((inventory, plan))
@@ -147,7 +155,7 @@ impl Repository {
         let (mut packs, mut spans, mut done) =
             (PackWriter::new(&self.store, UploadCheck::ReadBack), inventory.spans(moved), 0);
         while let Some(span) = spans.try_next().await? {
-            for (entry, block) in inventory.mend(span).await? {
+            for (entry, block) in inventory.repair(span).await? {
                 packs.push(block.ok_or(BackupError::Incomplete { blocks: 1, first: entry.name })?).await?;
                 done += u64::from(entry.length);
             }
@@ -230,7 +238,7 @@ fn plan(inventory: &PackInventory, needed: &[u8]) -> std::io::Result<PrunePlan> 
             Some(_) => {}
         }
     }
-    let mut moved = EntrySorter::new(SortKey::Place)?;
+    let mut moved = EntrySorter::new(SortKey::Location)?;
     for copies in needed_blocks() {
         if let Some(copy) = copies?.first().filter(|copy| rewritten.contains_key(&copy.group)) {
             moved.push(*copy)?;

@@ -15,7 +15,7 @@ use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::backup::repository::entries::{BlockEntry, SortKey, EntrySorter};
+use crate::backup::repository::entries::{BlockEntry, EntrySorter, SortKey};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{IndexAccess, PackInventory, StoredPack};
 use crate::backup::repository::opened::Repository;
@@ -73,13 +73,13 @@ impl Repository {
         damaged: &mut BTreeSet<String>,
     ) -> Result<bool, BackupError> {
         let mut all = inventory.copies.cursor();
-        let mut by_place = EntrySorter::new(SortKey::Place)?;
+        let mut by_location = EntrySorter::new(SortKey::Location)?;
         while let Some(entry) = all.next()? {
             if chosen.contains(&entry.group) {
-                by_place.push(entry)?;
+                by_location.push(entry)?;
             }
         }
-        let mut copies = by_place.finish()?.cursor();
+        let mut copies = by_location.finish()?.cursor();
         let packs: Vec<(u64, StoredPack)> =
             (0..).zip(inventory.packs.iter().copied()).filter(|(group, _)| chosen.contains(group)).collect();
         let total = packs.iter().map(|(_, pack)| pack.bytes).sum();
@@ -94,7 +94,9 @@ impl Repository {
             let key = pack.id.pack_key();
             let mut intact = BTreeSet::from_iter(scan(&bytes).blocks);
             let mut listed = 0;
-            while let Some(entry @ BlockEntry { name, offset, length, .. }) = copies.next_if(|entry| entry.group == group)? {
+            while let Some(entry @ BlockEntry { name, offset, length, .. }) =
+                copies.next_if(|entry| entry.group == group)?
+            {
                 listed += 1;
                 // A scan doesn't get past a damaged length.
                 let body = bytes.get(offset as usize..entry.end() as usize);
@@ -117,7 +119,11 @@ impl Repository {
 }
 
 /// The bytes of a pack; none if it is missing or counts as lost.
-async fn read_pack(store: &dyn ObjectStore, pack: StoredPack, on_unreadable: OnUnreadable) -> Result<Bytes, ObjectError> {
+async fn read_pack(
+    store: &dyn ObjectStore,
+    pack: StoredPack,
+    on_unreadable: OnUnreadable,
+) -> Result<Bytes, ObjectError> {
     let key = pack.id.pack_key();
     match read(store, &key, 0..pack.bytes).await {
         Err(error) if on_unreadable == OnUnreadable::DropBlocks && may_be_damage(&error) => {}
@@ -137,7 +143,11 @@ fn may_be_damage(error: &ObjectError) -> bool {
 }
 
 /// The numbers of the packs that are due at `time`, and the record of that choice.
-pub(crate) fn share(packs: &[StoredPack], previous: Option<RecheckProgress>, time: u64) -> (BTreeSet<u64>, RecheckProgress) {
+pub(crate) fn share(
+    packs: &[StoredPack],
+    previous: Option<RecheckProgress>,
+    time: u64,
+) -> (BTreeSet<u64>, RecheckProgress) {
     let start = previous.map_or(0, |record| record.next);
     let seconds = previous.map_or(DAY_SECONDS, |record| record.time.abs_diff(time)).min(SHARE_SECONDS_MAX);
     let mut end = (seconds << u32::BITS).div_ceil(ROUND_SECONDS);

@@ -7,7 +7,7 @@ use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node_core::packs::manifest::BackupManifest;
 use futures::TryStreamExt;
 
-use crate::backup::repository::entries::{SortKey, EntrySorter};
+use crate::backup::repository::entries::{EntrySorter, SortKey};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{IndexAccess, PackInventory};
 use crate::backup::repository::named_blocks::NamedBlocks;
@@ -40,8 +40,8 @@ impl MissingBlocks {
         self.first.get_or_insert(name);
     }
 
-    pub(crate) const fn check(self, backup: &BackupManifest, on_lack: OnMissingBlocks) -> Result<(), BackupError> {
-        match (self.first, on_lack) {
+    pub(crate) const fn check(self, backup: &BackupManifest, on_missing: OnMissingBlocks) -> Result<(), BackupError> {
+        match (self.first, on_missing) {
             (Some(first), OnMissingBlocks::Fail) if self.blocks <= backup.lost_blocks => {
                 Err(BackupError::Lost { blocks: self.blocks, first })
             }
@@ -60,11 +60,11 @@ impl Repository {
         &self,
         backup: &BackupManifest,
         destination: &dyn BlockAccess,
-        on_lack: OnMissingBlocks,
+        on_missing: OnMissingBlocks,
     ) -> Result<MissingBlocks, BackupError> {
         let unwritten = |error: AccessError| BackupError::Destination(error.into());
         let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
-        let (mut wanted, mut lack) = (EntrySorter::new(SortKey::Place)?, MissingBlocks::default());
+        let (mut wanted, mut missing_blocks) = (EntrySorter::new(SortKey::Location)?, MissingBlocks::default());
         let (mut pages, mut copies) = (self.catalog(backup), inventory.copies.cursor());
         while let Some(page) = pages.try_next().await? {
             let names: Vec<Multihash> = page.rows().iter().map(|row| row.multihash).collect();
@@ -72,24 +72,24 @@ impl Repository {
             for (name, _) in names.into_iter().zip(present).filter(|(_, is_present)| !is_present) {
                 match copies.seek(&name)? {
                     Some(copy) => wanted.push(copy)?,
-                    None => lack.add(name),
+                    None => missing_blocks.add(name),
                 }
             }
         }
-        lack.check(backup, on_lack)?;
+        missing_blocks.check(backup, on_missing)?;
         let wanted = wanted.finish()?;
         let (mut spans, mut done) = (inventory.spans(&wanted), 0);
         while let Some(span) = spans.try_next().await? {
             let mut blocks = Vec::with_capacity(span.len());
-            for (entry, block) in inventory.mend(span).await? {
+            for (entry, block) in inventory.repair(span).await? {
                 done += u64::from(entry.length);
-                block.map_or_else(|| lack.add(entry.name), |block| blocks.push(block));
+                block.map_or_else(|| missing_blocks.add(entry.name), |block| blocks.push(block));
             }
-            lack.check(backup, on_lack)?;
+            missing_blocks.check(backup, on_missing)?;
             destination.put_blocks(blocks).await.map_err(unwritten)?;
             (self.progress)(done, wanted.bytes);
         }
-        Ok(lack)
+        Ok(missing_blocks)
     }
 
     /// Read access to the blocks of all backups, for example to export a graph.

@@ -73,8 +73,8 @@ impl RetentionPolicy {
         let last = self.last.unwrap_or(if self.within.is_some() { 1 } else { usize::MAX }).max(1);
         for history in self.histories(&backups) {
             let last_whole = history.iter().position(|backup| backup.lost_blocks == 0);
-            for (place, backup) in history.iter().enumerate() {
-                if last_whole == Some(place) || place < last || expired.is_none_or(|time| time < backup.time.min(now)) {
+            for (index, backup) in history.iter().enumerate() {
+                if last_whole == Some(index) || index < last || expired.is_none_or(|time| time < backup.time.min(now)) {
                     ids.remove(&backup.id);
                 }
             }

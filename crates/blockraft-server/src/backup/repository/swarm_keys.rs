@@ -66,7 +66,10 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     #[doc(hidden)]
-    pub async fn latest_keys<'a>(&self, history: &[&'a BackupManifest]) -> Result<Vec<(&'a BackupManifest, SwarmKey)>, BackupError> {
+    pub async fn latest_keys<'a>(
+        &self,
+        history: &[&'a BackupManifest],
+    ) -> Result<Vec<(&'a BackupManifest, SwarmKey)>, BackupError> {
         let mut latest: Vec<(&BackupManifest, SwarmKey)> = Vec::new();
         let mut finished: Option<&str> = None;
         for &backup in history {

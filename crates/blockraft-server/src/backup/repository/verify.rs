@@ -60,9 +60,9 @@ impl Repository {
         }
         let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
         let mut damaged = BTreeSet::from_iter(inventory.damaged.clone());
-        let sound = match depth {
+        let intact_entries = match depth {
             VerifyDepth::Names => inventory.copies.clone(),
-            VerifyDepth::Blocks => self.sound_copies(&inventory, &mut damaged).await?,
+            VerifyDepth::Blocks => self.intact_copies(&inventory, &mut damaged).await?,
             VerifyDepth::Repair => {
                 let all = (0..inventory.packs.len() as u64).collect();
                 self.rewrite_indexes(&inventory, &all, OnUnreadable::Fail, &mut damaged).await?;
@@ -72,7 +72,7 @@ impl Repository {
         let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
         let mut missing_keys = BTreeMap::new();
         for backup in backups {
-            let missing = self.missing_blocks(&backup, &sound).await;
+            let missing = self.missing_blocks(&backup, &intact_entries).await;
             // An unencrypted backup of release 0.7.0 doesn't list its missing keys.
             let is_keyless = !self.is_encrypted() && !backup.is_checkpoint && backup.swarm_keys.is_none();
             let keys = match &missing {
@@ -82,7 +82,7 @@ impl Repository {
             if !keys.is_empty() {
                 missing_keys.insert(backup.id.clone(), keys);
             }
-            let blocks = missing.and_then(|it| it.lack.check(&backup, OnMissingBlocks::Fail));
+            let blocks = missing.and_then(|it| it.missing_blocks.check(&backup, OnMissingBlocks::Fail));
             match blocks.and(self.swarm_keys(&backup).await.map(drop)) {
                 Err(error @ (BackupError::Store(_) | BackupError::Temporary(_))) => return Err(error),
                 result => results.push((backup.id, result)),
@@ -105,7 +105,12 @@ impl Repository {
         }
         let fallback = match results.iter().max_by_key(|(id, _)| id) {
             Some((id, Err(error))) if error.is_damage() => {
-                self.search(&IntactSearchOptions { up_to: Some(id.clone()), ..IntactSearchOptions::default() }, Some(sound)).await?.state
+                self.search(
+                    &IntactSearchOptions { up_to: Some(id.clone()), ..IntactSearchOptions::default() },
+                    Some(intact_entries),
+                )
+                .await?
+                .state
             }
             _ => None,
         };
@@ -117,6 +122,12 @@ impl Repository {
     /// # Errors
     /// As [`newest_intact`](Self::newest_intact).
     pub async fn whole_checkpoint(&self, depth: VerifyDepth) -> Result<Option<BackupManifest>, BackupError> {
-        Ok(self.newest_intact(&IntactSearchOptions { reads_blocks: depth != VerifyDepth::Names, ..IntactSearchOptions::default() }).await?.state)
+        Ok(self
+            .newest_intact(&IntactSearchOptions {
+                reads_blocks: depth != VerifyDepth::Names,
+                ..IntactSearchOptions::default()
+            })
+            .await?
+            .state)
     }
 }

@@ -4,11 +4,11 @@ use blockraft_types::{Incarnation, NodeId};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::{BootstrapDecider, InquiryRound, BootstrapStep};
-use crate::data_dir::NodeFile;
-use crate::bootstrap::inquiry::{InquiryResponse, EmptyMember, KnownMember, RunningMember};
+use super::{BootstrapDecider, BootstrapStep, InquiryRound};
+use crate::bootstrap::inquiry::{EmptyMember, InquiryResponse, KnownMember, RunningMember};
 use crate::bootstrap::plan::ClusterPlan;
 use crate::bootstrap::secret::ClusterSecret;
+use crate::data_dir::NodeFile;
 
 fn plans() -> [ClusterPlan; 3] {
     let secret = ClusterSecret::generate().expect("made");
@@ -30,7 +30,7 @@ impl<'a> Member<'a> {
         }
     }
 
-    fn answer(&self) -> InquiryResponse {
+    fn response(&self) -> InquiryResponse {
         let BootstrapDecider { plan, incarnation, .. } = self.decider;
         let Some(file) = &self.formatted else {
             return InquiryResponse::Empty(EmptyMember {
@@ -55,27 +55,27 @@ impl<'a> Member<'a> {
 
 /// Returns how many clusters formed, or `None` if one formed although its members' volumes were never all empty.
 fn run(plans: &[ClusterPlan; 3], seed: u64, takes_each_round_twice: bool) -> Option<usize> {
-    let mut dice = StdRng::seed_from_u64(seed);
-    let mut members = [0, 1, 2].map(|place| Member::empty(&plans[usize::from(place)], place));
+    let mut rng = StdRng::seed_from_u64(seed);
+    let mut members = [0, 1, 2].map(|index| Member::empty(&plans[usize::from(index)], index));
     let (mut were_empty, mut formed) = (Vec::new(), 0);
     for step in 3..150 {
         if members.iter().all(|member| member.formatted.is_none()) {
             were_empty.push(members.iter().map(|member| member.decider.incarnation).collect::<Vec<_>>());
         }
-        let (own, other) = (dice.random_range(0..3), dice.random_range(0..3));
-        let answer = if dice.random_ratio(1, 10) { Err("silent".to_owned()) } else { Ok(members[other].answer()) };
+        let (own, other) = (rng.random_range(0..3), rng.random_range(0..3));
+        let response = if rng.random_ratio(1, 10) { Err("silent".to_owned()) } else { Ok(members[other].response()) };
         let member = &mut members[own];
-        if dice.random_ratio(1, 10) {
+        if rng.random_ratio(1, 10) {
             *member = Member::empty(&plans[own], step);
         } else if own != other {
-            member.round.entry(plans[other].name.clone()).or_insert(answer);
+            member.round.entry(plans[other].name.clone()).or_insert(response);
         } else if member.formatted.is_none() && member.round.len() == 2 {
             let round = core::mem::take(&mut member.round);
             if takes_each_round_twice {
                 member.decider.decide(&round);
             }
             let BootstrapStep::Format(file, _) = member.decider.decide(&round) else { continue };
-            let volumes: Vec<_> = file.members.iter().map(|founder| founder.incarnation).collect();
+            let volumes: Vec<_> = file.members.iter().map(|initial_member| initial_member.incarnation).collect();
             assert_eq!((file.node.0, volumes[own]), (own as u64 + 1, member.decider.incarnation));
             were_empty.contains(&volumes).then_some(())?;
             formed += usize::from(own == 0);
@@ -102,7 +102,8 @@ fn members_that_disagree_form_nothing_and_say_why() {
         (Member::empty(&b, 2), "b answers"),
         (Member::empty(&c, 1), "a copy"),
     ] {
-        let round = [("b".to_owned(), Ok(Member::empty(&b, 1).answer())), ("c".to_owned(), Ok(third.answer()))].into();
+        let round =
+            [("b".to_owned(), Ok(Member::empty(&b, 1).response())), ("c".to_owned(), Ok(third.response()))].into();
         let mut first = Member::empty(&a, 0).decider;
         let steps = [first.decide(&round), first.decide(&round)];
         assert!(matches!(&steps[1], BootstrapStep::AwaitMembers(why) if why.contains(said)), "{steps:?}");
@@ -112,11 +113,11 @@ fn members_that_disagree_form_nothing_and_say_why() {
 #[test]
 fn the_veto_of_any_member_prevents_a_bootstrap() {
     let plans = plans();
-    for place in 0..3 {
+    for index in 0..3 {
         let mut members = [0, 1, 2].map(|volume| Member::empty(&plans[usize::from(volume)], volume));
-        members[place].decider.veto = Some("the cluster exists".to_owned());
-        let round = [1, 2].map(|other| (plans[other].name.clone(), Ok(members[other].answer()))).into();
-        let expected = BootstrapStep::AwaitMembers(format!("{}: the cluster exists", plans[place].name));
+        members[index].decider.veto = Some("the cluster exists".to_owned());
+        let round = [1, 2].map(|other| (plans[other].name.clone(), Ok(members[other].response()))).into();
+        let expected = BootstrapStep::AwaitMembers(format!("{}: the cluster exists", plans[index].name));
         for _ in 0..3 {
             assert_eq!(members[0].decider.decide(&round), expected);
         }

@@ -72,12 +72,12 @@ fn the_file_of_the_data_directory_comes_first_with_a_warning_and_is_the_base_of_
     let named = tempfile::tempdir().unwrap();
     let data_dir = named.path().join("node-1");
     fs::create_dir(&data_dir).unwrap();
-    for folder in [named.path(), &data_dir] {
-        fs::write(folder.join(KEY_FILE), "AWS_CA_BUNDLE=s3.pem").unwrap();
+    for dir in [named.path(), &data_dir] {
+        fs::write(dir.join(KEY_FILE), "AWS_CA_BUNDLE=s3.pem").unwrap();
         let (path, warning) = KeyFile::find(&data_dir, |_| None);
-        assert_eq!(warning.map(|said| said.matches(KEY_FILE).count()), (folder == data_dir).then_some(2));
+        assert_eq!(warning.map(|said| said.matches(KEY_FILE).count()), (dir == data_dir).then_some(2));
         let file = KeyFile::read(&path).unwrap();
-        assert_eq!(file.over("AWS_CA_BUNDLE", |_| None).as_deref(), folder.join("s3.pem").to_str());
+        assert_eq!(file.over("AWS_CA_BUNDLE", |_| None).as_deref(), dir.join("s3.pem").to_str());
     }
 }
 
@@ -102,8 +102,8 @@ fn a_role_in_the_file_hides_the_keys_of_the_environment_and_takes_its_token() {
 
 #[test]
 fn a_file_that_a_command_names_must_exist() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join(KEY_FILE);
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join(KEY_FILE);
     assert!(s3_settings(&file).unwrap_err().to_string().contains(KEY_FILE));
     fs::write(&file, "AWS_REGION=eu-1").unwrap();
     assert!(format!("{:?}", s3_settings(&file).unwrap()).contains("eu-1"));

@@ -10,13 +10,13 @@ use super::DefaultOpener;
 use crate::bucket::key_file::KEY_FILE;
 
 #[tokio::test]
-async fn only_buckets_and_absolute_folders_are_opened() {
-    let folder = tempfile::tempdir().unwrap();
-    let (opener, path) = (DefaultOpener::new(folder.path()), folder.path().display());
+async fn only_buckets_and_absolute_directories_are_opened() {
+    let dir = tempfile::tempdir().unwrap();
+    let (opener, path) = (DefaultOpener::new(dir.path()), dir.path().display());
     for address in [path.to_string(), format!("file://{path}")] {
         opener.open(&address).await.unwrap().put("key", "bytes".into()).await.unwrap();
     }
-    assert_eq!(fs::read(folder.path().join("key")).unwrap(), b"bytes");
+    assert_eq!(fs::read(dir.path().join("key")).unwrap(), b"bytes");
     for address in [".", "src", "bucket/prefix", "", "http://127.0.0.1/bucket"] {
         assert!(opener.open(address).await.unwrap_err().to_string().contains("s3://bucket/prefix"), "{address}");
     }
@@ -25,15 +25,15 @@ async fn only_buckets_and_absolute_folders_are_opened() {
 
 #[test]
 fn a_restore_without_keys_names_the_file_around_the_data_directory() {
-    let folder = tempfile::tempdir().unwrap();
-    let error = DefaultOpener::new(&folder.path().join("new/node-1")).open_here("s3://bucket", |_| None).unwrap_err();
+    let dir = tempfile::tempdir().unwrap();
+    let error = DefaultOpener::new(&dir.path().join("new/node-1")).open_here("s3://bucket", |_| None).unwrap_err();
     assert!(error.to_string().contains("new/bucket.env"), "{error}");
 }
 
 #[test]
 fn each_opening_reads_the_file_and_missing_variables_name_both_places() {
-    let folder = tempfile::tempdir().unwrap();
-    let (opener, file) = (DefaultOpener::new(folder.path()), folder.path().join(KEY_FILE));
+    let dir = tempfile::tempdir().unwrap();
+    let (opener, file) = (DefaultOpener::new(dir.path()), dir.path().join(KEY_FILE));
     let environment = |name: &str| (name == "AWS_ENDPOINT_URL").then(|| "http://127.0.0.1:1".to_owned());
     let error = opener.open_here("s3://bucket", |_| None).unwrap_err().to_string();
     assert!(["AWS_ENDPOINT_URL", "environment", file.to_str().unwrap()].iter().all(|part| error.contains(part)));
@@ -45,16 +45,16 @@ fn each_opening_reads_the_file_and_missing_variables_name_both_places() {
 
 #[tokio::test]
 async fn a_bucket_keeps_its_credentials_until_they_are_changed_or_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let opener = DefaultOpener::new(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let opener = DefaultOpener::new(dir.path());
     let open = |secret: &str| {
         let text = format!("AWS_ENDPOINT_URL=http://127.0.0.1:1\nAWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY={secret}");
-        fs::write(folder.path().join(KEY_FILE), text).unwrap();
+        fs::write(dir.path().join(KEY_FILE), text).unwrap();
         opener.open_here("s3://bucket", |_| None).unwrap()
     };
     for (kind, is_kept) in [(ErrorKind::Unavailable, true), (ErrorKind::Refused, false)] {
         let before = open("hush");
-        opener.aside.run(async move { Err::<(), _>(ObjectError::new(kind, "failed")) }).await.unwrap_err();
+        opener.threads.run(async move { Err::<(), _>(ObjectError::new(kind, "failed")) }).await.unwrap_err();
         assert_eq!(Arc::ptr_eq(&before, &open("hush")), is_kept);
     }
     assert!(!Arc::ptr_eq(&open("other"), &open("hush")));

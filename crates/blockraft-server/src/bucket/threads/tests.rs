@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use tokio::sync::oneshot;
 
-use super::{BucketThreads, ThreadedObjectStore, PAGE_OBJECTS_MAX, BucketThreadsState};
+use super::{BucketThreads, BucketThreadsState, PAGE_OBJECTS_MAX, ThreadedObjectStore};
 
 #[tokio::test]
 async fn the_threads_begin_with_the_first_work_and_a_dropped_request_ends() {
@@ -29,7 +29,7 @@ async fn the_threads_begin_with_the_first_work_and_a_dropped_request_ends() {
 
 #[tokio::test]
 async fn bytes_are_shared_and_a_stop_fails_a_listing_instead_of_cutting_it() {
-    let store = ThreadedObjectStore { store: Arc::new(MemoryObjects::new()), aside: BucketThreads::default() };
+    let store = ThreadedObjectStore { store: Arc::new(MemoryObjects::new()), threads: BucketThreads::default() };
     let bytes = Bytes::from(vec![7; 100]);
     for number in 0..=PAGE_OBJECTS_MAX {
         store.put(&format!("a/{number}"), bytes.clone()).await.unwrap();
@@ -38,7 +38,7 @@ async fn bytes_are_shared_and_a_stop_fails_a_listing_instead_of_cutting_it() {
     assert_eq!(store.list("a").try_collect::<Vec<_>>().await.unwrap().len(), PAGE_OBJECTS_MAX + 1);
     let mut listing = store.list("a");
     assert!(listing.next().await.unwrap().is_ok());
-    store.aside.stop().await;
+    store.threads.stop().await;
     assert!(listing.try_collect::<Vec<_>>().await.is_err());
     assert!(store.delete("a/0").await.is_err());
 }

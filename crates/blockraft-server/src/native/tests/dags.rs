@@ -4,42 +4,43 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Label, Notes, PinRoot};
 use blockraft_log::MemoryDisk;
-use blockraft_protocol::client::dag::{CollectPurpose, GcMode, NamedPin, PINS_MAX, Pin, PinExtent, DagNodeId};
+use blockraft_protocol::client::dag::{CollectPurpose, DagNodeId, GcMode, NamedPin, PINS_MAX, Pin, PinExtent};
 use blockraft_protocol::client::{
-    OperationResult, GiveUpReason, DagResult, DagChange, DagOperation, DagRequest, DagResponse, Operation, PinOptions,
+    DagChange, DagOperation, DagRequest, DagResponse, DagResult, GiveUpReason, Operation, OperationResult, PinOptions,
     ReferenceChange, Refusal, UnpinOptions,
 };
 use blockraft_transport::Network;
-use blockraft_types::{ImportId, LogIndex, Position, Sequence, RequestId};
+use blockraft_types::{ImportId, LogIndex, Position, RequestId, Sequence};
 
-use super::{answer, client, config, put, service, service_of, start, virtual_time};
+use super::{client, config, put, result_of, service, service_of, start, virtual_time};
 use crate::native::Service;
 use crate::native::service::OutgoingResponse;
 
 pub(super) async fn ask(service: &Service, name: &str, operation: DagOperation) -> DagResponse {
     let (head, tail) = DagRequest { position: Position::ZERO, operation }.encode().unwrap().into_parts();
-    let OutgoingResponse { head, tail, .. } = service.answer(&client(name), head, tail).await;
+    let OutgoingResponse { head, tail, .. } = service.respond(&client(name), head, tail).await;
     DagResponse::decode_parts(head, tail).unwrap()
 }
 
-pub(super) async fn answered(service: &Service, operation: DagOperation) -> DagResult {
+pub(super) async fn dag_result_of(service: &Service, operation: DagOperation) -> DagResult {
     match ask(service, "admin", operation).await {
-        DagResponse::Answered { answer, .. } => answer,
+        DagResponse::Success { result, .. } => result,
         DagResponse::Refused(refusal) => panic!("{refusal}"),
     }
 }
 
 /// The request for a change, in a new session.
 pub(super) async fn in_session(service: &Service, change: DagChange) -> DagOperation {
-    let OperationResult::SessionOpened { session } = answer(super::ask(service, Operation::OpenSession).await) else {
+    let OperationResult::SessionOpened { session } = result_of(super::ask(service, Operation::OpenSession).await)
+    else {
         panic!("no session")
     };
-    let turn = RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
-    DagOperation::InSession { turn, change: Box::new(change) }
+    let request_id = RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
+    DagOperation::InSession { turn: request_id, change: Box::new(change) }
 }
 
 pub(super) async fn changed(service: &Service, change: DagChange) -> DagResult {
-    answered(service, in_session(service, change).await).await
+    dag_result_of(service, in_session(service, change).await).await
 }
 
 fn raw(block: &Block) -> DagNodeId {
@@ -51,7 +52,7 @@ fn blocks(count: u16) -> Vec<Block> {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_pin_holds_a_graph_until_the_pin_goes() {
+async fn a_pin_holds_a_dag_until_the_pin_goes() {
     let service = service(1 << 20).await;
     let leaves = blocks(3);
     let text = format!(r#"[{{"/":"{}"}},{{"/":"{}"}}]"#, leaves[0].cid(Codec::RAW), leaves[1].cid(Codec::RAW));
@@ -66,22 +67,22 @@ async fn a_pin_holds_a_graph_until_the_pin_goes() {
 
     let collect = |purpose| DagOperation::Collect { after: None, limit: 100, purpose };
     let one = DagResult::Collected { blocks: 1, bytes: 2, next: None };
-    assert_eq!(answered(&service, collect(CollectPurpose::Preview)).await, one);
+    assert_eq!(dag_result_of(&service, collect(CollectPurpose::Preview)).await, one);
     let DagResult::ImportOpened { import } = changed(&service, DagChange::OpenImport).await else { panic!() };
-    assert_eq!(answered(&service, collect(CollectPurpose::Remove)).await, DagResult::HeldByImport);
-    assert_eq!(answered(&service, DagOperation::KeepImport { import }).await, DagResult::ImportFound);
+    assert_eq!(dag_result_of(&service, collect(CollectPurpose::Remove)).await, DagResult::HeldByImport);
+    assert_eq!(dag_result_of(&service, DagOperation::KeepImport { import }).await, DagResult::ImportFound);
     assert_eq!(changed(&service, DagChange::EndImport(import)).await, DagResult::ImportFound);
     assert_eq!(changed(&service, DagChange::EndImport(import)).await, DagResult::ImportExpired);
-    assert_eq!(answered(&service, collect(CollectPurpose::Remove)).await, one);
+    assert_eq!(dag_result_of(&service, collect(CollectPurpose::Remove)).await, one);
 
     // An import that is opened after a collection protects only what it finds.
     put(&service, &leaves[2..]).await;
     let DagResult::ImportOpened { .. } = changed(&service, DagChange::OpenImport).await else { panic!() };
     let survey = DagOperation::Survey { after: None, limit: 100 };
-    let DagResult::Surveyed(found) = answered(&service, survey).await else { panic!() };
+    let DagResult::Surveyed(found) = dag_result_of(&service, survey).await else { panic!() };
     assert_eq!((found.blocks, found.bytes, found.old_blocks, found.next), (1, 2, 0, None));
     assert_eq!((found.mode, found.grace_seconds), (GcMode::Off, 86_400));
-    assert_eq!(answered(&service, collect(CollectPurpose::Remove)).await, one);
+    assert_eq!(dag_result_of(&service, collect(CollectPurpose::Remove)).await, one);
 
     let unpin = DagChange::RemovePins(root.cid(Codec::DAG_JSON), UnpinOptions::default());
     assert_eq!(changed(&service, unpin.clone()).await, DagResult::PinsRemoved { widest: Some(PinExtent::Recursive) });
@@ -94,12 +95,15 @@ async fn a_pin_without_all_its_blocks_is_listed_as_incomplete() {
     let service = service_of(node.clone());
     let block = &blocks(1)[0];
     let absent = raw(block);
-    node.pin_set().order(PinRoot::for_cid(&block.cid(Codec::RAW)), Label::default(), Notes::default()).await.unwrap();
+    node.pin_set()
+        .pin_request(PinRoot::for_cid(&block.cid(Codec::RAW)), Label::default(), Notes::default())
+        .await
+        .unwrap();
     let none = DagResult::Pins { pins: Vec::new(), next: None };
-    assert_eq!(answered(&service, DagOperation::Pins { after: None }).await, none);
+    assert_eq!(dag_result_of(&service, DagOperation::Pins { after: None }).await, none);
     let pin = NamedPin { root: absent, extent: PinExtent::Recursive, name: String::new(), is_complete: false };
     let one = DagResult::NamedPins { pins: vec![pin], next: None };
-    assert_eq!(answered(&service, DagOperation::NamedPins { after: None }).await, one);
+    assert_eq!(dag_result_of(&service, DagOperation::NamedPins { after: None }).await, one);
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -127,12 +131,12 @@ async fn only_the_administrator_adds_or_removes_the_pin_of_a_denylist() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_graph_that_cannot_be_pinned_has_a_reason() {
+async fn a_dag_that_cannot_be_pinned_has_a_reason() {
     let service = service(1 << 20).await;
     let block = &blocks(1)[0];
     put(&service, std::slice::from_ref(block)).await;
-    let answer = changed(&service, DagChange::AddPin(block.cid(Codec(0x99_99)), PinOptions::default())).await;
-    let DagResult::PinRefused { reason } = answer else { panic!("{answer:?}") };
+    let result = changed(&service, DagChange::AddPin(block.cid(Codec(0x99_99)), PinOptions::default())).await;
+    let DagResult::PinRefused { reason } = result else { panic!("{result:?}") };
     assert!(reason.contains("pin the block directly"), "{reason}");
 }
 
@@ -151,7 +155,7 @@ async fn pages_of_pins_have_all_of_them() {
     all.sort_unstable();
     let (mut listed, mut after) = (Vec::new(), None);
     loop {
-        let DagResult::Pins { pins, next } = answered(&service, DagOperation::Pins { after }).await else {
+        let DagResult::Pins { pins, next } = dag_result_of(&service, DagOperation::Pins { after }).await else {
             panic!()
         };
         listed.extend(pins);
@@ -178,7 +182,7 @@ async fn a_deep_chain_is_pinned_to_its_end_with_and_without_a_name() {
         while changed(&service, pin.clone()).await == DagResult::PinGoesOn {}
     }
     let cover = DagOperation::Cover { multihash: *chain[0].multihash(), after: None };
-    let DagResult::Cover { pins, untraced, next } = answered(&service, cover).await else { panic!() };
+    let DagResult::Cover { pins, untraced, next } = dag_result_of(&service, cover).await else { panic!() };
     assert_eq!((pins.len(), untraced, next), (2, 0, None));
     assert_eq!((pins[0].pin.root, pins[0].progress.unwrap().blocks), (root, 301));
 }
@@ -203,18 +207,18 @@ async fn a_retired_request_changes_nothing_and_tells_the_client_to_upgrade() {
         DagOperation::RetiredChangeReference(change.clone()),
         DagOperation::RetiredPublish(import, change),
     ] {
-        let answer = answered(&service, operation).await;
-        let DagResult::PinRefused { reason } = answer else { panic!("{answer:?}") };
+        let result = dag_result_of(&service, operation).await;
+        let DagResult::PinRefused { reason } = result else { panic!("{result:?}") };
         assert!(reason.contains("upgrade this client and all members"), "{reason}");
     }
     let cover = DagOperation::Cover { multihash: root.multihash, after: None };
-    let DagResult::Cover { pins, .. } = answered(&service, cover).await else { panic!() };
+    let DagResult::Cover { pins, .. } = dag_result_of(&service, cover).await else { panic!() };
     assert_eq!(Vec::from_iter(pins.iter().map(|found| found.pin.name.as_str())), ["kept"]);
-    assert_eq!(answered(&service, DagOperation::Imports).await, DagResult::Imports(Vec::new()));
+    assert_eq!(dag_result_of(&service, DagOperation::Imports).await, DagResult::Imports(Vec::new()));
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_version_request_of_release_0_7_succeeds() {
     let service = service(1 << 20).await;
-    assert_eq!(answered(&service, DagOperation::RequireDenylistsVersion).await, DagResult::ReferenceChanged);
+    assert_eq!(dag_result_of(&service, DagOperation::RequireDenylistsVersion).await, DagResult::ReferenceChanged);
 }

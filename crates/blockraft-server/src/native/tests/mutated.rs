@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 
 use super::dags::in_session;
-use super::{answer, client, put, service, virtual_time};
+use super::{client, put, result_of, service, virtual_time};
 
 #[tokio::test(crate = "virtual_time")]
 async fn mutated_requests_get_a_response_and_leave_the_node_serving() {
@@ -23,19 +23,16 @@ async fn mutated_requests_get_a_response_and_leave_the_node_serving() {
         Operation::Get { multihashes: vec![multihash], consistency },
         Operation::List { cursor: None, limit: 9, consistency },
     ];
-    let graph = [
+    let dag = [
         in_session(&service, DagChange::AddPin(root.clone(), PinOptions::default().named(name.clone()))).await,
         DagOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Preview },
         DagOperation::References { prefix: name.clone(), after: Some(name.clone()), limit: 9, consistency },
-        in_session(
-            &service,
-            DagChange::ChangeReference(ReferenceChange { name, expected: None, target: Some(root) }),
-        )
-        .await,
+        in_session(&service, DagChange::ChangeReference(ReferenceChange { name, expected: None, target: Some(root) }))
+            .await,
         DagOperation::SearchPins(PinSearch::default(), Some("alice".to_owned())),
     ];
     let frames = basic.map(|operation| Request { position, operation }.encode()).into_iter();
-    let frames = frames.chain(graph.map(|operation| DagRequest { position, operation }.encode()));
+    let frames = frames.chain(dag.map(|operation| DagRequest { position, operation }.encode()));
     let mut requests = Vec::new();
     check_parser(&Vec::from_iter(frames.map(|frame| frame.unwrap().into_contiguous())), |bytes| {
         let head = Bytes::copy_from_slice(bytes);
@@ -43,11 +40,11 @@ async fn mutated_requests_get_a_response_and_leave_the_node_serving() {
     });
     // Requests for a later position wait for their timeout, so many run at once.
     for heads in requests.chunks(256) {
-        answer(put(&service, std::slice::from_ref(&block)).await);
-        let ask = async |head: &Bytes| !service.answer(&client, head.clone(), Bytes::new()).await.head.is_empty();
+        result_of(put(&service, std::slice::from_ref(&block)).await);
+        let ask = async |head: &Bytes| !service.respond(&client, head.clone(), Bytes::new()).await.head.is_empty();
         for (head, has_response) in heads.iter().zip(join_all(heads.iter().map(ask)).await) {
             assert!(has_response, "{head:?}");
         }
     }
-    answer(put(&service, &[block]).await);
+    result_of(put(&service, &[block]).await);
 }

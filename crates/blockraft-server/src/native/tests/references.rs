@@ -3,11 +3,10 @@
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_protocol::client::reference::{REFERENCES_MAX, Reference, ReferenceChange};
 use blockraft_protocol::client::{
-    Consistency, GiveUpReason, DagResult, DagChange, DagOperation, DagResponse, PinOptions, Refusal,
-    UnpinOptions,
+    Consistency, DagChange, DagOperation, DagResponse, DagResult, GiveUpReason, PinOptions, Refusal, UnpinOptions,
 };
 
-use super::dags::{answered, ask, changed, in_session};
+use super::dags::{ask, changed, dag_result_of, in_session};
 use super::{put, service, virtual_time};
 
 fn cid(seed: u16) -> Cid {
@@ -25,12 +24,12 @@ fn read(name: &str) -> DagOperation {
 #[tokio::test(crate = "virtual_time")]
 async fn a_reference_moves_only_from_where_it_is_expected() {
     let service = service(1 << 20).await;
-    assert_eq!(answered(&service, read("site")).await, DagResult::Reference { reference: None });
+    assert_eq!(dag_result_of(&service, read("site")).await, DagResult::Reference { reference: None });
     assert_eq!(changed(&service, change("site", None, Some(cid(1)))).await, DagResult::ReferenceChanged);
     assert_eq!(changed(&service, change("site", None, Some(cid(2)))).await, DagResult::ReferenceDiffers);
     assert_eq!(changed(&service, change("site", Some(cid(1)), Some(cid(2)))).await, DagResult::ReferenceChanged);
     let DagResult::Reference { reference: Some(Reference { current, history }) } =
-        answered(&service, read("site")).await
+        dag_result_of(&service, read("site")).await
     else {
         panic!("no reference")
     };
@@ -38,7 +37,7 @@ async fn a_reference_moves_only_from_where_it_is_expected() {
     assert_eq!(history.iter().map(|former| former.target.clone()).collect::<Vec<_>>(), [cid(1)]);
     assert!(history[0].set.index < current.set.index);
     assert_eq!(changed(&service, change("site", Some(cid(2)), None)).await, DagResult::ReferenceChanged);
-    assert_eq!(answered(&service, read("site")).await, DagResult::Reference { reference: None });
+    assert_eq!(dag_result_of(&service, read("site")).await, DagResult::Reference { reference: None });
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -52,7 +51,7 @@ async fn pages_of_references_have_all_with_the_prefix() {
     loop {
         let (prefix, consistency) = ("a/".to_owned(), Consistency::Confirmed);
         let operation = DagOperation::References { prefix, after, limit: u32::MAX, consistency };
-        let DagResult::References { references, next } = answered(&service, operation).await else { panic!() };
+        let DagResult::References { references, next } = dag_result_of(&service, operation).await else { panic!() };
         listed.extend(references.into_iter().map(|reference| reference.name));
         after = next;
         if after.is_none() {
@@ -74,11 +73,11 @@ async fn an_import_ends_with_the_change_of_a_reference_or_stays_open() {
     changed(&service, DagChange::AddPin(cid(1), PinOptions::default())).await;
     changed(&service, DagChange::RemovePins(cid(1), UnpinOptions::default())).await;
     assert!(matches!(changed(&service, publish(None)).await, DagResult::PinRefused { .. }));
-    assert_eq!(answered(&service, read("site")).await, DagResult::Reference { reference: None });
+    assert_eq!(dag_result_of(&service, read("site")).await, DagResult::Reference { reference: None });
 
     changed(&service, DagChange::AddPin(cid(1), PinOptions::default())).await;
     assert_eq!(changed(&service, publish(Some(cid(2)))).await, DagResult::ReferenceDiffers);
-    assert_eq!(answered(&service, DagOperation::KeepImport { import }).await, DagResult::ImportFound);
+    assert_eq!(dag_result_of(&service, DagOperation::KeepImport { import }).await, DagResult::ImportFound);
     assert_eq!(changed(&service, publish(None)).await, DagResult::ReferenceChanged);
     assert_eq!(changed(&service, publish(Some(cid(1)))).await, DagResult::ImportExpired);
 }
@@ -90,7 +89,7 @@ async fn only_the_administrator_changes_tokens() {
     let refused = DagResponse::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
     let as_alice = async |change| ask(&service, "alice", in_session(&service, change).await).await;
     assert_eq!(as_alice(token()).await, refused);
-    assert!(matches!(as_alice(change("site", None, Some(cid(1)))).await, DagResponse::Answered { .. }));
+    assert!(matches!(as_alice(change("site", None, Some(cid(1)))).await, DagResponse::Success { .. }));
     let DagResult::ImportOpened { import } = changed(&service, DagChange::OpenImport).await else { panic!() };
     let DagChange::ChangeReference(change) = token() else { panic!() };
     assert_eq!(as_alice(DagChange::Publish(import, change)).await, refused);

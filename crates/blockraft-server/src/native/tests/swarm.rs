@@ -7,11 +7,11 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_log::MemoryDisk;
 use blockraft_node::PinOptions;
 use blockraft_node::swarm::{
-    BlockSource, FetchedBlock, Publishing, ResolvedIpnsName, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmPeer,
-    SwarmStatus,
+    BlockSource, FetchedBlock, Publishing, ResolvedIpnsName, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey,
+    SwarmPeer, SwarmStatus,
 };
 use blockraft_protocol::client::swarm::{
-    FetchPhase, FetchStatus, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation,
+    FetchPhase, FetchStatus, KEYS_MAX, PrivateKey, SwarmFailureKind, SwarmOperation, SwarmResult,
 };
 use blockraft_protocol::client::{GiveUpReason, Refusal, Response};
 use blockraft_transport::Network;
@@ -117,9 +117,9 @@ async fn with_swarm() -> (Service, Arc<Fake>) {
 
 async fn ask_as(service: &Service, name: &str, operation: SwarmOperation) -> Result<SwarmResult, Box<Response>> {
     let (head, tail) = operation.encode().unwrap().into_parts();
-    let OutgoingResponse { head, tail, .. } = service.answer(&client(name), head, tail).await;
-    let answered = SwarmResult::decode_parts(head.clone(), tail.clone());
-    answered.map(|(_, answer)| answer).map_err(|_| Box::new(Response::decode_parts(head, tail).unwrap()))
+    let OutgoingResponse { head, tail, .. } = service.respond(&client(name), head, tail).await;
+    let outcome = SwarmResult::decode_parts(head.clone(), tail.clone());
+    outcome.map(|(_, result)| result).map_err(|_| Box::new(Response::decode_parts(head, tail).unwrap()))
 }
 
 async fn ask(service: &Service, operation: SwarmOperation) -> SwarmResult {
@@ -134,7 +134,7 @@ async fn status_when(service: &Service, question: SwarmOperation, holds: fn(&Fet
     settle("the status of the fetch", Duration::from_secs(60), look).await
 }
 
-fn order(root: &Cid, origin: &str) -> SwarmOperation {
+fn fetch_request(root: &Cid, origin: &str) -> SwarmOperation {
     let options = PinOptions::default().named("photos");
     SwarmOperation::OrderFetch { root: root.clone(), options, origins: vec![origin.to_owned()] }
 }
@@ -143,8 +143,11 @@ fn order(root: &Cid, origin: &str) -> SwarmOperation {
 async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
     let ((service, swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "far away"));
     let root = block.cid(Codec::RAW);
-    assert_eq!(ask(&service, order(&root, "x")).await, SwarmResult::failed(SwarmFailureKind::Invalid, "no address"));
-    let SwarmResult::Ordered(pin) = ask(&service, order(&root, "/peer")).await else { panic!("no order") };
+    assert_eq!(
+        ask(&service, fetch_request(&root, "x")).await,
+        SwarmResult::failed(SwarmFailureKind::Invalid, "no address")
+    );
+    let SwarmResult::Ordered(pin) = ask(&service, fetch_request(&root, "/peer")).await else { panic!("no order") };
     let by_name = |name| SwarmOperation::FetchOf(root.clone(), PinOptions::default().named(name));
     let stuck = status_when(&service, by_name("photos"), |status| !status.asked.is_empty()).await;
     assert_eq!((stuck.phase, stuck.missing), (FetchPhase::Running(NodeId(1)), Some(root.clone())));
@@ -155,10 +158,10 @@ async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_fetch_is_found_by_the_other_spelling_of_its_root() {
+async fn a_fetch_is_found_by_the_other_cid_version_of_its_root() {
     let ((service, _swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "a"));
     let v0 = Cid::v0(*block.multihash()).unwrap();
-    assert!(matches!(ask(&service, order(&v0, "/peer")).await, SwarmResult::Ordered(_)));
+    assert!(matches!(ask(&service, fetch_request(&v0, "/peer")).await, SwarmResult::Ordered(_)));
     let question = SwarmOperation::FetchOf(block.cid(v0.codec()), PinOptions::default().named("photos"));
     assert_eq!(status_when(&service, question, |_| true).await.phase, FetchPhase::Running(NodeId(1)));
 }
@@ -166,12 +169,13 @@ async fn a_fetch_is_found_by_the_other_spelling_of_its_root() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_without_a_swarm_names_the_setting() {
     let (service, root) = (service(100).await, Block::hash(HashCode::Sha2_256, "a").cid(Codec::RAW));
-    for (request, setting) in [(order(&root, "/peer"), "swarm_fetch"), (SwarmOperation::Keys(None), "swarm_bootstrap")]
+    for (request, setting) in
+        [(fetch_request(&root, "/peer"), "swarm_fetch"), (SwarmOperation::Keys(None), "swarm_bootstrap")]
     {
-        let answer = ask(&service, request).await;
+        let result = ask(&service, request).await;
         assert!(
-            matches!(&answer, SwarmResult::Failed(SwarmFailureKind::Off, cause) if cause.contains(setting)),
-            "{answer:?}"
+            matches!(&result, SwarmResult::Failed(SwarmFailureKind::Off, cause) if cause.contains(setting)),
+            "{result:?}"
         );
     }
 }
@@ -184,8 +188,8 @@ async fn only_the_administrator_touches_private_keys() {
         [SwarmOperation::AddKey(name(), None), SwarmOperation::ExportKey(name()), SwarmOperation::RemoveKey(name())]
     {
         assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(Box::new(forbidden.clone())));
-        let answer = ask_as(&service, "admin", request).await;
-        assert!(matches!(answer, Ok(SwarmResult::Key(_) | SwarmResult::PrivateKey(_))), "{answer:?}");
+        let result = ask_as(&service, "admin", request).await;
+        assert!(matches!(result, Ok(SwarmResult::Key(_) | SwarmResult::PrivateKey(_))), "{result:?}");
     }
 }
 

@@ -8,7 +8,7 @@ use crate::settings::ServiceSettings;
 use crate::settings::tests::load;
 
 fn parse(text: &str) -> Result<ServiceSettings, String> {
-    Ok(load(text, &[])?.beside)
+    Ok(load(text, &[])?.services)
 }
 
 fn config(text: &str) -> Option<SwarmConfig> {
@@ -30,7 +30,10 @@ fn each_setting_reaches_the_configuration() {
 
     let few = config("swarm_share = 'all'\nswarm_dns_server = '10.0.0.2:5353'").expect("a swarm");
     assert!(!few.fetch && !few.announce && !few.dnslink);
-    assert_eq!((few.fetch_timeout, few.share, few.announce_blocks), (Duration::from_secs(600), SharingPolicy::All, 100_000));
+    assert_eq!(
+        (few.fetch_timeout, few.share, few.announce_blocks),
+        (Duration::from_secs(600), SharingPolicy::All, 100_000)
+    );
     assert_eq!((few.dht.as_str(), few.dns_server), ("public", "10.0.0.2:5353".parse().ok()));
 }
 
@@ -114,7 +117,7 @@ fn a_setting_without_effect_names_the_one_that_it_needs() {
 }
 
 #[test]
-fn a_denylist_for_a_swarm_leaves_a_lone_node_its_default_addresses() {
+fn a_denylist_for_a_swarm_leaves_a_single_node_its_default_addresses() {
     let beside = parse("swarm_fetch = true\nhttp_denylist = 'denied.txt'").expect("sound");
     assert!(beside.http_denylist.is_some() && !beside.names_http);
 }

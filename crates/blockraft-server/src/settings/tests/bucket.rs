@@ -9,7 +9,7 @@ use crate::settings::tests::load;
 /// The policy from a file with these settings, and from their variables.
 fn policies(settings: &[(&str, &str)]) -> [Result<ColdPolicy, String>; 2] {
     let lines: Vec<String> = settings.iter().map(|(key, value)| format!("{key} = {value}\r\n")).collect();
-    [load(lines.concat(), &[]), load("", settings)].map(|loaded| Ok(loaded?.beside.cold))
+    [load(lines.concat(), &[]), load("", settings)].map(|loaded| Ok(loaded?.services.cold))
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_wrong_value_is_refused_by_name() {
 }
 
 #[test]
-fn the_greatest_number_stands_for_unlimited_room() {
+fn the_greatest_number_stands_for_unlimited_capacity() {
     let loaded = load("", &[("local_bytes", &u64::MAX.to_string())]).unwrap();
-    assert_eq!(loaded.beside.cold.local_bytes, Some(u64::MAX / 2));
+    assert_eq!(loaded.services.cold.local_bytes, Some(u64::MAX / 2));
 }

@@ -9,15 +9,15 @@ use crate::settings::{ServiceSettings, Settings};
 fn read(file: &str, variables: &[(&str, &str)]) -> Result<(Settings, ServiceSettings), String> {
     let mut overrides = SettingOverrides::default();
     overrides.set("log_bytes_max", "3".to_owned());
-    load_under(overrides, file.as_bytes(), variables).map(|loaded| (loaded.settings, loaded.beside))
+    load_under(overrides, file.as_bytes(), variables).map(|loaded| (loaded.settings, loaded.services))
 }
 
 #[test]
-fn a_mistake_in_any_key_names_file_line_and_key_and_no_variable() {
+fn an_error_in_any_key_names_file_line_and_key_and_no_variable() {
     for key in SettingKeys::names() {
-        let sound = if *key == "collect" { "http_api" } else { "collect" };
+        let valid_key = if *key == "collect" { "http_api" } else { "collect" };
         for value in ["0.5", "5 GiB", "[[1]]"] {
-            let said = load(format!("# A comment\r\n{key} = {value}\r\n"), &[(sound, "off")]).expect_err(key);
+            let said = load(format!("# A comment\r\n{key} = {value}\r\n"), &[(valid_key, "off")]).expect_err(key);
             assert!(said.contains(&format!(".toml can't be read: line 2: {key} ")), "{said}");
             assert!(!said.contains("BLOCKRAFT"), "{said}");
         }
@@ -49,7 +49,7 @@ fn units_and_encodings_leave_the_meaning_unchanged() {
     let utf16 = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for file in [utf16, format!("# clés\n{text}").into_bytes()] {
         let loaded = load(file, &[("BLOCK_BYTES_MAX", "\"\"\r")]).unwrap();
-        assert_eq!((loaded.settings, loaded.beside), plain);
+        assert_eq!((loaded.settings, loaded.services), plain);
     }
 }
 

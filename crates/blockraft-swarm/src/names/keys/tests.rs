@@ -20,7 +20,7 @@ fn a_rename_overwrites_nothing_and_duplicates_are_found_after_every_change() {
     assert!(keys.add("twin", Some(bytes.clone())).unwrap_err().message.ends_with("as a"));
     fs::write(directory.path().join("keys/a"), "damaged").unwrap();
     keys.add("other", None).unwrap();
-    assert!(keys.turn.lock().contains_key("a"), "an unrelated file was read again");
+    assert!(keys.public_keys.lock().contains_key("a"), "an unrelated file was read again");
     keys.add("twin", Some(bytes)).unwrap();
 }
 
@@ -31,12 +31,12 @@ fn an_rsa_key_that_cannot_sign_counts_as_damaged() {
     keys.add("rsa", Some(include_bytes!("../../tests/kubo/rsa.key").to_vec())).unwrap();
     let intact = keys.export("rsa").unwrap();
     // The last quarter of the file holds the two exponents and the coefficient with which a signature is computed.
-    for place in (intact.len() * 3 / 4..intact.len()).step_by(50) {
+    for index in (intact.len() * 3 / 4..intact.len()).step_by(50) {
         let mut damaged = intact.clone();
-        damaged[place] ^= 2;
+        damaged[index] ^= 2;
         fs::write(directory.path().join("keys/rsa"), damaged).unwrap();
-        assert!(keys.export("rsa").is_err(), "{place}");
-        assert!(keys.repair("rsa", &intact).unwrap(), "{place}");
+        assert!(keys.export("rsa").is_err(), "{index}");
+        assert!(keys.repair("rsa", &intact).unwrap(), "{index}");
     }
     assert!(!keys.repair("rsa", &intact).unwrap());
 }

@@ -6,10 +6,10 @@ use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::Table;
 
-use crate::dag::walk::{MissingPart, MissingDagNode, LinkLookup};
 use crate::dag::node_id::DagNodeId;
+use crate::dag::walk::{LinkLookup, MissingDagNode, MissingPart};
 use crate::reader::CatalogReader;
-use crate::storage::consistent_view::{RowError, sight_in};
+use crate::storage::consistent_view::{RowError, link_lookup_in};
 
 /// A walk along the recorded links, depth first and in short steps.
 ///
@@ -63,25 +63,25 @@ impl DagCheck {
     pub fn step<T: Table>(mut self, reader: &CatalogReader<T>) -> Result<Self, RowError> {
         let view = reader.view();
         let (_, keys) = reader.moment(view.as_ref())?;
-        for _ in 0..STEP_VERTICES {
-            let Some(vertex) = self.ahead.pop().filter(|_| self.missing.len() < LIST_LIMIT_MAX) else { break };
+        for _ in 0..STEP_DAG_NODES {
+            let Some(dag_node) = self.ahead.pop().filter(|_| self.missing.len() < LIST_LIMIT_MAX) else { break };
             let index = self.ahead.len();
             self.path.truncate(self.path.partition_point(|(_, lowest)| *lowest < index));
             let [newer, older] = &mut self.followed;
-            if newer.contains(&vertex) || older.contains(&vertex) || self.kept.contains(&vertex) {
+            if newer.contains(&dag_node) || older.contains(&dag_node) || self.kept.contains(&dag_node) {
                 continue;
             }
-            match sight_in(view.as_ref(), keys, &vertex)? {
-                LinkLookup::Known(links) if self.lost.contains(&vertex.multihash) => {
-                    self.missing.push(MissingDagNode { vertex, lack: MissingPart::Block });
+            match link_lookup_in(view.as_ref(), keys, &dag_node)? {
+                LinkLookup::Known(links) if self.lost.contains(&dag_node.multihash) => {
+                    self.missing.push(MissingDagNode { dag_node, lack: MissingPart::Block });
                     self.ahead.extend(links.as_slice().iter().rev());
                 }
                 LinkLookup::Known(links) if links.as_slice().is_empty() => continue,
                 LinkLookup::Known(links) => self.ahead.extend(links.as_slice().iter().rev()),
-                LinkLookup::Lacks(lack) => self.missing.push(MissingDagNode { vertex, lack }),
+                LinkLookup::Lacks(missing_part) => self.missing.push(MissingDagNode { dag_node, lack: missing_part }),
             }
-            newer.insert(vertex);
-            self.path.push((vertex, index));
+            newer.insert(dag_node);
+            self.path.push((dag_node, index));
             if self.half_max <= newer.len() {
                 self.kept.extend(self.path.iter().map(|(parent, _)| *parent));
                 *older = core::mem::take(newer);
@@ -91,5 +91,5 @@ impl DagCheck {
     }
 }
 
-const STEP_VERTICES: usize = 4_096;
+const STEP_DAG_NODES: usize = 4_096;
 const HALF_MAX: usize = 1 << 18;

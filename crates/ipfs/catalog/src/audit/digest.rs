@@ -3,9 +3,9 @@
 use blockraft_blocks::{HashCode, Multihash};
 
 use crate::audit::scan::{AuditError, AuditScan};
-use crate::transfer::snapshot::CatalogExport;
 use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
+use crate::transfer::snapshot::CatalogExport;
 
 impl CatalogExport<'_> {
     /// A digest that is equal on all sound replicas at this position. `goes_on` is asked before each record.

@@ -18,7 +18,9 @@ pub(super) fn check_index(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64,
     let (mut after, mut due, mut found) = (None, 0, 0);
     loop {
         let page = pins_in(view, keys, after, LIST_LIMIT_MAX)?;
-        for entry in page.items.iter().filter(|pin| IndexBacklog::is_indexed(backlog, pin.cursor())).filter_map(PinListEntry::of) {
+        for entry in
+            page.items.iter().filter(|pin| IndexBacklog::is_indexed(backlog, pin.cursor())).filter_map(PinListEntry::of)
+        {
             for (key, record) in entry.records(keys) {
                 due += 1;
                 found += u64::from(view.get(&key).map_err(|source| RowError::Table { source })? == Some(record));

@@ -4,25 +4,25 @@ use crate::audit::scan::{AuditError, AuditScan};
 use crate::lifetimes::records::EXPIRIES;
 use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
-use crate::storage::keys::RecordKind;
 use crate::storage::consistent_view::{RowError, pin_in};
+use crate::storage::keys::RecordKind;
 use crate::storage::record::decode;
 
 /// Hands each recorded number to `compare`, with the counted number and its subject.
 pub(super) fn check_lifetimes(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
     let (AuditScan { view, keys, .. }, damaged) = (scan, |source| RowError::Pin { source });
-    let (mut expiring, mut sound) = (0, 0);
+    let (mut expiring, mut intact) = (0, 0);
     scan.all(RecordKind::Pins, &mut |_, record| {
         expiring += u64::from(GradualPin::decode(record).map_err(damaged)?.due().is_some());
         Ok(())
     })?;
     let indexed = scan.below(&keys.ledger(EXPIRIES), &mut |_, record| {
         let (time, id) = decode(record).map_err(damaged)?;
-        sound += u64::from(pin_in(view, keys, &id)?.and_then(|pin| pin.due()) == Some(time));
+        intact += u64::from(pin_in(view, keys, &id)?.and_then(|pin| pin.due()) == Some(time));
         Ok(())
     })?;
-    compare(sound, expiring, "the pins in the index by expiry");
-    compare(indexed, sound, "all entries in the index by expiry");
+    compare(intact, expiring, "the pins in the index by expiry");
+    compare(indexed, intact, "all entries in the index by expiry");
 
     let (mut versions, mut lasting) = (0, 0);
     scan.below(&keys.retention(""), &mut |_, record| {

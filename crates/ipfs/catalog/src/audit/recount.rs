@@ -12,29 +12,31 @@ use blockraft_blocks::{Codec, Multihash};
 use crate::audit::index_check::check_index;
 use crate::audit::lifetime_check::check_lifetimes;
 use crate::audit::scan::{AuditError, AuditScan};
-use crate::tiering::pack::{BlockTotals, PackRecord};
-use crate::tiering::command_position::CommandPosition;
-use crate::tiering::tier::BucketTier;
 use crate::commands::cluster_version::ClusterVersion;
-use crate::transfer::snapshot::CatalogExport;
 use crate::dag::block_refs::BlockRefs;
-use crate::dag::walk::{DagWalk, LinkLookup};
 use crate::dag::node_id::DagNodeId;
-use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, BlockCharges};
+use crate::dag::walk::{DagWalk, LinkLookup};
+use crate::owners::charges::{BlockCharges, CHARGED_BLOCKS, CHARGES};
 use crate::owners::owner::Owner;
 use crate::owners::pin_usage::{ROOT_SIZES, RootSizes, counted_bytes};
 use crate::owners::record::{OWNERS, OwnerRecord, OwnerUsage};
-use crate::owners::uncharged_bytes::{GARBAGE, HAS_ORIGINS, ORIGINS, BlockOrigin, WASTE, UnchargedBytes, garbage_of};
-use crate::pins::gradual_pin::{GradualPin, HoldMode, FrontierPart, PinPhase};
+use crate::owners::uncharged_bytes::{
+    BlockOrigin, GARBAGE, HAS_ORIGINS, ORIGINS, UNCHARGED, UnchargedBytes, garbage_of,
+};
+use crate::pins::gradual_pin::{FrontierPart, GradualPin, HoldMode, PinPhase};
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::{RecordCounts, TotalsRecord, version_in};
-use crate::sharing::share::{Referrer, SharedHold, ShareState};
+use crate::sharing::share::{Referrer, ShareState, SharedHold};
 use crate::sharing::view::SharesView;
+use crate::storage::consistent_view::{RowError, cold_record_in, link_lookup_in, record_in, row_in, scan};
 use crate::storage::keys::RecordKind;
-use crate::storage::consistent_view::{RowError, cold_record_in, record_in, row_in, scan, sight_in};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, decode};
-use crate::storage::row::{CatalogState, BlockRecord};
+use crate::storage::row::{BlockRecord, CatalogState};
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::pack::{BlockTotals, PackRecord};
+use crate::tiering::tier::BucketTier;
+use crate::transfer::snapshot::CatalogExport;
 
 /// The contradictions in a catalog.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,7 +58,11 @@ impl CatalogExport<'_> {
     }
 
     /// Counts the immediate pins for `window` blocks at a time.
-    pub(crate) fn recount_in_windows(&self, window: usize, goes_on: &dyn Fn() -> bool) -> Result<RecountReport, AuditError> {
+    pub(crate) fn recount_in_windows(
+        &self,
+        window: usize,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<RecountReport, AuditError> {
         let (view, keys) = (self.view.as_ref(), self.keys);
         let (scan, shares) = (AuditScan { view, keys, goes_on }, SharesView::new(view, keys));
         let mut counter = Recounter { scan, shares, found: RecountReport::default() };
@@ -80,7 +86,7 @@ struct PinSums {
     /// The vertices that wait to be given back.
     releasing: u64,
     usage: BTreeMap<Owner, OwnerUsage>,
-    waste: BTreeMap<Owner, UnchargedBytes>,
+    uncharged: BTreeMap<Owner, UnchargedBytes>,
     /// The pairs of an owner and a root with several pins.
     repeated_roots: u64,
 }
@@ -91,11 +97,11 @@ impl Recounter<'_> {
         let has_private_holds = 0 < self.private_holds(&sums)?;
         self.shared_holds(&sums)?;
         let mut after = None;
-        while let Some(last) = self.bonds(after, window, has_private_holds)? {
+        while let Some(last) = self.refs_records(after, window, has_private_holds)? {
             after = Some(last);
         }
         self.owners(sums.usage)?;
-        self.waste(sums.waste)?;
+        self.uncharged(sums.uncharged)?;
         let sizes = self.scan.below(&self.scan.keys.ledger(ROOT_SIZES), &mut |_, _| Ok(()))?;
         self.compare(sizes, sums.repeated_roots, format_args!("the roots with several pins of one owner"));
         let index = check_index(self.scan, &mut |found, due, what| self.compare(found, due, format_args!("{what}")));
@@ -118,12 +124,15 @@ impl Recounter<'_> {
                     let sizes = this.root_sizes(owner, &pin)?;
                     part.pinned_bytes = sizes.largest();
                     sums.repeated_roots += u64::from(sizes.is_stored());
-                    let requested = &mut sums.waste.entry(owner.clone()).or_default().requested_bytes;
+                    let requested = &mut sums.uncharged.entry(owner.clone()).or_default().requested_bytes;
                     *requested = requested.saturating_add(pin.bytes - counted_bytes(&pin));
                 }
                 sums.usage.entry(owner.clone()).or_default().add(part);
             }
-            for part in [FrontierPart::Ahead, FrontierPart::Lacking, FrontierPart::Visited].into_iter().filter(|_| !pin.frontier.is_empty()) {
+            for part in [FrontierPart::Ahead, FrontierPart::Lacking, FrontierPart::Visited]
+                .into_iter()
+                .filter(|_| !pin.frontier.is_empty())
+            {
                 let listed = this.scan.below(&keys.frontier_of(&id, part), &mut |_, _| Ok(()))?;
                 this.compare(pin.frontier.count(part), listed, format_args!("the frontier of a pin of {root}"));
             }
@@ -170,9 +179,11 @@ impl Recounter<'_> {
         let (keys, mut of_private_pins) = (self.scan.keys, 0);
         let count = self.each(RecordKind::Holds, |this, key, _| {
             let (multihash, _) = split::<HOLDER_BYTES>(key)?;
-            let (id, codec) = keys.holder(&multihash, &[&keys.first(RecordKind::Holds), key].concat()).map_err(damaged)?;
-            this.demand_bond(&multihash)?;
-            let pin = this.shares.pin(&id)?.filter(|pin| matches!(pin.holding, HoldMode::Private | HoldMode::Converting));
+            let (id, codec) =
+                keys.holder(&multihash, &[&keys.first(RecordKind::Holds), key].concat()).map_err(damaged)?;
+            this.demand_block_refs(&multihash)?;
+            let pin =
+                this.shares.pin(&id)?.filter(|pin| matches!(pin.holding, HoldMode::Private | HoldMode::Converting));
             this.demand(pin.is_some(), format_args!("block {multihash} has a hold without a pin"));
             let Some(pin) = pin.filter(|pin| pin.holding == HoldMode::Private) else { return Ok(()) };
             of_private_pins += 1;
@@ -195,20 +206,20 @@ impl Recounter<'_> {
         let (mut recorded, mut justified, mut orphans) = (0_u64, sums.referrers, 0);
         self.each(RecordKind::Shares, |this, key, record| {
             let (multihash, codec) = split(key)?;
-            let vertex = DagNodeId { multihash, codec: Codec(u64::from_be_bytes(codec)) };
+            let dag_node = DagNodeId { multihash, codec: Codec(u64::from_be_bytes(codec)) };
             let share: SharedHold = decode(record).map_err(damaged)?;
             recorded = recorded.saturating_add(share.referrers());
             orphans += u64::from(share.referrers() == 0);
             if 0 < share.far {
-                let far = this.scan.below(&this.scan.keys.referrers_of(&vertex), &mut |_, _| Ok(()))?;
+                let far = this.scan.below(&this.scan.keys.referrers_of(&dag_node), &mut |_, _| Ok(()))?;
                 this.compare(share.far, far, format_args!("the further referrers of block {multihash}"));
             }
             if !share.is_held() {
                 return Ok(());
             }
-            this.demand_bond(&multihash)?;
-            for link in &this.links(&vertex)? {
-                let refers = this.shares.has_referrer(link, Referrer::Parent(vertex))?;
+            this.demand_block_refs(&multihash)?;
+            for link in &this.links(&dag_node)? {
+                let refers = this.shares.has_referrer(link, Referrer::Parent(dag_node))?;
                 justified += u64::from(refers);
                 let is_kept = refers && (share.state == ShareState::Open || this.shares.share(link)?.is_held());
                 this.demand(is_kept, format_args!("block {} isn't held for its parent {multihash}", link.multihash));
@@ -221,7 +232,7 @@ impl Recounter<'_> {
     }
 
     /// Checks the bonds of the window behind `after`. Returns the end of the window, unless it is the last.
-    fn bonds(
+    fn refs_records(
         &mut self,
         after: Option<Multihash>,
         window: usize,
@@ -229,13 +240,14 @@ impl Recounter<'_> {
     ) -> Result<Option<Multihash>, AuditError> {
         let (keys, mut immediate) = (self.scan.keys, self.immediate_holds(after, window)?);
         let last = immediate.keys().next_back().copied().filter(|_| immediate.len() == window);
-        self.each(RecordKind::Bonds, |this, key, record| {
+        self.each(RecordKind::BlockRefs, |this, key, record| {
             let (name, []) = split(key)?;
             if Some(name) <= after || last.is_some_and(|last| last < name) {
                 return Ok(());
             }
-            let bond = BlockRefs::decode(record).map_err(|source| RowError::Bond { multihash: name, source })?;
-            let mut holders = immediate.remove(&name).unwrap_or(0) + this.shares.held(name, &bond)?.len() as u64;
+            let block_refs =
+                BlockRefs::decode(record).map_err(|source| RowError::BlockRefs { multihash: name, source })?;
+            let mut holders = immediate.remove(&name).unwrap_or(0) + this.shares.held(name, &block_refs)?.len() as u64;
             if has_private_holds {
                 // A pin counts once, under however many codecs it holds the block.
                 let mut previous = None;
@@ -245,11 +257,11 @@ impl Recounter<'_> {
                     Ok(())
                 })?;
             }
-            this.compare(bond.holders, holders, format_args!("the holders of block {name}"));
+            this.compare(block_refs.holders, holders, format_args!("the holders of block {name}"));
             this.demand(this.has(&keys.row(&name))?, format_args!("block {name} is absent, but has links or holders"));
             Ok(())
         })?;
-        immediate.keys().try_for_each(|name| self.demand_bond(name))?;
+        immediate.keys().try_for_each(|name| self.demand_block_refs(name))?;
         Ok(last)
     }
 
@@ -260,14 +272,14 @@ impl Recounter<'_> {
         window: usize,
     ) -> Result<BTreeMap<Multihash, u64>, AuditError> {
         let (AuditScan { view, keys, .. }, mut holds) = (self.scan, BTreeMap::new());
-        self.each(RecordKind::Bonds, |this, key, record| {
+        self.each(RecordKind::BlockRefs, |this, key, record| {
             let (multihash, []) = split(key)?;
             // The pass over the window reports a damaged bond.
             for (codec, mode) in BlockRefs::decode(record).unwrap_or_default().pins {
                 let covered = if mode == PinMode::Direct {
                     [multihash].into()
                 } else {
-                    let look = |vertex: &DagNodeId| sight_in(view, keys, vertex);
+                    let look = |dag_node: &DagNodeId| link_lookup_in(view, keys, dag_node);
                     let reach = DagWalk::from(DagNodeId { multihash, codec }, PinLimits::FORMAT, look)?;
                     let is_whole = after.is_some() || reach.missing.is_empty();
                     this.demand(is_whole, format_args!("a pin of {multihash} lacks blocks"));
@@ -296,7 +308,7 @@ impl Recounter<'_> {
                     for (owner, length) in charges.payers {
                         usage.entry(owner).or_default().add(OwnerUsage::of_upload(length));
                     }
-                    let is_held = this.shares.bond(&name)?.is_held();
+                    let is_held = this.shares.block_refs(&name)?.is_held();
                     this.demand(!is_held, format_args!("block {name} is pinned, but counts as an upload"));
                 }
                 [CHARGED_BLOCKS] => recorded = decode(record).map_err(damaged)?,
@@ -315,7 +327,7 @@ impl Recounter<'_> {
     }
 
     /// Adds the garbage to the waste by pin requests, and compares the sums with their records, whose tag comes later.
-    fn waste(&mut self, mut waste: BTreeMap<Owner, UnchargedBytes>) -> Result<(), AuditError> {
+    fn uncharged(&mut self, mut uncharged: BTreeMap<Owner, UnchargedBytes>) -> Result<(), AuditError> {
         let (AuditScan { view, keys, .. }, mut listed, mut counted, mut has_origins) = (self.scan, 0_u64, 0, false);
         self.each(RecordKind::Ledger, |this, key, record| {
             match key {
@@ -323,7 +335,8 @@ impl Recounter<'_> {
                 [ORIGINS, key @ ..] => {
                     let (name, []) = split(key)?;
                     let origin: BlockOrigin = decode(record).map_err(damaged)?;
-                    let is_used = this.shares.bond(&name)?.is_held() || this.has(&BlockCharges::key(keys, &name))?;
+                    let is_used =
+                        this.shares.block_refs(&name)?.is_held() || this.has(&BlockCharges::key(keys, &name))?;
                     let garbage = row_in(view, keys, &name)?.filter(|_| !is_used).map(|row| row.length);
                     let is_listed = this.has(&[&garbage_of(keys, &origin.owner), name.as_bytes()].concat())?;
                     let is_right = has_origins && origin.garbage == garbage && is_listed != is_used;
@@ -332,13 +345,13 @@ impl Recounter<'_> {
                         format_args!("block {name} is miscounted in the garbage of {}", origin.owner),
                     );
                     counted += u64::from(garbage.is_some());
-                    waste.entry(origin.owner).or_default().garbage_bytes += garbage.map_or(0, u64::from);
+                    uncharged.entry(origin.owner).or_default().garbage_bytes += garbage.map_or(0, u64::from);
                 }
                 [GARBAGE, ..] => listed += 1,
-                [WASTE, key @ ..] => {
+                [UNCHARGED, key @ ..] => {
                     let owner =
                         Owner::new(String::from_utf8_lossy(key)).map_err(|_| damaged(DecodeRecordError::Pin))?;
-                    let sum = waste.remove(&owner).unwrap_or_default();
+                    let sum = uncharged.remove(&owner).unwrap_or_default();
                     this.compare(decode(record).map_err(damaged)?, sum, format_args!("the garbage of {owner}"));
                 }
                 _ => {}
@@ -346,15 +359,18 @@ impl Recounter<'_> {
             Ok(())
         })?;
         self.compare(listed, counted, format_args!("the blocks in the owners' garbage"));
-        for (owner, sum) in waste {
+        for (owner, sum) in uncharged {
             self.compare(UnchargedBytes::default(), sum, format_args!("the garbage of {owner}"));
         }
         Ok(())
     }
 
     fn totals(&mut self, CatalogState { blocks, bytes, .. }: CatalogState) -> Result<(), AuditError> {
-        let (mut rows, mut recorded, mut counted) = (BlockTotals::default(), RecordCounts::default(), RecordCounts::default());
-        self.each(RecordKind::Rows, |_, _, row| BlockRecord::decode(row).map(|row| rows.add(row.length)).map_err(damaged))?;
+        let (mut rows, mut recorded, mut counted) =
+            (BlockTotals::default(), RecordCounts::default(), RecordCounts::default());
+        self.each(RecordKind::Rows, |_, _, row| {
+            BlockRecord::decode(row).map(|row| rows.add(row.length)).map_err(damaged)
+        })?;
         self.compare(BlockTotals { blocks, bytes }, rows, format_args!("the visible blocks"));
         self.each(RecordKind::Totals, |_, _, record| {
             recorded = TotalsRecord::decode(record).map_err(damaged)?.totals;
@@ -370,7 +386,8 @@ impl Recounter<'_> {
     }
 
     fn packs(&mut self) -> Result<(), AuditError> {
-        let tier: BucketTier = cold_record_in(self.scan.view, &self.scan.keys.first(RecordKind::Tier))?.unwrap_or_default();
+        let tier: BucketTier =
+            cold_record_in(self.scan.view, &self.scan.keys.first(RecordKind::Tier))?.unwrap_or_default();
         let (mut packed, mut bytes, mut unhealed) = (BlockTotals::default(), 0, 0);
         let packs = self.each(RecordKind::Packs, |this, _, record| {
             let pack: PackRecord = decode(record).map_err(damaged)?;
@@ -381,8 +398,8 @@ impl Recounter<'_> {
             unhealed += u64::from(pack.needs_healing());
             Ok(())
         })?;
-        let (queued, places) = (self.contents(None)?, self.scan.all(RecordKind::Places, &mut |_, _| Ok(()))?);
-        let recorded = (tier.queued, tier.packed, tier.packs, tier.pack_bytes, tier.damaged_packs, places);
+        let (queued, locations) = (self.contents(None)?, self.scan.all(RecordKind::Locations, &mut |_, _| Ok(()))?);
+        let recorded = (tier.queued, tier.packed, tier.packs, tier.pack_bytes, tier.damaged_packs, locations);
         let counted = (queued, packed, packs, bytes, unhealed, queued.blocks + packed.blocks);
         self.compare(recorded, counted, format_args!("the totals of the bucket"));
         Ok(())
@@ -395,16 +412,19 @@ impl Recounter<'_> {
     }
 
     /// The links of a held vertex.
-    fn links(&mut self, vertex: &DagNodeId) -> Result<Vec<DagNodeId>, AuditError> {
-        if let LinkLookup::Known(links) = sight_in(self.scan.view, self.scan.keys, vertex)? {
+    fn links(&mut self, dag_node: &DagNodeId) -> Result<Vec<DagNodeId>, AuditError> {
+        if let LinkLookup::Known(links) = link_lookup_in(self.scan.view, self.scan.keys, dag_node)? {
             return Ok(links.as_slice().to_vec());
         }
-        self.fault(format_args!("block {} is held, but it or its links are absent", vertex.multihash));
+        self.fault(format_args!("block {} is held, but it or its links are absent", dag_node.multihash));
         Ok(Vec::new())
     }
 
-    fn demand_bond(&mut self, name: &Multihash) -> Result<(), AuditError> {
-        self.demand(self.has(&self.scan.keys.bond(name))?, format_args!("block {name} is pinned, but has no holder"));
+    fn demand_block_refs(&mut self, name: &Multihash) -> Result<(), AuditError> {
+        self.demand(
+            self.has(&self.scan.keys.block_refs(name))?,
+            format_args!("block {name} is pinned, but has no holder"),
+        );
         Ok(())
     }
 

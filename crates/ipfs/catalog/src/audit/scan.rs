@@ -3,8 +3,8 @@
 use blockraft_table::table::View;
 use thiserror::Error;
 
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::{RowError, scan};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 
 /// Why a catalog wasn't checked to its end.

@@ -12,13 +12,13 @@ impl UnderflowCount {
         self.take_above(0, count, amount);
     }
 
-    /// As [`take`](Self::take), for a count that can't be less than `floor`.
-    pub(crate) const fn take_above(&mut self, floor: u64, count: &mut u64, amount: u64) {
+    /// As [`take`](Self::take), for a count that can't be less than `minimum`.
+    pub(crate) const fn take_above(&mut self, minimum: u64, count: &mut u64, amount: u64) {
         *count = match count.checked_sub(amount) {
-            Some(rest) if floor <= rest => rest,
+            Some(rest) if minimum <= rest => rest,
             _ => {
                 self.0 += 1;
-                floor
+                minimum
             }
         };
     }

@@ -20,12 +20,12 @@ impl ImportHolder {
         if FIRST_NUMBER <= import.number && import.number % 2 == 1 { Self::Node } else { Self::Client }
     }
 
-    /// The id of the import that command `place` of the entry `opened` opens.
+    /// The id of the import that command `command_number` of the entry `opened` opens.
     ///
     /// A session records a command's entry, but not its place. So the number follows from the turn, if there is one.
     #[must_use]
-    pub fn import(self, opened: LogIndex, place: u32, turn: Option<&RequestId>) -> ImportId {
-        let serial = turn.map_or(u64::from(place), |RequestId { session, sequence, .. }| {
+    pub fn import(self, opened: LogIndex, command_number: u32, request_id: Option<&RequestId>) -> ImportId {
+        let serial = request_id.map_or(u64::from(command_number), |RequestId { session, sequence, .. }| {
             let session = (session.opened.0 << 12) ^ u64::from(session.number);
             (session.wrapping_mul(SCATTER) >> 32).wrapping_add(sequence.0)
         });

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_types::session::UNANSWERED_MAX;
-use blockraft_types::{LogIndex, Position, Sequence, RequestId};
+use blockraft_types::session::PENDING_COMMANDS_MAX;
+use blockraft_types::{LogIndex, Position, RequestId, Sequence};
 use serde::{Deserialize, Serialize};
 
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
@@ -16,7 +16,7 @@ pub struct Session {
     pub last_used: LogIndex,
     /// The client needs no outcome of an earlier command.
     pub first_unanswered: Sequence,
-    /// The outcomes from `first_unanswered` on: at most [`UNANSWERED_MAX`].
+    /// The outcomes from `first_unanswered` on: at most [`PENDING_COMMANDS_MAX`].
     pub settled: BTreeMap<Sequence, RecordedOutcome>,
 }
 
@@ -38,18 +38,18 @@ impl Session {
 
     /// Registers a command of the entry at `index`, and returns what the session knows about the command. Also returns
     /// the number of forgotten outcomes.
-    pub(crate) fn meet(&mut self, turn: &RequestId, index: LogIndex) -> (SessionLookup, usize) {
+    pub(crate) fn meet(&mut self, request_id: &RequestId, index: LogIndex) -> (SessionLookup, usize) {
         self.last_used = index;
         let before = self.settled.len();
         // `min`: a turn that contradicts itself must not remove the outcome that it asks for.
-        self.first_unanswered = self.first_unanswered.max(turn.first_unanswered.min(turn.sequence));
-        while let Some(answered) = self.settled.first_entry().filter(|first| *first.key() < self.first_unanswered) {
-            answered.remove();
+        self.first_unanswered = self.first_unanswered.max(request_id.first_unanswered.min(request_id.sequence));
+        while let Some(acknowledged) = self.settled.first_entry().filter(|first| *first.key() < self.first_unanswered) {
+            acknowledged.remove();
         }
-        let known = match self.settled.get(&turn.sequence) {
+        let known = match self.settled.get(&request_id.sequence) {
             Some(settled) => SessionLookup::Settled(*settled),
-            None if turn.sequence < self.first_unanswered => SessionLookup::Refused(Outcome::Overtaken),
-            None if UNANSWERED_MAX <= self.settled.len() as u64 => SessionLookup::Refused(Outcome::SessionFull),
+            None if request_id.sequence < self.first_unanswered => SessionLookup::Refused(Outcome::Overtaken),
+            None if PENDING_COMMANDS_MAX <= self.settled.len() as u64 => SessionLookup::Refused(Outcome::SessionFull),
             None => SessionLookup::Nothing,
         };
         (known, before - self.settled.len())
@@ -73,7 +73,7 @@ impl Session {
         let mut first = Some(first_unanswered);
         for run in runs {
             let in_order = first.is_some_and(|first| first <= run.first);
-            if !in_order || UNANSWERED_MAX < settled.len() as u64 + run.outcomes.len() as u64 {
+            if !in_order || PENDING_COMMANDS_MAX < settled.len() as u64 + run.outcomes.len() as u64 {
                 return Err(DecodeRecordError::Session);
             }
             first = run.end();

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use blockraft_types::{LogIndex, SessionId, RequestId};
+use blockraft_types::{LogIndex, RequestId, SessionId};
 
-use crate::callers::session::{SessionLookup, Session};
+use crate::callers::session::{Session, SessionLookup};
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
@@ -154,20 +154,20 @@ impl<'a> SessionsRun<'a> {
     }
 
     /// What the session knows about a command of the entry at `index`.
-    pub(crate) fn meet(&mut self, turn: &RequestId, index: LogIndex) -> SessionLookup {
-        let Some(session) = self.session(&turn.session) else {
+    pub(crate) fn meet(&mut self, request_id: &RequestId, index: LogIndex) -> SessionLookup {
+        let Some(session) = self.session(&request_id.session) else {
             return SessionLookup::Refused(Outcome::SessionExpired);
         };
-        let (known, forgotten) = session.meet(turn, index);
+        let (known, forgotten) = session.meet(request_id, index);
         self.changed.outcomes -= forgotten;
         known
     }
 
     /// Records the outcome of a command that was new to its session.
-    pub(crate) fn settle(&mut self, turn: &RequestId, settled: RecordedOutcome) {
+    pub(crate) fn settle(&mut self, request_id: &RequestId, settled: RecordedOutcome) {
         // The command may have opened a session and thereby expired its own.
-        let Some(session) = self.session(&turn.session) else { return };
-        if session.settled.insert(turn.sequence, settled).is_none() {
+        let Some(session) = self.session(&request_id.session) else { return };
+        if session.settled.insert(request_id.sequence, settled).is_none() {
             self.changed.outcomes += 1;
         }
         self.expire();
@@ -180,7 +180,7 @@ impl<'a> SessionsRun<'a> {
     fn session(&mut self, id: &SessionId) -> Option<&mut Session> {
         match self.changed.sessions.entry(*id) {
             Entry::Occupied(changed) => changed.into_mut().as_mut(),
-            Entry::Vacant(place) => place.insert(Some(self.before.sessions.get(id)?.clone())).as_mut(),
+            Entry::Vacant(vacant) => vacant.insert(Some(self.before.sessions.get(id)?.clone())).as_mut(),
         }
     }
 

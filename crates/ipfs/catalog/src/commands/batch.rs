@@ -24,13 +24,13 @@ use postcard::{DeserializerError, UnexpectedEnd};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::tiering::command::{ColdChange, ColdCommand};
 use crate::commands::command::Command;
 use crate::commands::dag_command::{AnyCommand, DagCommand, Request};
 use crate::commands::request_command::RequestCommand;
 use crate::dag::links::{DagLinks, LinksError};
 use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinMode;
+use crate::tiering::command::{ColdChange, ColdCommand};
 
 /// The limits for a maker of batches.
 ///
@@ -195,10 +195,10 @@ impl BatchBuilder {
     /// # Errors
     /// [`PushError::Full`] asks for another batch; the other errors are final for this command.
     pub fn push(&mut self, request: impl Into<Request>) -> Result<(), PushError> {
-        let Request { turn, command } = request.into();
+        let Request { request_id, command } = request.into();
         let (command, body) = WireCommand::split(command, self.limits.inline_bytes_max.min(INLINE_BYTES_MAX))?;
         let length_before = self.heads.len();
-        append(&mut self.heads, &(turn, &command));
+        append(&mut self.heads, &(request_id, &command));
         let grown = self.encoded_bytes() + body.len();
         let walks = self.walks + usize::from(command.walks());
         let fits = self.commands < self.limits.commands_max.min(COMMANDS_MAX)
@@ -274,7 +274,7 @@ pub fn encode<R: Into<Request>>(
 /// The bytes are not exactly one batch of a supported version.
 pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
     let (&version, _) = body.split_first().ok_or(DecodeBatchError::Empty)?;
-    if !(VERSION_WITHOUT_TURNS..=BATCH_VERSION).contains(&version) {
+    if !(VERSION_WITHOUT_REQUEST_IDS..=BATCH_VERSION).contains(&version) {
         return Err(DecodeBatchError::Version { found: version, supported: BATCH_VERSION });
     }
     if BATCH_BYTES_MAX < body.len() {
@@ -291,17 +291,19 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
     let (mut named, mut walks) = (0_u64, 0);
     for number in 0..count {
         let taken = match version {
-            VERSION_WITHOUT_TURNS => postcard::take_from_bytes(rest).map(|(command, behind)| ((None, command), behind)),
+            VERSION_WITHOUT_REQUEST_IDS => {
+                postcard::take_from_bytes(rest).map(|(command, behind)| ((None, command), behind))
+            }
             _ => postcard::take_from_bytes::<CommandHeader>(rest),
         };
-        let ((turn, command), behind) = taken.map_err(|source| DecodeBatchError::Command { number, source })?;
+        let ((request_id, command), behind) = taken.map_err(|source| DecodeBatchError::Command { number, source })?;
         command.check(number)?;
         named += u64::from(command.inline_bytes());
         walks += usize::from(command.walks());
         if WALKS_MAX < walks {
             return Err(DecodeBatchError::TooManyWalks);
         }
-        heads.push((turn, command));
+        heads.push((request_id, command));
         rest = behind;
     }
     if named != rest.len() as u64 {
@@ -309,9 +311,9 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
     }
     let mut bodies = body.slice_ref(rest);
     let mut requests = Vec::with_capacity(heads.len());
-    for (number, (turn, head)) in (0..).zip(heads) {
+    for (number, (request_id, head)) in (0..).zip(heads) {
         let command = head.join(&mut bodies).map_err(|source| DecodeBatchError::Links { number, source })?;
-        requests.push(Request { turn, command });
+        requests.push(Request { request_id, command });
     }
     Ok(requests)
 }
@@ -344,7 +346,7 @@ impl WireCommand {
     fn split(command: AnyCommand, inline_bytes_max: usize) -> Result<(Self, Bytes), PushError> {
         let command = match command {
             AnyCommand::Basic(command) => command,
-            AnyCommand::Graph(command) => return Ok((Self::Graph(command), Bytes::new())),
+            AnyCommand::Dag(command) => return Ok((Self::Graph(command), Bytes::new())),
         };
         let head = match command {
             Command::Put { length, .. } if BLOCK_BYTES_MAX < length => return Err(PushError::BlockTooLong { length }),
@@ -432,7 +434,7 @@ impl WireCommand {
             Self::Pin { root, mode } => Command::Pin { root, mode },
             Self::Unpin { root, mode } => Command::Unpin { root, mode },
             Self::Collect { multihash } => Command::Collect { multihash },
-            Self::Graph(command) => return Ok(AnyCommand::Graph(command)),
+            Self::Graph(command) => return Ok(AnyCommand::Dag(command)),
         };
         Ok(AnyCommand::Basic(command))
     }
@@ -455,7 +457,7 @@ pub const BATCH_BYTES_MAX: usize = 4 * 1024 * KIB;
 const BATCH_VERSION: u8 = 9;
 
 /// The first version, whose commands have no turns.
-const VERSION_WITHOUT_TURNS: u8 = 1;
+const VERSION_WITHOUT_REQUEST_IDS: u8 = 1;
 
 /// A count of at most [`COMMANDS_MAX`] as a varint.
 const COUNT_BYTES_MAX: usize = 2;

@@ -3,7 +3,6 @@
 use blockraft_types::{ImportId, LogIndex, RequestId};
 use serde::{Deserialize, Serialize};
 
-use crate::tiering::command::ColdCommand;
 use crate::commands::command::Command;
 use crate::commands::names::Names;
 use crate::commands::request_command::RequestCommand;
@@ -15,6 +14,7 @@ use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::references::reference::ReferenceChange;
+use crate::tiering::command::ColdCommand;
 
 /// A change of gradual pins or references, or a collection.
 ///
@@ -89,7 +89,7 @@ pub enum AnyCommand {
     /// A command for blocks, links, sessions, imports or immediate pins.
     Basic(Command),
     /// A command for gradual pins, references or collections.
-    Graph(DagCommand),
+    Dag(DagCommand),
 }
 
 /// A command as recorded in the log.
@@ -99,7 +99,7 @@ pub enum AnyCommand {
 pub struct Request {
     /// The turn of a command that belongs to a session: the command is carried out at most once, however often the log
     /// contains it. Without a turn, every occurrence is carried out.
-    pub turn: Option<RequestId>,
+    pub request_id: Option<RequestId>,
     /// The command.
     pub command: AnyCommand,
 }
@@ -134,7 +134,7 @@ impl AnyCommand {
     pub const fn is_idempotent(&self) -> bool {
         match self {
             Self::Basic(command) => command.is_idempotent(),
-            Self::Graph(command) => command.is_idempotent(),
+            Self::Dag(command) => command.is_idempotent(),
         }
     }
 }
@@ -153,26 +153,26 @@ impl From<LifetimeCommand> for DagCommand {
 
 impl From<DagCommand> for AnyCommand {
     fn from(command: DagCommand) -> Self {
-        Self::Graph(command)
+        Self::Dag(command)
     }
 }
 
 impl From<RequestCommand> for AnyCommand {
     fn from(command: RequestCommand) -> Self {
-        Self::Graph(DagCommand::Request(command))
+        Self::Dag(DagCommand::Request(command))
     }
 }
 
 impl From<Command> for Request {
     /// A command without a session.
     fn from(command: Command) -> Self {
-        Self { turn: None, command: AnyCommand::Basic(command) }
+        Self { request_id: None, command: AnyCommand::Basic(command) }
     }
 }
 
 impl From<DagCommand> for Request {
     /// A command without a session.
     fn from(command: DagCommand) -> Self {
-        Self { turn: None, command: AnyCommand::Graph(command) }
+        Self { request_id: None, command: AnyCommand::Dag(command) }
     }
 }

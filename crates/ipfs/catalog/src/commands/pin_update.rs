@@ -25,7 +25,7 @@ pub struct PinUpdate {
     pub id: Option<PinId>,
     /// The new expiry in milliseconds since 1970, or `Some(None)` for none.
     pub expires: Option<Option<u64>>,
-    /// The new metadata. The pin keeps its own [`ORDER_NOTE`](crate::ORDER_NOTE).
+    /// The new metadata. The pin keeps its own [`PIN_REQUEST_NOTE`](crate::PIN_REQUEST_NOTE).
     pub meta: Option<Notes>,
     /// The new owner, or `Some(None)` for none. Only an author without an owner may set it.
     pub new_owner: Option<Option<Owner>>,

@@ -57,9 +57,9 @@ impl BlockRefs {
     }
 
     fn checked(self) -> Result<Self, DecodeRecordError> {
-        let places = self.codecs().into_iter().filter(|codec| !is_plain(*codec)).count();
-        if self.is_empty() || CODECS_MAX < places || self.holders < self.pins.len() as u64 {
-            return Err(DecodeRecordError::Bond);
+        let used_slots = self.codecs().into_iter().filter(|codec| !is_plain(*codec)).count();
+        if self.is_empty() || CODECS_MAX < used_slots || self.holders < self.pins.len() as u64 {
+            return Err(DecodeRecordError::BlockRefs);
         }
         Ok(self)
     }
@@ -69,7 +69,7 @@ impl BlockRefs {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotBlockRefs {
     /// The bond.
-    pub bond: BlockRefs,
+    pub block_refs: BlockRefs,
     /// The links under each codec of [`BlockRefs::linked`], in the same order.
     pub links: Vec<DagLinks>,
 }
@@ -78,7 +78,7 @@ impl SnapshotBlockRefs {
     /// The encoded bond; never empty.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        self.encode_as(BOND_VERSION)
+        self.encode_as(BLOCK_REFS_VERSION)
     }
 
     /// Encodes the bond for a snapshot with gradual pins. The counted holders include those pins, so the receiver
@@ -94,7 +94,7 @@ impl SnapshotBlockRefs {
 
     fn encode_as(&self, version: u8) -> Bytes {
         let links: Vec<&[DagNodeId]> = self.links.iter().map(DagLinks::as_slice).collect();
-        encode_as(version, &(&self.bond, links)).into()
+        encode_as(version, &(&self.block_refs, links)).into()
     }
 
     /// Decodes the output of [`encode`](Self::encode), also from an untrusted peer.
@@ -102,15 +102,18 @@ impl SnapshotBlockRefs {
     /// # Errors
     /// The bytes are not a valid bond.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
-        let version = if Self::is_with_gradual_pins(bytes) { GRADUAL_VERSION } else { BOND_VERSION };
-        let (bond, links): (BlockRefs, Vec<Vec<DagNodeId>>) = decode_as(version, bytes)?;
-        let bond = bond.checked()?;
-        let links: Vec<DagLinks> =
-            links.into_iter().map(DagLinks::wide).collect::<Result<_, _>>().map_err(|_| DecodeRecordError::Bond)?;
-        if links.len() != bond.linked.len() {
-            return Err(DecodeRecordError::Bond);
+        let version = if Self::is_with_gradual_pins(bytes) { GRADUAL_VERSION } else { BLOCK_REFS_VERSION };
+        let (block_refs, links): (BlockRefs, Vec<Vec<DagNodeId>>) = decode_as(version, bytes)?;
+        let block_refs = block_refs.checked()?;
+        let links: Vec<DagLinks> = links
+            .into_iter()
+            .map(DagLinks::wide)
+            .collect::<Result<_, _>>()
+            .map_err(|_| DecodeRecordError::BlockRefs)?;
+        if links.len() != block_refs.linked.len() {
+            return Err(DecodeRecordError::BlockRefs);
         }
-        Ok(Self { bond, links })
+        Ok(Self { block_refs, links })
     }
 }
 
@@ -129,6 +132,6 @@ pub const ALL_CODECS_MAX: usize = CODECS_MAX + 2 * PLAIN_CODECS.len();
 const PLAIN_CODECS: [Codec; 3] = [Codec::RAW, Codec::CBOR, Codec::JSON];
 
 /// A bond as a snapshot without gradual pins carries it.
-const BOND_VERSION: u8 = 1;
+const BLOCK_REFS_VERSION: u8 = 1;
 /// A bond as a snapshot with gradual pins carries it.
 const GRADUAL_VERSION: u8 = 2;

@@ -12,7 +12,7 @@ use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_reader::holders_in;
 use crate::reader::{AsOf, CatalogReader};
-use crate::storage::consistent_view::{RowError, bond_in, pin_in};
+use crate::storage::consistent_view::{RowError, block_refs_in, pin_in};
 
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,7 +32,12 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn cover(&self, multihash: &Multihash, after: Option<PinId>, limit: usize) -> Result<AsOf<CoveringPinPage>, RowError> {
+    pub fn cover(
+        &self,
+        multihash: &Multihash,
+        after: Option<PinId>,
+        limit: usize,
+    ) -> Result<AsOf<CoveringPinPage>, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
@@ -46,14 +51,14 @@ impl<T: Table> CatalogReader<T> {
             cover.gradual.extend(pin.filter(|pin| pin.phase != PinPhase::Releasing));
         }
         if after.is_none() {
-            let bond = bond_in(view.as_ref(), keys, multihash)?.unwrap_or_default();
+            let block_refs = block_refs_in(view.as_ref(), keys, multihash)?.unwrap_or_default();
             if cover.next.is_none() {
                 let mut underflows = UnderflowCount::default();
-                cover.untraced = bond.holders;
-                underflows.take(&mut cover.untraced, (counted + bond.pins.len()) as u64);
+                cover.untraced = block_refs.holders;
+                underflows.take(&mut cover.untraced, (counted + block_refs.pins.len()) as u64);
                 self.note(underflows);
             }
-            cover.immediate = bond.pins;
+            cover.immediate = block_refs.pins;
         }
         Ok(AsOf { position, value: cover })
     }

@@ -9,14 +9,16 @@ use crate::audit::underflows::UnderflowCount;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::dag::block_refs::{BlockRefs, CODECS_MAX, is_plain};
 use crate::dag::links::DagLinks;
-use crate::dag::walk::{WalkExtent, MissingPart, DagWalk, LinkLookup};
 use crate::dag::node_id::DagNodeId;
+use crate::dag::walk::{DagWalk, LinkLookup, MissingPart, WalkExtent};
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::version_in;
 use crate::storage::cache::RecordCache;
+use crate::storage::consistent_view::{
+    RowError, block_refs_in, block_refs_of, links_in, links_of, row_in, rows_of, scan_block_refs,
+};
 use crate::storage::keys::KeySpace;
-use crate::storage::consistent_view::{RowError, bond_in, bonds_in, bonds_of, links_in, links_of, row_in, rows_of};
 use crate::storage::row::BlockRecord;
 use blockraft_table::table::{Change, View};
 
@@ -28,7 +30,7 @@ pub(crate) struct DagRun<'a> {
     /// The version that these entries have brought. The view may have a higher one.
     pub(crate) raised: ClusterVersion,
     rows: RecordCache<Multihash, BlockRecord>,
-    bonds: RecordCache<Multihash, BlockRefs>,
+    refs_records: RecordCache<Multihash, BlockRefs>,
     /// Only the changed links, since lists can be long. `None` stands for removed links.
     links: BTreeMap<DagNodeId, Option<DagLinks>>,
     /// Links in the view that the current step of a pin has read ahead. Changed links take precedence.
@@ -62,7 +64,7 @@ impl<'a> DagRun<'a> {
             limits,
             raised: ClusterVersion::Initial,
             rows: RecordCache::new(),
-            bonds: RecordCache::new(),
+            refs_records: RecordCache::new(),
             links: BTreeMap::new(),
             links_ahead: RecordCache::new(),
             renewal: None,
@@ -79,23 +81,24 @@ impl<'a> DagRun<'a> {
     }
 
     /// As [`look_ahead`](Self::look_ahead), for the bonds of the blocks.
-    pub(crate) fn look_ahead_bonds(&mut self, names: Vec<Multihash>) {
-        self.bonds.look_ahead(names, |names| bonds_of(self.view.as_ref(), self.keys, names));
+    pub(crate) fn look_ahead_block_refs(&mut self, names: Vec<Multihash>) {
+        self.refs_records.look_ahead(names, |names| block_refs_of(self.view.as_ref(), self.keys, names));
     }
 
-    /// Looks up what a pin needs to hold `vertices`. Returns the first `limit` links that were found, in the order in
+    /// Looks up what a pin needs to hold `dag_nodes`. Returns the first `limit` links that were found, in the order in
     /// which a step would examine them.
-    pub(crate) fn look_below(&mut self, mut vertices: Vec<DagNodeId>, limit: usize) -> Vec<DagNodeId> {
-        let names = |vertices: &[DagNodeId]| vertices.iter().map(|vertex| vertex.multihash).collect();
-        self.look_ahead(names(&vertices));
-        vertices.retain(|vertex| self.row(&vertex.multihash).is_ok_and(|row| row.is_some()));
-        self.look_ahead_bonds(names(&vertices));
-        let is_short = |vertex: &DagNodeId| self.length(&vertex.multihash).is_ok_and(|bytes| bytes <= SHORT_BYTES_MAX);
-        vertices.retain(|vertex| !vertex.is_raw() && is_short(vertex));
-        let stored = vertices.iter().copied().filter(|vertex| !self.links.contains_key(vertex)).collect();
+    pub(crate) fn look_below(&mut self, mut dag_nodes: Vec<DagNodeId>, limit: usize) -> Vec<DagNodeId> {
+        let names = |dag_nodes: &[DagNodeId]| dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
+        self.look_ahead(names(&dag_nodes));
+        dag_nodes.retain(|dag_node| self.row(&dag_node.multihash).is_ok_and(|row| row.is_some()));
+        self.look_ahead_block_refs(names(&dag_nodes));
+        let is_short =
+            |dag_node: &DagNodeId| self.length(&dag_node.multihash).is_ok_and(|bytes| bytes <= SHORT_BYTES_MAX);
+        dag_nodes.retain(|dag_node| !dag_node.is_raw() && is_short(dag_node));
+        let stored = dag_nodes.iter().copied().filter(|dag_node| !self.links.contains_key(dag_node)).collect();
         self.links_ahead.look_ahead(stored, |stored| links_of(self.view.as_ref(), self.keys, stored));
         let mut below = Vec::new();
-        for links in vertices.iter().filter_map(|vertex| self.links_in_memory(vertex).flatten()) {
+        for links in dag_nodes.iter().filter_map(|dag_node| self.links_in_memory(dag_node).flatten()) {
             below.extend(links.as_slice().iter().rev().take(limit - below.len()));
         }
         below
@@ -135,17 +138,17 @@ impl<'a> DagRun<'a> {
     /// Makes a block invisible and removes its links, unless a pin covers the block.
     pub(crate) fn remove(&mut self, multihash: Multihash) -> Result<RemovalOutcome, RowError> {
         let Some(row) = self.row(&multihash)? else { return Ok(RemovalOutcome::Absent) };
-        let bond = self.bond(&multihash)?;
-        if bond.is_held() {
+        let block_refs = self.block_refs(&multihash)?;
+        if block_refs.is_held() {
             return Ok(RemovalOutcome::Held);
         }
         self.rows.set(multihash, None);
         self.discharged.push(multihash);
-        for &codec in &bond.linked {
+        for &codec in &block_refs.linked {
             self.links.insert(DagNodeId { multihash, codec }, None);
         }
-        if !bond.is_empty() {
-            self.bonds.set(multihash, None);
+        if !block_refs.is_empty() {
+            self.refs_records.set(multihash, None);
         }
         Ok(RemovalOutcome::Removed(row))
     }
@@ -155,26 +158,26 @@ impl<'a> DagRun<'a> {
         if self.row(&parent.multihash)?.is_none() {
             return Ok(Outcome::Absent);
         }
-        let mut bond = self.bond(&parent.multihash)?;
-        if parent.is_raw() || bond.linked.contains(&parent.codec) {
+        let mut block_refs = self.block_refs(&parent.multihash)?;
+        if parent.is_raw() || block_refs.linked.contains(&parent.codec) {
             return Ok(Outcome::AlreadyPresent);
         }
-        if !self.has_room(&bond, parent, &links)? {
+        if !self.has_capacity(&block_refs, parent, &links)? {
             return Ok(Outcome::TooManyCodecs);
         }
-        bond.linked.insert(parent.codec);
-        self.set_bond(parent.multihash, bond);
+        block_refs.linked.insert(parent.codec);
+        self.set_block_refs(parent.multihash, block_refs);
         self.links.insert(parent, Some(links));
         Ok(Outcome::Linked)
     }
 
     /// Sets a pin and holds all covered blocks, unless a block or its links are missing.
     pub(crate) fn pin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, RowError> {
-        let bond = self.bond(&root.multihash)?;
-        if bond.pins.contains(&(root.codec, mode)) {
+        let block_refs = self.block_refs(&root.multihash)?;
+        if block_refs.pins.contains(&(root.codec, mode)) {
             return Ok(Outcome::AlreadyPinned);
         }
-        if !self.has_room(&bond, root, &DagLinks::default())? {
+        if !self.has_capacity(&block_refs, root, &DagLinks::default())? {
             return Ok(Outcome::TooManyCodecs);
         }
         let reach = self.reach(root, mode)?;
@@ -185,13 +188,13 @@ impl<'a> DagRun<'a> {
             return Ok(Outcome::Incomplete);
         }
         for multihash in reach.found {
-            let mut bond = self.bond(&multihash)?;
-            bond.holders += 1;
-            self.set_bond(multihash, bond);
+            let mut block_refs = self.block_refs(&multihash)?;
+            block_refs.holders += 1;
+            self.set_block_refs(multihash, block_refs);
         }
-        let mut bond = self.bond(&root.multihash)?;
-        bond.pins.insert((root.codec, mode));
-        self.set_bond(root.multihash, bond);
+        let mut block_refs = self.block_refs(&root.multihash)?;
+        block_refs.pins.insert((root.codec, mode));
+        self.set_block_refs(root.multihash, block_refs);
         self.repinned.push(root.multihash);
         Ok(Outcome::Pinned)
     }
@@ -199,11 +202,11 @@ impl<'a> DagRun<'a> {
     /// Removes a pin. The walk meets the same blocks as when the pin was set: neither the row nor the links of a held
     /// block can vanish or change.
     pub(crate) fn unpin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, RowError> {
-        let mut bond = self.bond(&root.multihash)?;
-        if !bond.pins.remove(&(root.codec, mode)) {
+        let mut block_refs = self.block_refs(&root.multihash)?;
+        if !block_refs.pins.remove(&(root.codec, mode)) {
             return Ok(Outcome::NotPinned);
         }
-        self.set_bond(root.multihash, bond);
+        self.set_block_refs(root.multihash, block_refs);
         for multihash in self.reach(root, mode)?.found {
             self.drop_holder(multihash)?;
         }
@@ -213,30 +216,31 @@ impl<'a> DagRun<'a> {
 
     /// Whether a root has an immediate pin.
     pub(crate) fn has_pin(&self, root: DagNodeId, mode: PinMode) -> Result<bool, RowError> {
-        Ok(self.bond(&root.multihash)?.pins.contains(&(root.codec, mode)))
+        Ok(self.block_refs(&root.multihash)?.pins.contains(&(root.codec, mode)))
     }
 
-    pub(crate) fn has_more_bonds_than(&self, most: usize) -> Result<bool, RowError> {
-        let stored = bonds_in(self.view(), self.keys, None, None, most + 1 + self.bonds.count_changed(|_| true))?;
-        let unchanged = stored.iter().filter(|(name, _)| !self.bonds.is_changed(name)).count();
-        Ok(most < unchanged + self.bonds.count_changed(Option::is_some))
+    pub(crate) fn has_more_block_refs_than(&self, most: usize) -> Result<bool, RowError> {
+        let stored =
+            scan_block_refs(self.view(), self.keys, None, None, most + 1 + self.refs_records.count_changed(|_| true))?;
+        let unchanged = stored.iter().filter(|(name, _)| !self.refs_records.is_changed(name)).count();
+        Ok(most < unchanged + self.refs_records.count_changed(Option::is_some))
     }
 
     /// Whether any pin covers a block.
     pub(crate) fn has_holder(&self, multihash: &Multihash) -> Result<bool, RowError> {
-        Ok(self.bond(multihash)?.is_held())
+        Ok(self.block_refs(multihash)?.is_held())
     }
 
     /// Whether the block of a held vertex may have a shared hold under another codec too.
-    pub(crate) fn may_have_twin(&self, vertex: &DagNodeId) -> Result<bool, RowError> {
-        Ok(self.bond(&vertex.multihash)?.may_have_twin())
+    pub(crate) fn may_have_twin(&self, dag_node: &DagNodeId) -> Result<bool, RowError> {
+        Ok(self.block_refs(&dag_node.multihash)?.may_have_twin())
     }
 
     /// One more gradual pin holds a visible block. Returns the length of the block.
     pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, RowError> {
-        let mut bond = self.bond(&multihash)?;
-        bond.holders += 1;
-        self.set_bond(multihash, bond);
+        let mut block_refs = self.block_refs(&multihash)?;
+        block_refs.holders += 1;
+        self.set_block_refs(multihash, block_refs);
         self.length(&multihash)
     }
 
@@ -248,20 +252,20 @@ impl<'a> DagRun<'a> {
 
     /// As [`give_back`](Self::give_back), without reading the length.
     pub(crate) fn drop_holder(&mut self, multihash: Multihash) -> Result<(), RowError> {
-        let mut bond = self.bond(&multihash)?;
-        self.count_down(&mut bond);
-        self.let_go(multihash, bond)
+        let mut block_refs = self.block_refs(&multihash)?;
+        self.count_down(&mut block_refs);
+        self.let_go(multihash, block_refs)
     }
 
     /// The links that a pin follows from a vertex, or the missing part.
-    pub(crate) fn sight(&self, vertex: &DagNodeId, mode: PinMode) -> Result<LinkLookup, RowError> {
-        if self.row(&vertex.multihash)?.is_none() {
+    pub(crate) fn link_lookup(&self, dag_node: &DagNodeId, mode: PinMode) -> Result<LinkLookup, RowError> {
+        if self.row(&dag_node.multihash)?.is_none() {
             return Ok(LinkLookup::Lacks(MissingPart::Block));
         }
-        if vertex.is_raw() || mode == PinMode::Direct {
+        if dag_node.is_raw() || mode == PinMode::Direct {
             return Ok(LinkLookup::Known(DagLinks::default()));
         }
-        Ok(self.links(vertex)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
+        Ok(self.links(dag_node)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
     }
 
     pub(crate) fn view(&self) -> &dyn View {
@@ -269,42 +273,43 @@ impl<'a> DagRun<'a> {
     }
 
     pub(crate) fn cached_records(&self) -> usize {
-        self.rows.len() + self.bonds.len()
+        self.rows.len() + self.refs_records.len()
     }
 
     /// The changes to write to the table, with room for `further` changes.
     pub(crate) fn finish(self, further: usize) -> Vec<Change> {
-        let Self { keys, rows, bonds, links, .. } = self;
+        let Self { keys, rows, refs_records, links, .. } = self;
         let changed = |key, value| match value {
             Some(value) => Change::Set { key, value },
             None => Change::Remove { key },
         };
-        let mut changes = Vec::with_capacity(rows.len() + bonds.len() + links.len() + further);
+        let mut changes = Vec::with_capacity(rows.len() + refs_records.len() + links.len() + further);
         let rows = rows.finish(|name| keys.row(name), BlockRecord::encode);
-        let bonds = bonds.sorted_if_large().finish(|name| keys.bond(name), BlockRefs::encode);
-        let links = links.iter().map(|(vertex, links)| changed(keys.links(vertex), links.as_ref().map(DagLinks::encode)));
-        changes.extend(rows.chain(bonds).chain(links));
+        let refs_records = refs_records.sorted_if_large().finish(|name| keys.block_refs(name), BlockRefs::encode);
+        let links =
+            links.iter().map(|(dag_node, links)| changed(keys.links(dag_node), links.as_ref().map(DagLinks::encode)));
+        changes.extend(rows.chain(refs_records).chain(links));
         changes
     }
 
     /// Whether the block stays within [`CODECS_MAX`] if `new` is recorded with `links`.
-    fn has_room(&self, bond: &BlockRefs, new: DagNodeId, links: &DagLinks) -> Result<bool, RowError> {
-        let mut codecs = bond.codecs();
+    fn has_capacity(&self, block_refs: &BlockRefs, new: DagNodeId, links: &DagLinks) -> Result<bool, RowError> {
+        let mut codecs = block_refs.codecs();
         codecs.insert(new.codec);
-        let mut places = codecs.len();
-        if CODECS_MAX < places && ClusterVersion::Upkeep <= self.raised.max(version_in(self.view(), self.keys)?) {
+        let mut used_slots = codecs.len();
+        if CODECS_MAX < used_slots && ClusterVersion::Upkeep <= self.raised.max(version_in(self.view(), self.keys)?) {
             for codec in codecs.into_iter().filter(|codec| is_plain(*codec)) {
                 let recorded = self.links(&DagNodeId { codec, ..new })?;
                 let links = recorded.as_ref().or((codec == new.codec).then_some(links));
-                places -= usize::from(links.is_none_or(|links| links.as_slice().is_empty()));
+                used_slots -= usize::from(links.is_none_or(|links| links.as_slice().is_empty()));
             }
         }
-        Ok(places <= CODECS_MAX)
+        Ok(used_slots <= CODECS_MAX)
     }
 
     /// The blocks that a pin of `root` covers, and the missing parts.
     fn reach(&self, root: DagNodeId, mode: PinMode) -> Result<DagWalk, RowError> {
-        DagWalk::from(root, self.limits, |vertex| self.sight(vertex, mode))
+        DagWalk::from(root, self.limits, |dag_node| self.link_lookup(dag_node, mode))
     }
 
     fn length(&self, multihash: &Multihash) -> Result<u64, RowError> {
@@ -316,39 +321,39 @@ impl<'a> DagRun<'a> {
     }
 
     /// The bond of a block; an empty bond if none is recorded.
-    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
-        Ok(self.bonds.get(multihash, || bond_in(self.view(), self.keys, multihash))?.unwrap_or_default())
+    pub(crate) fn block_refs(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
+        Ok(self.refs_records.get(multihash, || block_refs_in(self.view(), self.keys, multihash))?.unwrap_or_default())
     }
 
     /// A bond with fewer holders than pins couldn't be decoded again.
-    fn count_down(&mut self, bond: &mut BlockRefs) {
-        self.underflows.take_above(bond.pins.len() as u64, &mut bond.holders, 1);
+    fn count_down(&mut self, block_refs: &mut BlockRefs) {
+        self.underflows.take_above(block_refs.pins.len() as u64, &mut block_refs.holders, 1);
     }
 
     /// Records a bond with one holder less. Without a holder, the block has the age of a new one: imports may have
     /// found the block while a pin held it, and a user may want the pin back.
-    fn let_go(&mut self, multihash: Multihash, bond: BlockRefs) -> Result<(), RowError> {
-        if bond.holders == 0 {
+    fn let_go(&mut self, multihash: Multihash, block_refs: BlockRefs) -> Result<(), RowError> {
+        if block_refs.holders == 0 {
             self.renew(&multihash)?;
             self.unpinned.push(multihash);
         }
-        self.set_bond(multihash, bond);
+        self.set_block_refs(multihash, block_refs);
         Ok(())
     }
 
-    fn set_bond(&mut self, multihash: Multihash, bond: BlockRefs) {
-        if bond.holders == 1 {
+    fn set_block_refs(&mut self, multihash: Multihash, block_refs: BlockRefs) {
+        if block_refs.holders == 1 {
             self.discharged.push(multihash);
         }
-        self.bonds.set(multihash, Some(bond).filter(|bond| !bond.is_empty()));
+        self.refs_records.set(multihash, Some(block_refs).filter(|block_refs| !block_refs.is_empty()));
     }
 
-    fn links(&self, vertex: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
-        self.links_in_memory(vertex).map_or_else(|| links_in(self.view.as_ref(), self.keys, vertex), Ok)
+    fn links(&self, dag_node: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
+        self.links_in_memory(dag_node).map_or_else(|| links_in(self.view.as_ref(), self.keys, dag_node), Ok)
     }
 
-    fn links_in_memory(&self, vertex: &DagNodeId) -> Option<Option<DagLinks>> {
-        self.links.get(vertex).cloned().or_else(|| self.links_ahead.peek(vertex))
+    fn links_in_memory(&self, dag_node: &DagNodeId) -> Option<Option<DagLinks>> {
+        self.links.get(dag_node).cloned().or_else(|| self.links_ahead.peek(dag_node))
     }
 }
 

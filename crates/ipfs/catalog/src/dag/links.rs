@@ -86,7 +86,7 @@ impl DagLinks {
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         let links: Vec<DagNodeId> = decode(record)?;
         if WIDE_LINKS_BYTES_MAX < links.iter().map(encoded_bytes).sum() {
-            return Err(DecodeRecordError::Bond);
+            return Err(DecodeRecordError::BlockRefs);
         }
         Ok(Self(links.into()))
     }

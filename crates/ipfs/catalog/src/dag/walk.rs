@@ -30,7 +30,7 @@ pub(crate) enum WalkExtent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MissingDagNode {
     /// The vertex.
-    pub vertex: DagNodeId,
+    pub dag_node: DagNodeId,
     /// The missing part.
     pub lack: MissingPart,
 }
@@ -53,7 +53,7 @@ pub(crate) enum LinkLookup {
 
 impl DagWalk {
     /// Walks from `root` through the graph below, visiting each vertex once. The result and its order depend only on
-    /// the answers of `look`. The walk takes memory for at most `limits.vertices_max` vertices.
+    /// the answers of `look`. The walk takes memory for at most `limits.dag_nodes_max` vertices.
     pub(crate) fn from<E>(
         root: DagNodeId,
         limits: PinLimits,
@@ -63,15 +63,15 @@ impl DagWalk {
         let mut met = BTreeSet::from([root]);
         let mut ahead = VecDeque::from([root]);
         let mut links = 0;
-        while let Some(vertex) = ahead.pop_front() {
-            let known = match look(&vertex)? {
+        while let Some(dag_node) = ahead.pop_front() {
+            let known = match look(&dag_node)? {
                 LinkLookup::Known(known) => known,
-                LinkLookup::Lacks(lack) => {
-                    reach.missing.push(MissingDagNode { vertex, lack });
+                LinkLookup::Lacks(missing_part) => {
+                    reach.missing.push(MissingDagNode { dag_node, lack: missing_part });
                     continue;
                 }
             };
-            reach.found.insert(vertex.multihash);
+            reach.found.insert(dag_node.multihash);
             links += known.as_slice().len();
             if limits.links_max < links {
                 reach.extent = WalkExtent::TooLarge;
@@ -81,7 +81,7 @@ impl DagWalk {
                 if met.insert(link) {
                     ahead.push_back(link);
                 }
-                if limits.vertices_max < met.len() {
+                if limits.dag_nodes_max < met.len() {
                     reach.extent = WalkExtent::TooLarge;
                     return Ok(reach);
                 }

@@ -6,8 +6,8 @@ use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::encode;
 
 impl PinStore {
@@ -39,7 +39,7 @@ impl PinStore {
 impl GradualPin {
     /// The expiry, while it can take effect.
     pub(crate) fn due(&self) -> Option<u64> {
-        self.expires.filter(|_| self.phase != PinPhase::Releasing && !self.is_of_folders())
+        self.expires.filter(|_| self.phase != PinPhase::Releasing && !self.is_mfs_pin())
     }
 
     /// Whether the pin lives until `time` at least. `None` means for ever.

@@ -18,8 +18,8 @@ use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
 use crate::references::reference::Reference;
-use crate::storage::keys::RecordKind;
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
@@ -33,7 +33,8 @@ impl PinRules<'_, '_> {
         }
         match command {
             LifetimeCommand::ReportClock { node, time } => {
-                let mut clocks = self.clocks(position)?.unwrap_or(ClockReports { round: position, times: BTreeMap::new() });
+                let mut clocks =
+                    self.clocks(position)?.unwrap_or(ClockReports { round: position, times: BTreeMap::new() });
                 clocks.times.insert(node, time);
                 let store = &mut self.gradual.store;
                 store.set_ledger(self.dag.view(), store.keys.clocks(), Some(encode(&clocks)))?;
@@ -88,7 +89,7 @@ impl PinRules<'_, '_> {
         let (root, mode, expires) = (request.scope(), request.mode, self.gradual.asked_expiry());
         let pins = self.gradual.named(self.dag, self.gradual.owner(), root, mode, &request.name)?;
         for (id, pin) in &pins {
-            if pin.is_of_folders() || self.gradual.store.is_version(self.dag.view(), id, pin)? {
+            if pin.is_mfs_pin() || self.gradual.store.is_version(self.dag.view(), id, pin)? {
                 return Ok(DagOutcome::PinKept);
             }
         }
@@ -171,7 +172,12 @@ impl PinRules<'_, '_> {
     }
 
     /// Stores or removes a retention, and releases its former versions.
-    fn retain(&mut self, name: &Label, retention: Option<&ReferenceRetention>, former: &[PinId]) -> Result<(), RowError> {
+    fn retain(
+        &mut self,
+        name: &Label,
+        retention: Option<&ReferenceRetention>,
+        former: &[PinId],
+    ) -> Result<(), RowError> {
         let store = &mut self.gradual.store;
         store.set_ledger(self.dag.view(), store.keys.retention(name.as_str()), retention.map(encode))?;
         former.iter().try_for_each(|pin| self.gradual.release(self.dag, pin).map(drop))

@@ -12,8 +12,8 @@ use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::version_in;
 use crate::reader::CatalogReader;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::{RowError, record_in};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::encode;
 
 /// The record exists from the raise of the version until the index is complete.
@@ -39,23 +39,23 @@ impl IndexBacklog {
     }
 
     /// Whether the index has the pins at a place.
-    pub(crate) fn is_indexed(backlog: Option<Self>, place: PinCursor) -> bool {
-        backlog.is_none_or(|backlog| Some(place) <= backlog.done || backlog.is_new(place))
+    pub(crate) fn is_indexed(backlog: Option<Self>, pin_cursor: PinCursor) -> bool {
+        backlog.is_none_or(|backlog| Some(pin_cursor) <= backlog.done || backlog.is_new(pin_cursor))
     }
 
     /// The place from which a pass over older pins goes on.
-    pub(crate) fn skip_new(self, place: PinCursor) -> PinCursor {
-        if self.is_new(place) { PinCursor::Immediate(None) } else { place }
+    pub(crate) fn skip_new(self, pin_cursor: PinCursor) -> PinCursor {
+        if self.is_new(pin_cursor) { PinCursor::Immediate(None) } else { pin_cursor }
     }
 
-    fn is_new(self, place: PinCursor) -> bool {
-        matches!((place, self.raise), (PinCursor::Gradual(id), Some(raise)) if raise < id)
+    fn is_new(self, pin_cursor: PinCursor) -> bool {
+        matches!((pin_cursor, self.raise), (PinCursor::Gradual(id), Some(raise)) if raise < id)
     }
 
     /// The command `raise` brings the index. A small catalog is indexed at once.
     pub(crate) fn begin(store: &mut PinStore, dag: &DagRun<'_>, raise: PinId) -> Result<(), RowError> {
         let pins = store.totals.map_or(0, |record| record.totals.pins);
-        if (SMALL as u64) < pins || dag.has_more_bonds_than(SMALL)? {
+        if (SMALL as u64) < pins || dag.has_more_block_refs_than(SMALL)? {
             store.add(RecordKind::Ledger, Self::key(store.keys), encode(&Self { done: None, raise: Some(raise) }));
         }
         Ok(())

@@ -10,12 +10,12 @@ use crate::lists::tag::IndexKeyTag;
 use crate::lists::timeline::{PinClass, PinTimeline, scope};
 use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
-use crate::pins::notes::ORDER_NOTE;
+use crate::pins::notes::PIN_REQUEST_NOTE;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_reader::ListedPin;
-use crate::storage::keys::KeySpace;
 use crate::storage::consistent_view::{RowError, pin_in};
+use crate::storage::keys::KeySpace;
 use crate::storage::record::{DecodeRecordError, encode};
 
 /// A pin as lists see it.
@@ -42,29 +42,36 @@ impl PinListEntry {
         if pin.phase == PinPhase::Releasing || pin.is_internal() {
             return None;
         }
-        let (ordered, name, reference) = (pin.notes.ordered_at(), pin.name.as_str(), pin.name.kept_reference());
-        let is_order = pin.mode == PinMode::Recursive && reference.is_none() && (!name.is_empty() || ordered.is_some());
+        let (ordered, name, reference) = (pin.notes.requested_at(), pin.name.as_str(), pin.name.kept_reference());
+        let is_pin_request =
+            pin.mode == PinMode::Recursive && reference.is_none() && (!name.is_empty() || ordered.is_some());
         let moment = id.moment(ordered.or(pin.created));
         let (opened, number) = ((!id.opened.0).to_be_bytes(), (!id.number).to_be_bytes());
         Some(Self {
             owner: pin.owner.clone(),
-            class: PinClass { is_order, is_complete: pin.phase == PinPhase::Complete },
+            class: PinClass { is_pin_request, is_complete: pin.phase == PinPhase::Complete },
             // An order without a name is stored under the key of its note.
-            name: if name == ORDER_NOTE { "" } else { name }.to_owned(),
+            name: if name == PIN_REQUEST_NOTE { "" } else { name }.to_owned(),
             moment,
             rank: [&(!moment).to_be_bytes()[..], &[GRADUAL], &opened, &number].concat(),
         })
     }
 
     /// The immediate pins of a block.
-    pub(crate) fn of_bond(multihash: Multihash, bond: &BlockRefs) -> Vec<Self> {
-        bond.pins.iter().map(|&(codec, mode)| Self::immediate(DagNodeId { multihash, codec }, mode)).collect()
+    pub(crate) fn of_block_refs(multihash: Multihash, block_refs: &BlockRefs) -> Vec<Self> {
+        block_refs.pins.iter().map(|&(codec, mode)| Self::immediate(DagNodeId { multihash, codec }, mode)).collect()
     }
 
     fn immediate(root: DagNodeId, mode: PinMode) -> Self {
         let kind = if mode == PinMode::Direct { DIRECT } else { RECURSIVE };
         let rank = [&[0xff; 8][..], &[kind], &root.codec.0.to_be_bytes(), root.multihash.as_bytes()].concat();
-        Self { owner: None, class: PinClass { is_order: false, is_complete: true }, name: String::new(), moment: 0, rank }
+        Self {
+            owner: None,
+            class: PinClass { is_pin_request: false, is_complete: true },
+            name: String::new(),
+            moment: 0,
+            rank,
+        }
     }
 
     pub(crate) fn timelines(&self, keys: KeySpace) -> impl Iterator<Item = PinTimeline> {

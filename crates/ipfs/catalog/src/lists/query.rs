@@ -23,7 +23,7 @@ pub struct PinQuery {
     /// Whether the pin has to be complete, or incomplete.
     pub is_complete: Option<bool>,
     /// Whether the pin has to be recursive, and ordered or named by a user.
-    pub only_orders: bool,
+    pub only_pin_requests: bool,
     /// A later [moment](crate::PinId::moment) than the pin's.
     pub before: Option<u64>,
     /// An earlier [moment](crate::PinId::moment) than the pin's.
@@ -54,9 +54,12 @@ impl PinQuery {
     }
 
     pub(crate) fn classes(&self) -> impl Iterator<Item = PinClass> {
-        let all = [true, false].map(|is_order| [true, false].map(|is_complete| PinClass { is_order, is_complete }));
+        let all = [true, false]
+            .map(|is_pin_request| [true, false].map(|is_complete| PinClass { is_pin_request, is_complete }));
         let all = all.into_iter().flatten();
-        all.filter(|class| (class.is_order || !self.only_orders) && self.is_complete != Some(!class.is_complete))
+        all.filter(|class| {
+            (class.is_pin_request || !self.only_pin_requests) && self.is_complete != Some(!class.is_complete)
+        })
     }
 
     /// The name, if the index by name has all matches under it.

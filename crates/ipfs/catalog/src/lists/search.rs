@@ -11,8 +11,8 @@ use crate::owners::owner::Owner;
 use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_reader::{ListedPin, PinPage, pins_in};
 use crate::reader::{AsOf, CatalogReader};
-use crate::storage::keys::KeySpace;
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::KeySpace;
 use crate::storage::record::decode;
 
 impl<T: Table> CatalogReader<T> {
@@ -109,9 +109,9 @@ impl PinSearch<'_> {
             items.retain(|pin| pin.cursor() < surplus || Some(pin.cursor()) == first);
             next = items.last().map(ListedPin::cursor);
         }
-        let PinQuery { only_orders, is_complete, .. } = *self.query;
+        let PinQuery { only_pin_requests, is_complete, .. } = *self.query;
         let takes_immediate =
-            self.owner.is_none() && !only_orders && is_complete != Some(false) && self.query.takes_name("");
+            self.owner.is_none() && !only_pin_requests && is_complete != Some(false) && self.query.takes_name("");
         let next = next.filter(|next| takes_immediate || matches!(next, PinCursor::Gradual(_)));
         Ok(PinPage { items, next: next.map(|next| PinListPosition(QueryPosition::Scan(Some(next)))) })
     }

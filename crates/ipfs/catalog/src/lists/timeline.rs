@@ -7,8 +7,8 @@ use blockraft_table::table::{Pair, View};
 
 use crate::lists::tag::IndexKeyTag;
 use crate::owners::owner::Owner;
-use crate::storage::keys::KeySpace;
 use crate::storage::consistent_view::{RowError, record_in, scan};
+use crate::storage::keys::KeySpace;
 use crate::storage::overlay::after_prefix;
 
 /// The pins of one class, of one owner or of the whole cluster.
@@ -21,7 +21,7 @@ pub(crate) struct PinTimeline {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PinClass {
     /// Whether the Pinning Service API lists the pin.
-    pub(crate) is_order: bool,
+    pub(crate) is_pin_request: bool,
     pub(crate) is_complete: bool,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct AgeSpan {
 impl PinTimeline {
     pub(crate) fn new(keys: KeySpace, owner: Option<&Owner>, class: PinClass) -> Self {
         let mut name = scope(owner);
-        name.push(2 * u8::from(class.is_order) + u8::from(class.is_complete));
+        name.push(2 * u8::from(class.is_pin_request) + u8::from(class.is_complete));
         Self::named(keys, &name)
     }
 
@@ -84,7 +84,13 @@ impl PinTimeline {
     }
 
     /// The first `limit` ranks of a span that aren't before `from`, each with its record.
-    pub(crate) fn page(&self, view: &dyn View, span: AgeSpan, from: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
+    pub(crate) fn page(
+        &self,
+        view: &dyn View,
+        span: AgeSpan,
+        from: &[u8],
+        limit: usize,
+    ) -> Result<Vec<Pair>, RowError> {
         if span.is_leaf() {
             return self.leaf(view, span, from, limit);
         }
@@ -99,7 +105,11 @@ impl PinTimeline {
         Ok(found)
     }
 
-    pub(crate) fn parts(&self, view: &dyn View, span: AgeSpan) -> Result<impl Iterator<Item = (AgeSpan, u64)>, RowError> {
+    pub(crate) fn parts(
+        &self,
+        view: &dyn View,
+        span: AgeSpan,
+    ) -> Result<impl Iterator<Item = (AgeSpan, u64)>, RowError> {
         let counter: SpanCounts = record_in(view, &self.counter(span))?.unwrap_or_default();
         Ok(counter.into_iter().map(move |(number, pins)| (span.part(number), pins)))
     }

@@ -17,8 +17,8 @@ use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_reader::{ListedPin, pins_in};
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::version_in;
+use crate::storage::consistent_view::{RowError, block_refs_in, pin_in};
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::consistent_view::{RowError, bond_in, pin_in};
 use crate::storage::record::encode;
 
 /// The changes of counters, by key and part.
@@ -34,22 +34,24 @@ pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result
         return Ok(());
     }
     let (old, new) = (IndexBacklog::load(view, keys)?, gradual.store.record(view, &IndexBacklog::key(keys))?);
-    let mut places = caught_up(view, keys, old, new)?;
-    places.extend(dag.repinned.iter().map(|root| PinCursor::Immediate(Some(*root))));
+    let mut pin_cursors = caught_up(view, keys, old, new)?;
+    pin_cursors.extend(dag.repinned.iter().map(|root| PinCursor::Immediate(Some(*root))));
     for key in gradual.store.records.changed_keys(keys.first(RecordKind::Pins)..keys.end(RecordKind::Pins)) {
-        places.insert(PinCursor::Gradual(keys.pin_id(key).map_err(|source| RowError::Pin { source })?));
+        pin_cursors.insert(PinCursor::Gradual(keys.pin_id(key).map_err(|source| RowError::Pin { source })?));
     }
     let mut changes = CounterChanges::new();
-    for place in places {
-        let [mut before, mut after] = match place {
+    for pin_cursor in pin_cursors {
+        let [mut before, mut after] = match pin_cursor {
             PinCursor::Gradual(id) => [pin_in(view, keys, &id)?, gradual.pin(dag, &id)?]
                 .map(|pin| Vec::from_iter(pin.and_then(|pin| PinListEntry::gradual(id, &pin)))),
-            PinCursor::Immediate(Some(root)) => [bond_in(view, keys, &root)?.unwrap_or_default(), dag.bond(&root)?]
-                .map(|bond| PinListEntry::of_bond(root, &bond)),
+            PinCursor::Immediate(Some(root)) => {
+                [block_refs_in(view, keys, &root)?.unwrap_or_default(), dag.block_refs(&root)?]
+                    .map(|block_refs| PinListEntry::of_block_refs(root, &block_refs))
+            }
             PinCursor::Immediate(None) => continue,
         };
-        before.retain(|_| IndexBacklog::is_indexed(old, place));
-        after.retain(|_| IndexBacklog::is_indexed(new, place));
+        before.retain(|_| IndexBacklog::is_indexed(old, pin_cursor));
+        after.retain(|_| IndexBacklog::is_indexed(new, pin_cursor));
         for entry in before.iter().filter(|entry| !after.contains(entry)) {
             entry.records(keys).for_each(|(key, _)| gradual.store.take(RecordKind::Ledger, key));
             count(&mut changes, keys, entry, -1);
@@ -69,16 +71,16 @@ fn caught_up(
     old: Option<IndexBacklog>,
     new: Option<IndexBacklog>,
 ) -> Result<BTreeSet<PinCursor>, RowError> {
-    let mut places = BTreeSet::new();
-    let Some(old) = old else { return Ok(places) };
+    let mut pin_cursors = BTreeSet::new();
+    let Some(old) = old else { return Ok(pin_cursors) };
     let mut after = old.done;
     while new.is_none_or(|new| after < new.done) {
         let page = pins_in(view, keys, after, LIST_LIMIT_MAX)?;
-        places.extend(page.items.iter().map(ListedPin::cursor));
+        pin_cursors.extend(page.items.iter().map(ListedPin::cursor));
         let Some(next) = page.next else { break };
         after = Some(old.skip_new(next));
     }
-    Ok(places)
+    Ok(pin_cursors)
 }
 
 fn count(changes: &mut CounterChanges, keys: KeySpace, entry: &PinListEntry, change: i64) {

@@ -3,10 +3,10 @@
 use blockraft_types::{ImportId, Position};
 use serde::{Deserialize, Serialize};
 
-use crate::tiering::command_position::CommandPosition;
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
+use crate::tiering::command_position::CommandPosition;
 
 /// The effect of one [`DagCommand`](crate::DagCommand), or the reason for none.
 ///
@@ -49,7 +49,7 @@ pub enum DagOutcome {
         position: Position,
     },
     /// No change: the session refuses the command, or used its turn for another command. The
-    /// [outcome](Outcome::turn_refusal) says why.
+    /// [outcome](Outcome::session_rejection) says why.
     Refused {
         /// The answer of the session.
         outcome: Outcome,
@@ -124,7 +124,7 @@ pub enum AnyOutcome {
     /// The outcome of a [`Command`](crate::Command).
     Basic(RecordedOutcome),
     /// The outcome of a [`DagCommand`](crate::DagCommand).
-    Graph(DagOutcome),
+    Dag(DagOutcome),
 }
 
 impl AnyOutcome {
@@ -134,7 +134,7 @@ impl AnyOutcome {
     pub const fn settled(self, position: Position) -> RecordedOutcome {
         match self {
             Self::Basic(settled) => settled,
-            Self::Graph(_) => RecordedOutcome { outcome: Outcome::Nothing, position },
+            Self::Dag(_) => RecordedOutcome { outcome: Outcome::Nothing, position },
         }
     }
 }

@@ -22,17 +22,17 @@ impl AnyOutcome {
     pub fn encode_list(outcomes: &[Self], position: Position) -> Bytes {
         let basic = |outcome: &Self| match outcome {
             Self::Basic(settled) => Some(*settled),
-            Self::Graph(_) => None,
+            Self::Dag(_) => None,
         };
         if let Some(settled) = outcomes.iter().map(basic).collect::<Option<Vec<RecordedOutcome>>>() {
             return encode_basic(&settled, position);
         }
         let outcome = |outcome: &Self| match outcome {
             Self::Basic(settled) => WireOutcome::Basic(*settled),
-            Self::Graph(outcome) => WireOutcome::Graph(*outcome),
+            Self::Dag(outcome) => WireOutcome::Graph(*outcome),
         };
         let outcomes: Vec<WireOutcome> = outcomes.iter().map(outcome).collect();
-        postcard::to_vec(&(GRAPH_VERSION, outcomes)).expect("an outcome has no value that postcard refuses").into()
+        postcard::to_vec(&(DAG_VERSION, outcomes)).expect("an outcome has no value that postcard refuses").into()
     }
 
     /// Decodes the output of [`encode_list`](Self::encode_list) for the entry at `position`.
@@ -40,7 +40,7 @@ impl AnyOutcome {
     /// # Errors
     /// The bytes are not a list of outcomes, or have another version.
     pub fn decode_list(bytes: &[u8], position: Position) -> Result<Vec<Self>, DecodeOutcomesError> {
-        let Some((&GRAPH_VERSION, rest)) = bytes.split_first() else {
+        let Some((&DAG_VERSION, rest)) = bytes.split_first() else {
             return Ok(decode_basic(bytes, position)?.into_iter().map(Self::Basic).collect());
         };
         let (outcomes, rest) =
@@ -53,7 +53,7 @@ impl AnyOutcome {
         }
         let outcome = |outcome| match outcome {
             WireOutcome::Basic(settled) => Self::Basic(settled),
-            WireOutcome::Graph(outcome) => Self::Graph(outcome),
+            WireOutcome::Graph(outcome) => Self::Dag(outcome),
         };
         Ok(outcomes.into_iter().map(outcome).collect())
     }
@@ -80,7 +80,7 @@ fn encode_basic(settled: &[RecordedOutcome], position: Position) -> Bytes {
 fn decode_basic(bytes: &[u8], position: Position) -> Result<Vec<RecordedOutcome>, DecodeOutcomesError> {
     let (&version, mut rest) = bytes.split_first().ok_or(DecodeOutcomesError::Empty)?;
     if !(OUTCOMES_VERSION..=REPEATS_VERSION).contains(&version) {
-        return Err(DecodeOutcomesError::Version { found: version, supported: GRAPH_VERSION });
+        return Err(DecodeOutcomesError::Version { found: version, supported: DAG_VERSION });
     }
     let mut list = Vec::new();
     while let Some((&number, behind)) = rest.split_first() {
@@ -112,7 +112,7 @@ const OUTCOMES_VERSION: u8 = 1;
 /// A list that contains outcomes of earlier entries.
 const REPEATS_VERSION: u8 = 2;
 /// A list with outcomes of gradual pins or references.
-const GRAPH_VERSION: u8 = 3;
+const DAG_VERSION: u8 = 3;
 
 /// The flag in the byte of an outcome for a position that follows.
 const REPEATED: u8 = 0x80;

@@ -30,7 +30,7 @@ pub enum SessionRejection {
     Overtaken,
 }
 
-macro_rules! answers {
+macro_rules! command_outcomes {
     ($(#[$about:meta])* $Answer:ident { $($(#[$what:meta])* $name:ident = $outcome:ident,)+ }) => {
         $(#[$about])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -59,7 +59,7 @@ macro_rules! answers {
     };
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of a [`Put`](Command::Put).
     PutOutcome {
         /// The block became visible.
@@ -69,7 +69,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of a [`Delete`](Command::Delete).
     DeleteOutcome {
         /// The block became invisible.
@@ -81,7 +81,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of a [`Noop`](Command::Noop).
     NoopOutcome {
         /// No change.
@@ -89,7 +89,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of an [`OpenSession`](Command::OpenSession).
     OpenSessionOutcome {
         /// A session begins.
@@ -97,7 +97,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of an [`OpenImport`](Command::OpenImport).
     OpenImportOutcome {
         /// An import is open.
@@ -107,7 +107,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of a [`KeepImport`](Command::KeepImport).
     KeepImportOutcome {
         /// The import is still open.
@@ -117,7 +117,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of an [`EndImport`](Command::EndImport).
     EndImportOutcome {
         /// The import isn't open any more.
@@ -127,7 +127,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of an [`ExpireImport`](Command::ExpireImport).
     ExpireImportOutcome {
         /// The import isn't open any more.
@@ -139,7 +139,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of a [`Link`](Command::Link).
     LinkOutcome {
         /// The links of the block are recorded.
@@ -153,7 +153,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of a [`Pin`](Command::Pin).
     PinOutcome {
         /// All blocks that the pin covers are held.
@@ -169,7 +169,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of an [`Unpin`](Command::Unpin).
     UnpinOutcome {
         /// The pin is removed.
@@ -179,7 +179,7 @@ answers! {
     }
 }
 
-answers! {
+command_outcomes! {
     /// The outcome of a [`Collect`](Command::Collect).
     CollectOutcome {
         /// The block became invisible.
@@ -238,7 +238,7 @@ impl Command {
 impl Outcome {
     /// Why the command of a session was not carried out; `None` if the session let the command through.
     #[must_use]
-    pub const fn turn_refusal(self) -> Option<SessionRejection> {
+    pub const fn session_rejection(self) -> Option<SessionRejection> {
         match self {
             Self::SessionExpired => Some(SessionRejection::SessionExpired),
             Self::SessionFull => Some(SessionRejection::SessionFull),

@@ -7,10 +7,10 @@ use blockraft_types::SessionId;
 use crate::dag::dag_run::DagRun;
 use crate::owners::charges::BlockCharges;
 use crate::owners::owner::Owner;
-use crate::owners::uncharged_bytes::{HAS_ORIGINS, BlockOrigin, UnchargedBytes, garbage_of};
+use crate::owners::uncharged_bytes::{BlockOrigin, HAS_ORIGINS, UnchargedBytes, garbage_of};
 use crate::pins::gradual::GradualRun;
-use crate::storage::keys::RecordKind;
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
 impl GradualRun {
@@ -61,7 +61,7 @@ impl GradualRun {
     }
 
     /// Replaces the part `before` of an owner's waste by `after`.
-    pub(super) fn change_waste(
+    pub(super) fn change_uncharged(
         &mut self,
         view: &dyn View,
         owner: &Owner,
@@ -72,11 +72,11 @@ impl GradualRun {
             return Ok(());
         }
         let key = UnchargedBytes::key(self.store.keys, owner);
-        let mut waste: UnchargedBytes = self.store.record(view, &key)?.unwrap_or_default();
-        let count = count(&mut waste);
+        let mut uncharged: UnchargedBytes = self.store.record(view, &key)?.unwrap_or_default();
+        let count = count(&mut uncharged);
         self.store.underflows.take(count, before);
         *count = count.saturating_add(after);
-        self.store.set_ledger(view, key, (waste != UnchargedBytes::default()).then(|| encode(&waste)))
+        self.store.set_ledger(view, key, (uncharged != UnchargedBytes::default()).then(|| encode(&uncharged)))
     }
 
     fn change_origin(
@@ -95,11 +95,15 @@ impl GradualRun {
         let listed = [&garbage_of(keys, &before.owner), name.as_bytes()].concat();
         self.store.write(RecordKind::Ledger, listed, before.garbage.is_some(), garbage.map(|_| encode(&())));
         let lengths = [before.garbage, garbage].map(|length| length.map_or(0, u64::from));
-        self.change_waste(dag.view(), &before.owner, |waste| &mut waste.garbage_bytes, lengths)
+        self.change_uncharged(dag.view(), &before.owner, |uncharged| &mut uncharged.garbage_bytes, lengths)
     }
 
     fn origin(&mut self, view: &dyn View, name: &Multihash) -> Result<Option<BlockOrigin>, RowError> {
-        if self.has_origins(view)? { self.store.record(view, &BlockOrigin::key(self.store.keys, name)) } else { Ok(None) }
+        if self.has_origins(view)? {
+            self.store.record(view, &BlockOrigin::key(self.store.keys, name))
+        } else {
+            Ok(None)
+        }
     }
 
     fn has_origins(&mut self, view: &dyn View) -> Result<bool, RowError> {

@@ -12,8 +12,8 @@ use crate::owners::record::{OWNERS, OwnerUsage};
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
 use crate::pins::pin_id::PinId;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode, encode};
 
@@ -29,8 +29,10 @@ impl RootSizes {
 
     /// The bytes that a pin may still take, given the stored sizes of its root and the owner's free quota. `None` if
     /// the bytes that a pin request already has no longer fit.
-    pub(crate) fn budget(stored: Option<Self>, pin: &GradualPin, room: u64) -> Option<u64> {
-        room.saturating_add(stored.map_or_else(|| counted_bytes(pin), |sizes| sizes.largest())).checked_sub(pin.bytes)
+    pub(crate) fn budget(stored: Option<Self>, pin: &GradualPin, free_bytes: u64) -> Option<u64> {
+        free_bytes
+            .saturating_add(stored.map_or_else(|| counted_bytes(pin), |sizes| sizes.largest()))
+            .checked_sub(pin.bytes)
     }
 
     pub(crate) fn add(&mut self, pin: &GradualPin) {
@@ -99,14 +101,19 @@ impl GradualRun {
             let bytes = |pinned_bytes| OwnerUsage { pinned_bytes, ..OwnerUsage::default() };
             this.take_usage(view, owner, bytes(pin.bytes))?;
             this.add_usage(view, owner, bytes(sizes.largest()))?;
-            this.change_waste(view, owner, |waste| &mut waste.requested_bytes, [0, pin.bytes - counted_bytes(&pin)])
+            this.change_uncharged(
+                view,
+                owner,
+                |uncharged| &mut uncharged.requested_bytes,
+                [0, pin.bytes - counted_bytes(&pin)],
+            )
         })
     }
 
     /// Returns by how much the owner's usage falls.
     fn leave_root(&mut self, view: &dyn View, owner: &Owner, pin: &GradualPin) -> Result<u64, RowError> {
         let (key, bytes) = (RootSizes::key(self.store.keys, owner, &pin.root), counted_bytes(pin));
-        self.change_waste(view, owner, |waste| &mut waste.requested_bytes, [pin.bytes - bytes, 0])?;
+        self.change_uncharged(view, owner, |uncharged| &mut uncharged.requested_bytes, [pin.bytes - bytes, 0])?;
         let Some(mut sizes) = self.store.record::<RootSizes>(view, &key)? else { return Ok(bytes) };
         self.store.underflows.take(sizes.0.entry(bytes).or_default(), 1);
         sizes.0.retain(|_, pins| 0 < *pins);
@@ -117,7 +124,7 @@ impl GradualRun {
     /// Returns by how much the owner's usage grows.
     fn join_root(&mut self, view: &dyn View, owner: &Owner, id: PinId, pin: &GradualPin) -> Result<u64, RowError> {
         let (mut sizes, bytes) = (self.other_sizes(view, owner, id, &pin.root)?, counted_bytes(pin));
-        self.change_waste(view, owner, |waste| &mut waste.requested_bytes, [0, pin.bytes - bytes])?;
+        self.change_uncharged(view, owner, |uncharged| &mut uncharged.requested_bytes, [0, pin.bytes - bytes])?;
         let growth = bytes.saturating_sub(sizes.largest());
         sizes.add(pin);
         if sizes.is_stored() {

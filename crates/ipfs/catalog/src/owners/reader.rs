@@ -10,11 +10,11 @@ use blockraft_types::LogIndex;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::names::Names;
 use crate::owners::change::{OwnerChange, may_keep};
-use crate::owners::charges::{CHARGES, BlockCharges};
+use crate::owners::charges::{BlockCharges, CHARGES};
 use crate::owners::owner::Owner;
 use crate::owners::pin_usage::RootSizes;
 use crate::owners::record::{OWNERS, OwnerRecord};
-use crate::owners::uncharged_bytes::{HAS_ORIGINS, BlockOrigin, WASTE, UnchargedBytes, garbage_of};
+use crate::owners::uncharged_bytes::{BlockOrigin, HAS_ORIGINS, UNCHARGED, UnchargedBytes, garbage_of};
 use crate::pins::gradual_pin::{GradualPin, HoldMode};
 use crate::pins::pin_reader::PinPage;
 use crate::pins::totals::version_in;
@@ -83,8 +83,9 @@ impl<T: Table> CatalogReader<T> {
         let (position, keys) = self.moment(view.as_ref())?;
         let after = after.map(|after| BlockCharges::key(keys, &after));
         let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
-        let pays =
-            |(name, charges): &(Multihash, BlockCharges)| charges.uploads.get(owner)?.contains(&upload).then_some(*name);
+        let pays = |(name, charges): &(Multihash, BlockCharges)| {
+            charges.uploads.get(owner)?.contains(&upload).then_some(*name)
+        };
         Ok(AsOf {
             position,
             value: PinPage { items: charged.items.iter().filter_map(pays).collect(), next: charged.next },
@@ -148,7 +149,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn waste(&self, owner: &Owner) -> Result<AsOf<UnchargedBytes>, RowError> {
+    pub fn uncharged(&self, owner: &Owner) -> Result<AsOf<UnchargedBytes>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: record_in(view.as_ref(), &UnchargedBytes::key(keys, owner))?.unwrap_or_default() })
@@ -158,11 +159,11 @@ impl<T: Table> CatalogReader<T> {
     pub fn total_garbage_bytes(&self) -> Result<u64, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let (prefix, mut after, mut total) = (keys.ledger(WASTE), None, 0_u64);
+        let (prefix, mut after, mut total) = (keys.ledger(UNCHARGED), None, 0_u64);
         loop {
             let listed = page(view.as_ref(), &prefix, after, LIST_LIMIT_MAX, |key, record| {
-                let waste: UnchargedBytes = decode(record)?;
-                Ok((key.to_vec(), waste.garbage_bytes))
+                let uncharged: UnchargedBytes = decode(record)?;
+                Ok((key.to_vec(), uncharged.garbage_bytes))
             })?;
             total = listed.items.iter().fold(total, |total, (_, bytes)| total.saturating_add(*bytes));
             let Some(last) = listed.next else { return Ok(total) };
@@ -216,7 +217,10 @@ impl<T: Table> CatalogReader<T> {
         let has =
             |key: Vec<u8>| view.get(&key).map(|record| record.is_some()).map_err(|source| RowError::Table { source });
         let has_origins = has(keys.ledger(HAS_ORIGINS))?;
-        names.iter().map(|name| Ok(has_origins && (has(BlockOrigin::key(keys, name))? || !has(keys.row(name))?))).collect()
+        names
+            .iter()
+            .map(|name| Ok(has_origins && (has(BlockOrigin::key(keys, name))? || !has(keys.row(name))?)))
+            .collect()
     }
 
     /// The least size of a pin that has stopped at its owner's quota: what it holds, and the block that didn't fit.
@@ -232,7 +236,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn lacks_room(&self, pin: &GradualPin) -> Result<bool, RowError> {
+    pub fn exceeds_quota(&self, pin: &GradualPin) -> Result<bool, RowError> {
         let (Some(owner), Some(name)) = (&pin.owner, &pin.stopped_at) else { return Ok(false) };
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
@@ -240,19 +244,20 @@ impl<T: Table> CatalogReader<T> {
         if pin.holding != HoldMode::Private {
             return Ok(record.exceeds_quota());
         }
-        let Some(mut room) = record.room() else { return Ok(false) };
+        let Some(mut free_bytes) = record.free_bytes() else { return Ok(false) };
         if ClusterVersion::Hosting <= version_in(view.as_ref(), keys)? {
-            match RootSizes::budget(record_in(view.as_ref(), &RootSizes::key(keys, owner, &pin.root))?, pin, room) {
+            match RootSizes::budget(record_in(view.as_ref(), &RootSizes::key(keys, owner, &pin.root))?, pin, free_bytes)
+            {
                 None => return Ok(true),
                 // The pin holds its root, so it stopped because of the bytes that it already had.
                 Some(_) if 0 < pin.blocks && **name == pin.root.multihash => return Ok(false),
-                Some(budget) => room = budget,
+                Some(budget) => free_bytes = budget,
             }
         }
         let length = row_in(view.as_ref(), keys, name)?.map_or(0, |row| row.length);
         let charges = view.get(&BlockCharges::key(keys, name)).map_err(|source| RowError::Table { source })?;
         let charges = charges.as_deref().map(BlockCharges::from_record).transpose();
-        Ok(room < BlockCharges::unpaid(charges.map_err(|source| RowError::Pin { source })?, owner, length))
+        Ok(free_bytes < BlockCharges::unpaid(charges.map_err(|source| RowError::Pin { source })?, owner, length))
     }
 }
 

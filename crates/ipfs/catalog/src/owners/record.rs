@@ -44,7 +44,7 @@ pub struct OwnerUsage {
 impl OwnerRecord {
     /// The bytes that the owner may add; `None` without a quota.
     #[must_use]
-    pub fn room(&self) -> Option<u64> {
+    pub fn free_bytes(&self) -> Option<u64> {
         self.quota.map(|quota| quota.saturating_sub(self.usage.bytes()))
     }
 

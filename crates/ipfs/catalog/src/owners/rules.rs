@@ -9,7 +9,7 @@ use crate::owners::owner::Owner;
 use crate::owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage, SHARED_PREFIX};
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
-use crate::references::mfs::FOLDERS_PIN;
+use crate::references::mfs::MFS_PIN;
 use crate::references::reserved::Reserved;
 use crate::storage::consistent_view::RowError;
 use crate::storage::record::encode;
@@ -25,7 +25,7 @@ impl PinRules<'_, '_> {
         Ok(match command {
             RequestCommand::AddPin(request) | RequestCommand::PinLeaf(request) => {
                 let name = request.name.as_str();
-                if name == FOLDERS_PIN || (name.starts_with(SHARED_PREFIX) && !record.may_share) {
+                if name == MFS_PIN || (name.starts_with(SHARED_PREFIX) && !record.may_share) {
                     return Ok(Some(DagOutcome::NotAllowed));
                 }
                 let is_full = record.pins_max().is_some_and(|pins_max| pins_max <= record.usage.pins);

@@ -20,7 +20,7 @@ pub struct UnchargedBytes {
 impl UnchargedBytes {
     /// The record is stored unless it is the default.
     pub(crate) fn key(keys: KeySpace, owner: &Owner) -> Vec<u8> {
-        [&keys.ledger(WASTE), owner.as_str().as_bytes()].concat()
+        [&keys.ledger(UNCHARGED), owner.as_str().as_bytes()].concat()
     }
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn garbage_of(keys: KeySpace, owner: &Owner) -> Vec<u8> {
 /// Tags in the ledger.
 pub(crate) const ORIGINS: u8 = b'b';
 pub(crate) const GARBAGE: u8 = b'g';
-pub(crate) const WASTE: u8 = b'w';
+pub(crate) const UNCHARGED: u8 = b'w';
 
 /// The tag of an empty record that is added with the first origin. Until then, puts skip the lookup.
 pub(crate) const HAS_ORIGINS: u8 = b'a';

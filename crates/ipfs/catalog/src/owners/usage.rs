@@ -8,19 +8,19 @@ use blockraft_types::{LogIndex, SessionId};
 
 use crate::commands::names::Names;
 use crate::dag::dag_run::DagRun;
-use crate::dag::walk::LinkLookup;
 use crate::dag::node_id::DagNodeId;
+use crate::dag::walk::LinkLookup;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::owners::change::Uploads;
-use crate::owners::charges::{CHARGED_BLOCKS, BlockCharges};
+use crate::owners::charges::{BlockCharges, CHARGED_BLOCKS};
 use crate::owners::owner::Owner;
 use crate::owners::pin_usage::RootSizes;
 use crate::owners::record::{OwnerRecord, OwnerUsage};
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin_id::PinId;
-use crate::storage::keys::RecordKind;
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
 impl GradualRun {
@@ -34,16 +34,17 @@ impl GradualRun {
         Ok(self.owner_record(view, owner)?.filter(|record| record.quota.is_some()))
     }
 
-    /// By how much the usage of the pin's owner grows if a private step examines `vertex` now.
+    /// By how much the usage of the pin's owner grows if a private step examines `dag_node` now.
     pub(crate) fn price(
         &self,
         dag: &DagRun<'_>,
         id: &PinId,
         pin: &GradualPin,
-        vertex: &DagNodeId,
+        dag_node: &DagNodeId,
     ) -> Result<u64, RowError> {
-        let (view, name) = (dag.view(), &vertex.multihash);
-        let (Some(owner), Some(row), LinkLookup::Known(_)) = (&pin.owner, dag.row(name)?, dag.sight(vertex, pin.mode)?)
+        let (view, name) = (dag.view(), &dag_node.multihash);
+        let (Some(owner), Some(row), LinkLookup::Known(_)) =
+            (&pin.owner, dag.row(name)?, dag.link_lookup(dag_node, pin.mode)?)
         else {
             return Ok(0);
         };
@@ -53,10 +54,14 @@ impl GradualRun {
         Ok(BlockCharges::unpaid(self.charges(view, name)?, owner, row.length))
     }
 
-    /// The bytes that the next private step may take, with `room` left in the quota. `None` if the pin must stop.
-    pub(crate) fn budget(&self, view: &dyn View, pin: &GradualPin, room: u64) -> Result<Option<u64>, RowError> {
-        let Some(owner) = pin.owner.as_ref().filter(|_| self.knows_hosting()) else { return Ok(Some(room)) };
-        Ok(RootSizes::budget(self.store.record(view, &RootSizes::key(self.store.keys, owner, &pin.root))?, pin, room))
+    /// The bytes that the next private step may take, with `free_bytes` left in the quota. `None` if the pin must stop.
+    pub(crate) fn budget(&self, view: &dyn View, pin: &GradualPin, free_bytes: u64) -> Result<Option<u64>, RowError> {
+        let Some(owner) = pin.owner.as_ref().filter(|_| self.knows_hosting()) else { return Ok(Some(free_bytes)) };
+        Ok(RootSizes::budget(
+            self.store.record(view, &RootSizes::key(self.store.keys, owner, &pin.root))?,
+            pin,
+            free_bytes,
+        ))
     }
 
     /// See [`OwnerChange::Charge`](crate::OwnerChange::Charge) and [`Upload`](crate::OwnerChange::Upload).
@@ -82,7 +87,7 @@ impl GradualRun {
             }
             changed.insert(name, (is_new, charges));
         }
-        if record.room().is_some_and(|room| room < bill.bytes()) {
+        if record.free_bytes().is_some_and(|free_bytes| free_bytes < bill.bytes()) {
             return Ok(DagOutcome::OverQuota);
         }
         let mut count = self.charged_blocks(dag.view())?;

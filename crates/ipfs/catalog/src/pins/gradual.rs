@@ -12,24 +12,24 @@ use blockraft_types::{LogIndex, Position};
 use crate::commands::author::CommandAuthor;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::dag::dag_run::DagRun;
-use crate::dag::walk::LinkLookup;
 use crate::dag::node_id::DagNodeId;
+use crate::dag::walk::LinkLookup;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{GradualPin, HoldMode, FrontierPart, PinPhase, PinSize};
+use crate::pins::gradual_pin::{FrontierPart, GradualPin, HoldMode, PinPhase, PinSize};
 use crate::pins::label::Label;
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::TotalsRecord;
-use crate::references::mfs::FOLDERS_REFERENCE;
+use crate::references::mfs::MFS_REFERENCE;
 use crate::references::reference::{Reference, ReferenceChange, ReferenceTarget};
 use crate::sharing::share::SharedHold;
 use crate::sharing::step::SharingStep;
 use crate::storage::cache::RecordCache;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use blockraft_table::table::{Change, KeyRange};
@@ -133,7 +133,7 @@ impl GradualRun {
         name: &Label,
     ) -> Result<Vec<(PinId, GradualPin)>, RowError> {
         let mut pins = Vec::new();
-        for root in root.spellings() {
+        for root in root.cid_versions() {
             if let Some(id) = self.store.record(dag.view(), &self.keys.root(owner, root, mode, name))? {
                 pins.extend(self.pin(dag, &id)?.map(|pin| (id, pin)));
             }
@@ -196,7 +196,7 @@ impl GradualRun {
         let totals = self.store.totals.map(|record| TotalsRecord { collects_since, ..record });
         let totals = totals.map(|record| Change::Set { key: self.keys.totals(), value: record.encode() });
         let keys = self.keys;
-        let shares = self.shares.sorted_if_large().finish(move |vertex| keys.share(vertex), encode::<SharedHold>);
+        let shares = self.shares.sorted_if_large().finish(move |dag_node| keys.share(dag_node), encode::<SharedHold>);
         self.store.records.finish().chain(shares).chain(totals)
     }
 
@@ -236,9 +236,9 @@ impl GradualRun {
         if self.store.is_version(dag.view(), id, &pin)? {
             return Ok(DagOutcome::PinAbsent);
         }
-        if pin.is_of_folders() && self.has_requests() {
-            let folders = self.store.record::<Reference>(dag.view(), &self.keys.reference(FOLDERS_REFERENCE))?;
-            if self.folders_pin(dag, folders.as_ref().map(|folders| &folders.target))? == Some(*id) {
+        if pin.is_mfs_pin() && self.has_requests() {
+            let mfs_reference = self.store.record::<Reference>(dag.view(), &self.keys.reference(MFS_REFERENCE))?;
+            if self.mfs_pin(dag, mfs_reference.as_ref().map(|mfs_reference| &mfs_reference.target))? == Some(*id) {
                 return Ok(DagOutcome::PinAbsent);
             }
         }
@@ -267,8 +267,8 @@ impl GradualRun {
         if before.as_ref().map(|before| &before.target) != expected.as_ref() {
             return Ok(DagOutcome::ReferenceDiffers);
         }
-        let is_of_folders = name.as_str() == FOLDERS_REFERENCE && self.has_requests();
-        if is_of_folders && target.is_some() && self.folders_pin(dag, target.as_ref())?.is_none() {
+        let is_mfs_pin = name.as_str() == MFS_REFERENCE && self.has_requests();
+        if is_mfs_pin && target.is_some() && self.mfs_pin(dag, target.as_ref())?.is_none() {
             return Ok(DagOutcome::PinIncomplete);
         }
         match (before, target) {
@@ -279,7 +279,7 @@ impl GradualRun {
             }
             (before, Some(target)) => self.store.records.set(key, encode(&Reference::moved(before, target, position))),
         }
-        if is_of_folders && let Some(pin) = self.folders_pin(dag, expected.as_ref())? {
+        if is_mfs_pin && let Some(pin) = self.mfs_pin(dag, expected.as_ref())? {
             self.release(dag, &pin)?;
         }
         self.review(name);
@@ -287,9 +287,9 @@ impl GradualRun {
     }
 
     /// The complete pin that keeps `root` for MFS.
-    pub(crate) fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&ReferenceTarget>) -> Result<Option<PinId>, RowError> {
+    pub(crate) fn mfs_pin(&self, dag: &DagRun<'_>, root: Option<&ReferenceTarget>) -> Result<Option<PinId>, RowError> {
         let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
-        let pins = self.named(dag, None, root, PinMode::Recursive, &Label::folders_pin())?;
+        let pins = self.named(dag, None, root, PinMode::Recursive, &Label::mfs_pin())?;
         let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.spelled_root() == root;
         Ok(pins.into_iter().find(|(_, pin)| keeps(pin)).map(|(id, _)| id))
     }
@@ -333,7 +333,7 @@ impl GradualRun {
         let (before, owner) = (pin.clone(), self.limiting_owner(dag.view(), &pin)?);
         pin.stopped_at = None;
         if pin.holding == HoldMode::Private {
-            self.private_step(dag, id, &mut pin, owner.and_then(|owner| owner.room()))?;
+            self.private_step(dag, id, &mut pin, owner.and_then(|owner| owner.free_bytes()))?;
         } else if owner.is_some_and(|owner| owner.exceeds_quota()) {
             // The pin is older than the quota, and its steps can't tell their price.
             pin.stopped_at = Some(pin.root.multihash.into());
@@ -390,37 +390,37 @@ impl GradualRun {
         Ok(completeness(&pin))
     }
 
-    /// Stops before a block whose price exceeds what is left of `room`.
+    /// Stops before a block whose price exceeds what is left of `free_bytes`.
     fn private_step(
         &mut self,
         dag: &mut DagRun<'_>,
         id: &PinId,
         pin: &mut GradualPin,
-        mut room: Option<u64>,
+        mut free_bytes: Option<u64>,
     ) -> Result<(), RowError> {
-        if let Some(left) = room {
-            room = self.budget(dag.view(), pin, left)?;
-            if room.is_none() {
+        if let Some(left) = free_bytes {
+            free_bytes = self.budget(dag.view(), pin, left)?;
+            if free_bytes.is_none() {
                 pin.stopped_at = Some(pin.root.multihash.into());
                 return Ok(());
             }
         }
         let (part, mut links) = (pin.frontier.begin_step(), 0);
-        for vertex in self.store.next(dag.view(), id, &pin.frontier, part, self.limits.vertices_max)? {
+        for dag_node in self.store.next(dag.view(), id, &pin.frontier, part, self.limits.dag_nodes_max)? {
             if self.limits.links_max <= links {
                 break;
             }
-            if let Some(left) = room {
-                room = left.checked_sub(self.price(dag, id, pin, &vertex)?);
-                if room.is_none() {
-                    pin.stopped_at = Some(vertex.multihash.into());
+            if let Some(left) = free_bytes {
+                free_bytes = left.checked_sub(self.price(dag, id, pin, &dag_node)?);
+                if free_bytes.is_none() {
+                    pin.stopped_at = Some(dag_node.multihash.into());
                     break;
                 }
             }
-            pin.frontier.pass(part, vertex);
+            pin.frontier.pass(part, dag_node);
             links += match pin.phase {
-                PinPhase::Filling | PinPhase::Complete => self.try_hold(dag, id, pin, part, &vertex)?,
-                PinPhase::Releasing => self.give_back(dag, id, pin, part, &vertex)?,
+                PinPhase::Filling | PinPhase::Complete => self.try_hold(dag, id, pin, part, &dag_node)?,
+                PinPhase::Releasing => self.give_back(dag, id, pin, part, &dag_node)?,
             };
         }
         Ok(())
@@ -433,28 +433,28 @@ impl GradualRun {
         id: &PinId,
         pin: &mut GradualPin,
         part: FrontierPart,
-        vertex: &DagNodeId,
+        dag_node: &DagNodeId,
     ) -> Result<usize, RowError> {
-        let LinkLookup::Known(links) = dag.sight(vertex, pin.mode)? else {
+        let LinkLookup::Known(links) = dag.link_lookup(dag_node, pin.mode)? else {
             let is_round_over = pin.frontier.is_round_over();
             if part == FrontierPart::Ahead {
-                self.store.unwant(id, &mut pin.frontier, part, vertex);
-                self.store.want(id, &mut pin.frontier, FrontierPart::Lacking, vertex);
+                self.store.unwant(id, &mut pin.frontier, part, dag_node);
+                self.store.want(id, &mut pin.frontier, FrontierPart::Lacking, dag_node);
             }
             if part == FrontierPart::Lacking || is_round_over {
                 pin.frontier.missed += 1;
             }
             return Ok(0);
         };
-        self.store.unwant(id, &mut pin.frontier, part, vertex);
+        self.store.unwant(id, &mut pin.frontier, part, dag_node);
         pin.frontier.missed = 0;
         // A look-up is cheaper than a scan, and most blocks have no holder yet.
-        if !dag.has_holder(&vertex.multihash)? || !self.store.holds_block(dag.view(), id, &vertex.multihash)? {
-            let length = dag.hold(vertex.multihash)?;
+        if !dag.has_holder(&dag_node.multihash)? || !self.store.holds_block(dag.view(), id, &dag_node.multihash)? {
+            let length = dag.hold(dag_node.multihash)?;
             pin.blocks += 1;
             pin.bytes = pin.bytes.saturating_add(length);
         }
-        self.store.add(RecordKind::Holds, self.keys.hold(vertex, id), encode(&()));
+        self.store.add(RecordKind::Holds, self.keys.hold(dag_node, id), encode(&()));
         pin.vertices += 1;
         for link in links.as_slice() {
             let is_known = self.store.holds(dag.view(), id, link)?
@@ -476,23 +476,25 @@ impl GradualRun {
         id: &PinId,
         pin: &mut GradualPin,
         part: FrontierPart,
-        vertex: &DagNodeId,
+        dag_node: &DagNodeId,
     ) -> Result<usize, RowError> {
-        self.store.unwant(id, &mut pin.frontier, part, vertex);
-        if !self.store.holds(dag.view(), id, vertex)? {
+        self.store.unwant(id, &mut pin.frontier, part, dag_node);
+        if !self.store.holds(dag.view(), id, dag_node)? {
             return Ok(0);
         }
-        let links = match dag.sight(vertex, pin.mode)? {
+        let links = match dag.link_lookup(dag_node, pin.mode)? {
             LinkLookup::Known(links) => links,
             LinkLookup::Lacks(_) => return Err(RowError::Pin { source: DecodeRecordError::Pin }),
         };
         dag.underflows.take(&mut pin.vertices, 1);
-        if let Some(length) = self.store.drop_hold(dag, id, vertex)? {
+        if let Some(length) = self.store.drop_hold(dag, id, dag_node)? {
             dag.underflows.take(&mut pin.blocks, 1);
             dag.underflows.take(&mut pin.bytes, length);
         }
         for link in links.as_slice() {
-            if self.store.holds(dag.view(), id, link)? && !self.store.is_wanted(dag.view(), id, FrontierPart::Ahead, link)? {
+            if self.store.holds(dag.view(), id, link)?
+                && !self.store.is_wanted(dag.view(), id, FrontierPart::Ahead, link)?
+            {
                 self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, link);
             }
         }

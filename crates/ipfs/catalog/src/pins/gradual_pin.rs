@@ -12,7 +12,7 @@ use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_root::PinRoot;
-use crate::references::mfs::FOLDERS_PIN;
+use crate::references::mfs::MFS_PIN;
 use crate::references::settings_records::DENYLIST_PIN;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
@@ -91,8 +91,8 @@ pub struct PinSize {
 impl PinSize {
     /// A size from its parts.
     #[must_use]
-    pub const fn new(vertices: u64, blocks: u64, bytes: u64) -> Self {
-        Self { vertices, blocks, bytes }
+    pub const fn new(dag_nodes: u64, blocks: u64, bytes: u64) -> Self {
+        Self { vertices: dag_nodes, blocks, bytes }
     }
 }
 
@@ -193,7 +193,11 @@ impl GradualPin {
         if self.holding != HoldMode::Private {
             return encode_as(SHARED_VERSION, &(self, self.terms, self.holding, visited, after_visited));
         }
-        if self.terms == PinAttributes::default() { encode(self) } else { encode_as(TERMS_VERSION, &(self, self.terms)) }
+        if self.terms == PinAttributes::default() {
+            encode(self)
+        } else {
+            encode_as(TERMS_VERSION, &(self, self.terms))
+        }
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
@@ -223,32 +227,33 @@ impl GradualPin {
     /// Whether the pin is complete, and waits for [`SetPinSize`](crate::RequestCommand::SetPinSize) to correct its counts.
     #[must_use]
     pub fn needs_measuring(&self) -> bool {
-        self.phase == PinPhase::Complete && self.holding == HoldMode::Unmeasured && !self.is_of_folders()
+        self.phase == PinPhase::Complete && self.holding == HoldMode::Unmeasured && !self.is_mfs_pin()
     }
 
     /// Whether the pin stays while blocks are missing. Otherwise the pin goes when its request fails.
     #[must_use]
     pub fn waits_for_blocks(&self) -> bool {
         // `OpenPin` records no terms, and its pins wait.
-        self.terms.waits || (self.terms.version.is_none() && self.holding == HoldMode::Private && self.created.is_none())
+        self.terms.waits
+            || (self.terms.version.is_none() && self.holding == HoldMode::Private && self.created.is_none())
     }
 
-    /// Whether the last step stopped at the owner's quota. There may be [room](crate::CatalogReader::lacks_room) by now.
+    /// Whether the last step stopped at the owner's quota. There may be [room](crate::CatalogReader::exceeds_quota) by now.
     #[must_use]
     pub const fn is_over_quota(&self) -> bool {
         self.stopped_at.is_some()
     }
 
-    /// Whether the pin belongs to the [mutable folders](FOLDERS_PIN). Nobody asks for the size of such a pin.
+    /// Whether the pin belongs to the [mutable folders](MFS_PIN). Nobody asks for the size of such a pin.
     #[must_use]
-    pub fn is_of_folders(&self) -> bool {
-        self.name.as_str() == FOLDERS_PIN
+    pub fn is_mfs_pin(&self) -> bool {
+        self.name.as_str() == MFS_PIN
     }
 
     /// Whether the pin holds the cluster's own data. Listings, sharing and removals by root pass over such a pin.
     #[must_use]
     pub fn is_internal(&self) -> bool {
-        self.is_of_folders() || (self.owner.is_none() && self.name.as_str() == DENYLIST_PIN)
+        self.is_mfs_pin() || (self.owner.is_none() && self.name.as_str() == DENYLIST_PIN)
     }
 
     /// Whether the pin is complete, and shares its graph with other pins only after steps of
@@ -304,12 +309,12 @@ impl PinFrontier {
         }
     }
 
-    /// A step examined `vertex`.
-    pub(crate) const fn pass(&mut self, part: FrontierPart, vertex: DagNodeId) {
+    /// A step examined `dag_node`.
+    pub(crate) const fn pass(&mut self, part: FrontierPart, dag_node: DagNodeId) {
         match part {
-            FrontierPart::Ahead => self.after_ahead = Some(vertex),
-            FrontierPart::Lacking => self.after_lacking = Some(vertex),
-            FrontierPart::Visited => self.after_visited = Some(vertex),
+            FrontierPart::Ahead => self.after_ahead = Some(dag_node),
+            FrontierPart::Lacking => self.after_lacking = Some(dag_node),
+            FrontierPart::Visited => self.after_visited = Some(dag_node),
         }
     }
 

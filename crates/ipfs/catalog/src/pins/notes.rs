@@ -20,23 +20,23 @@ pub struct Notes(BTreeMap<Label, Label>);
 pub struct TooManyNotes;
 
 impl Notes {
-    /// Checks the number and the length of the notes. The [`ORDER_NOTE`] doesn't count.
+    /// Checks the number and the length of the notes. The [`PIN_REQUEST_NOTE`] doesn't count.
     ///
     /// # Errors
     /// More than [`NOTES_MAX`] notes, or more than [`NOTES_BYTES_MAX`] bytes.
     pub fn new(notes: BTreeMap<Label, Label>) -> Result<Self, TooManyNotes> {
-        if fit(notes.iter().filter(|(key, _)| key.as_str() != ORDER_NOTE)) {
+        if fit(notes.iter().filter(|(key, _)| key.as_str() != PIN_REQUEST_NOTE)) {
             Ok(Self(notes))
         } else {
             Err(TooManyNotes)
         }
     }
 
-    /// The user's notes of `meta`, with the [`ORDER_NOTE`] of these notes.
+    /// The user's notes of `meta`, with the [`PIN_REQUEST_NOTE`] of these notes.
     pub(crate) fn with_meta(&self, meta: &Self) -> Self {
-        let order = self.0.iter().filter(|(key, _)| key.as_str() == ORDER_NOTE);
-        let meta = meta.0.iter().filter(|(key, _)| key.as_str() != ORDER_NOTE);
-        Self(meta.chain(order).map(|(key, value)| (key.clone(), value.clone())).collect())
+        let request_note = self.0.iter().filter(|(key, _)| key.as_str() == PIN_REQUEST_NOTE);
+        let meta = meta.0.iter().filter(|(key, _)| key.as_str() != PIN_REQUEST_NOTE);
+        Self(meta.chain(request_note).map(|(key, value)| (key.clone(), value.clone())).collect())
     }
 
     /// Whether each note of `others` is among these notes.
@@ -45,7 +45,7 @@ impl Notes {
         others.0.iter().all(|(key, value)| self.0.get(key) == Some(value))
     }
 
-    /// The pin that the [`ORDER_NOTE`] names as replaced.
+    /// The pin that the [`PIN_REQUEST_NOTE`] names as replaced.
     #[must_use]
     pub fn replaced_pin(&self) -> Option<PinId> {
         self.pin_in_word(2)
@@ -56,18 +56,18 @@ impl Notes {
         self.pin_in_word(3).filter(|_| self.replaced_pin() == Some(old))
     }
 
-    /// The time in the [`ORDER_NOTE`], in milliseconds since 1970.
+    /// The time in the [`PIN_REQUEST_NOTE`], in milliseconds since 1970.
     #[must_use]
-    pub fn ordered_at(&self) -> Option<u64> {
-        self.order_word(0)?.parse().ok()
+    pub fn requested_at(&self) -> Option<u64> {
+        self.request_note_word(0)?.parse().ok()
     }
 
-    fn order_word(&self, word: usize) -> Option<&str> {
-        self.0.iter().find(|(key, _)| key.as_str() == ORDER_NOTE)?.1.as_str().split(' ').nth(word)
+    fn request_note_word(&self, word: usize) -> Option<&str> {
+        self.0.iter().find(|(key, _)| key.as_str() == PIN_REQUEST_NOTE)?.1.as_str().split(' ').nth(word)
     }
 
     fn pin_in_word(&self, word: usize) -> Option<PinId> {
-        parse_id(self.order_word(word)?)
+        parse_id(self.request_note_word(word)?)
     }
 
     /// All notes.
@@ -105,9 +105,9 @@ pub fn parse_id(text: &str) -> Option<PinId> {
 
 /// The key of the note about an order. Its words are the time in milliseconds, the CID, and the id of a replaced pin if any.
 /// If the order only carries on the replacement of another pin, the id of that pin follows.
-pub const ORDER_NOTE: &str = "blockraft.order";
+pub const PIN_REQUEST_NOTE: &str = "blockraft.order";
 
-/// The most notes of a pin, apart from the [`ORDER_NOTE`].
+/// The most notes of a pin, apart from the [`PIN_REQUEST_NOTE`].
 pub const NOTES_MAX: usize = 8;
 
 /// The most bytes of these notes.

@@ -17,14 +17,14 @@ pub enum PinMode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PinLimits {
     /// The most vertices, including the root.
-    pub vertices_max: usize,
+    pub dag_nodes_max: usize,
     /// The most links of all vertices together.
     pub links_max: usize,
 }
 
 impl PinLimits {
     /// The limits of all releases: 65,536 vertices with 1,048,576 links.
-    pub const FORMAT: Self = Self { vertices_max: 1 << 16, links_max: 1 << 20 };
+    pub const FORMAT: Self = Self { dag_nodes_max: 1 << 16, links_max: 1 << 20 };
 }
 
 /// The limits for one step of a gradual pin.
@@ -33,12 +33,12 @@ impl PinLimits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepLimits {
     /// The most vertices that a step examines.
-    pub vertices_max: usize,
+    pub dag_nodes_max: usize,
     /// A step examines no further vertex after this number of links.
     pub links_max: usize,
 }
 
 impl StepLimits {
     /// The limits of all releases: 1,024 vertices, and 10,000 links before the last vertex.
-    pub const FORMAT: Self = Self { vertices_max: 1_024, links_max: 10_000 };
+    pub const FORMAT: Self = Self { dag_nodes_max: 1_024, links_max: 10_000 };
 }

@@ -5,10 +5,10 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::LogIndex;
 
 use crate::commands::cluster_version::ClusterVersion;
-use crate::dag::walk::{MissingPart, MissingDagNode};
 use crate::dag::node_id::DagNodeId;
+use crate::dag::walk::{MissingDagNode, MissingPart};
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{GradualPin, FrontierPart, PinPhase};
+use crate::pins::gradual_pin::{FrontierPart, GradualPin, PinPhase};
 use crate::pins::label::Label;
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::{PinCursor, PinId};
@@ -17,8 +17,8 @@ use crate::pins::totals::version_in;
 use crate::reader::{AsOf, CatalogReader};
 use crate::sharing::ancestry::CoveringPinQuery;
 use crate::sharing::view::SharesView;
+use crate::storage::consistent_view::{RowError, block_refs_in, pin_in, record_in, rows_of, scan, scan_block_refs};
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::consistent_view::{RowError, bond_in, bonds_in, pin_in, record_in, rows_of, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Pair, Table, View};
@@ -121,7 +121,7 @@ impl<T: Table> CatalogReader<T> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let mut pins = Vec::new();
-        for root in PinRoot::any(*root).spellings() {
+        for root in PinRoot::any(*root).cid_versions() {
             if let Some(id) = record_in(view.as_ref(), &keys.root(owner, root, mode, name))? {
                 pins.extend(pin_in(view.as_ref(), keys, &id)?.map(|pin| (id, pin)));
             }
@@ -147,7 +147,7 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// Lists the gradual pins whose root is a block, from the first pin after `after`, without pins that are being
-    /// released. The [bond](Self::bond) of the block names its immediate pins.
+    /// released. The [bond](Self::block_refs) of the block names its immediate pins.
     ///
     /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
     ///
@@ -239,11 +239,11 @@ impl<T: Table> CatalogReader<T> {
         let all = keys.frontier_of(id, FrontierPart::Lacking);
         let first = after.map_or_else(|| all.clone(), |after| behind(keys.frontier(id, FrontierPart::Lacking, &after)));
         let pairs = scan(view.as_ref(), &first, &after_prefix(all), limit)?;
-        let vertex = |(key, _): &Pair| keys.frontier_vertex(id, FrontierPart::Lacking, key);
-        let vertices = pairs.iter().map(vertex).collect::<Result<Vec<_>, _>>();
-        let vertices = vertices.map_err(|source| RowError::Pin { source })?;
-        let items = missing_of(view.as_ref(), keys, mode, &vertices)?;
-        let next = vertices.last().copied().filter(|_| pairs.len() == limit);
+        let dag_node = |(key, _): &Pair| keys.frontier_dag_node(id, FrontierPart::Lacking, key);
+        let dag_nodes = pairs.iter().map(dag_node).collect::<Result<Vec<_>, _>>();
+        let dag_nodes = dag_nodes.map_err(|source| RowError::Pin { source })?;
+        let items = missing_of(view.as_ref(), keys, mode, &dag_nodes)?;
+        let next = dag_nodes.last().copied().filter(|_| pairs.len() == limit);
         Ok(AsOf { position, value: PinPage { items, next } })
     }
 
@@ -256,22 +256,24 @@ impl<T: Table> CatalogReader<T> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let pin = pin_in(view.as_ref(), keys, id)?;
-        let is_next = |pin: &GradualPin| pin.phase == PinPhase::Filling && pin.frontier.next_part() == FrontierPart::Lacking;
+        let is_next =
+            |pin: &GradualPin| pin.phase == PinPhase::Filling && pin.frontier.next_part() == FrontierPart::Lacking;
         let Some(GradualPin { mode, frontier, .. }) = pin.filter(is_next) else {
             return Ok(AsOf { position, value: Vec::new() });
         };
         let first = keys.frontier_of(id, FrontierPart::Lacking);
         let end = after_prefix(first.clone());
         let after = frontier.after(FrontierPart::Lacking);
-        let next = after.map_or_else(|| first.clone(), |after| behind(keys.frontier(id, FrontierPart::Lacking, &after)));
-        let limit = StepLimits::FORMAT.vertices_max;
+        let next =
+            after.map_or_else(|| first.clone(), |after| behind(keys.frontier(id, FrontierPart::Lacking, &after)));
+        let limit = StepLimits::FORMAT.dag_nodes_max;
         let mut pairs = scan(view.as_ref(), &next, &end, limit)?;
         if pairs.len() < limit && first < next {
             pairs.extend(scan(view.as_ref(), &first, &next, limit - pairs.len())?);
         }
-        let vertices = pairs.iter().map(|(key, _)| keys.frontier_vertex(id, FrontierPart::Lacking, key));
-        let vertices = vertices.collect::<Result<Vec<_>, _>>().map_err(|source| RowError::Pin { source })?;
-        Ok(AsOf { position, value: missing_of(view.as_ref(), keys, mode, &vertices)? })
+        let dag_nodes = pairs.iter().map(|(key, _)| keys.frontier_dag_node(id, FrontierPart::Lacking, key));
+        let dag_nodes = dag_nodes.collect::<Result<Vec<_>, _>>().map_err(|source| RowError::Pin { source })?;
+        Ok(AsOf { position, value: missing_of(view.as_ref(), keys, mode, &dag_nodes)? })
     }
 }
 
@@ -313,12 +315,12 @@ pub(crate) fn holders_in(
     let private = pairs.iter().map(|(key, _)| keys.holder(multihash, key)).collect::<Result<Vec<_>, _>>();
     let mut items = private.map_err(|source| RowError::Pin { source })?;
     let shares = SharesView::new(view, keys);
-    let held = shares.held(*multihash, &shares.bond(multihash)?)?;
+    let held = shares.held(*multihash, &shares.block_refs(multihash)?)?;
     let counted = items.chunk_by(|one, other| one.0 == other.0).count() + held.len();
     let first = after.map_or(PinId { opened: LogIndex(0), number: 0 }, |(id, _)| id);
-    for vertex in held {
-        let pins = CoveringPinQuery { vertex, first, limit: limit + 1 }.pins(&shares)?;
-        items.extend(pins.into_iter().map(|id| (id, vertex.codec)).filter(|hold| after < Some(*hold)));
+    for dag_node in held {
+        let pins = CoveringPinQuery { dag_node, first, limit: limit + 1 }.pins(&shares)?;
+        items.extend(pins.into_iter().map(|id| (id, dag_node.codec)).filter(|hold| after < Some(*hold)));
     }
     items.sort();
     // A pin may have both kinds of holds during its conversion.
@@ -329,19 +331,26 @@ pub(crate) fn holders_in(
 }
 
 /// The vertices without a block or without links. This runs between a pin's steps, so it must not decode any links.
-fn missing_of(view: &dyn View, keys: KeySpace, mode: PinMode, vertices: &[DagNodeId]) -> Result<Vec<MissingDagNode>, RowError> {
-    let names: Vec<Multihash> = vertices.iter().map(|vertex| vertex.multihash).collect();
+fn missing_of(
+    view: &dyn View,
+    keys: KeySpace,
+    mode: PinMode,
+    dag_nodes: &[DagNodeId],
+) -> Result<Vec<MissingDagNode>, RowError> {
+    let names: Vec<Multihash> = dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
     let mut missing = Vec::new();
-    for (&vertex, row) in vertices.iter().zip(rows_of(view, keys, &names)?) {
-        let lack = if row.is_none() {
+    for (&dag_node, row) in dag_nodes.iter().zip(rows_of(view, keys, &names)?) {
+        let missing_part = if row.is_none() {
             Some(MissingPart::Block)
-        } else if mode == PinMode::Direct || vertex.is_raw() {
+        } else if mode == PinMode::Direct || dag_node.is_raw() {
             None
         } else {
-            let bond = bond_in(view, keys, &vertex.multihash)?;
-            bond.is_none_or(|bond| !bond.linked.contains(&vertex.codec)).then_some(MissingPart::Links)
+            let block_refs = block_refs_in(view, keys, &dag_node.multihash)?;
+            block_refs
+                .is_none_or(|block_refs| !block_refs.linked.contains(&dag_node.codec))
+                .then_some(MissingPart::Links)
         };
-        missing.extend(lack.map(|lack| MissingDagNode { vertex, lack }));
+        missing.extend(missing_part.map(|missing_part| MissingDagNode { dag_node, lack: missing_part }));
     }
     Ok(missing)
 }
@@ -353,10 +362,11 @@ fn immediate_in(
     after: Option<Multihash>,
     limit: usize,
 ) -> Result<PinPage<ListedPin, PinCursor>, RowError> {
-    let bonds = bonds_in(view, keys, after, None, limit)?;
-    let next = bonds.last().map(|(multihash, _)| PinCursor::Immediate(Some(*multihash)));
-    let next = next.filter(|_| bonds.len() == limit);
-    let pins = bonds.iter().flat_map(|(multihash, bond)| bond.pins.iter().map(|pin| (*multihash, *pin)));
+    let refs_records = scan_block_refs(view, keys, after, None, limit)?;
+    let next = refs_records.last().map(|(multihash, _)| PinCursor::Immediate(Some(*multihash)));
+    let next = next.filter(|_| refs_records.len() == limit);
+    let pins =
+        refs_records.iter().flat_map(|(multihash, block_refs)| block_refs.pins.iter().map(|pin| (*multihash, *pin)));
     let listed = |(multihash, (codec, mode))| ListedPin::Immediate { root: DagNodeId { multihash, codec }, mode };
     Ok(PinPage { items: pins.map(listed).collect(), next })
 }

@@ -20,33 +20,35 @@ impl PinRoot {
     /// The root as `cid` spells it; `None` for an identity CID.
     #[must_use]
     pub fn of(cid: &Cid) -> Option<Self> {
-        let vertex = DagNodeId::of(cid)?;
-        Some(Self { vertex, version: version_0(vertex).map(|_| cid.version()) })
+        let dag_node = DagNodeId::of(cid)?;
+        Some(Self { vertex: dag_node, version: version_0(dag_node).map(|_| cid.version()) })
     }
 
     /// Like [`of`](Self::of). The root for an identity CID is its [`IdentityPlaceholder`].
     #[must_use]
     pub fn for_cid(cid: &Cid) -> Self {
-        let stand_in =
-            || IdentityPlaceholder::of(cid).map(|IdentityPlaceholder { block, codec, .. }| DagNodeId { multihash: *block.multihash(), codec });
-        Self::of(cid).or_else(|| stand_in().map(Self::any)).expect("a CID names a block, or has the bytes itself")
+        let placeholder = || {
+            IdentityPlaceholder::of(cid)
+                .map(|IdentityPlaceholder { block, codec, .. }| DagNodeId { multihash: *block.multihash(), codec })
+        };
+        Self::of(cid).or_else(|| placeholder().map(Self::any)).expect("a CID names a block, or has the bytes itself")
     }
 
     /// Whether the root is the [`IdentityPlaceholder`] of an identity CID.
     #[must_use]
-    pub const fn is_stand_in(&self) -> bool {
+    pub const fn is_placeholder(&self) -> bool {
         IdentityPlaceholder::marks(self.vertex.codec)
     }
 
     /// The root in any spelling.
     #[must_use]
-    pub const fn any(vertex: DagNodeId) -> Self {
-        Self { vertex, version: None }
+    pub const fn any(dag_node: DagNodeId) -> Self {
+        Self { vertex: dag_node, version: None }
     }
 
     /// The block and its codec.
     #[must_use]
-    pub const fn vertex(&self) -> DagNodeId {
+    pub const fn dag_node(&self) -> DagNodeId {
         self.vertex
     }
 
@@ -65,12 +67,12 @@ impl PinRoot {
     }
 
     /// All roots that match, the one without a version first.
-    pub(crate) fn spellings(self) -> impl Iterator<Item = Self> {
+    pub(crate) fn cid_versions(self) -> impl Iterator<Item = Self> {
         let versions = [None, Some(CidVersion::V0), Some(CidVersion::V1)];
         versions.into_iter().map(move |version| Self { version, ..self }).filter(move |root| root.matches(&self))
     }
 }
 
-fn version_0(vertex: DagNodeId) -> Option<Cid> {
-    Cid::v0(vertex.multihash).ok().filter(|_| vertex.codec == Codec::DAG_PB)
+fn version_0(dag_node: DagNodeId) -> Option<Cid> {
+    Cid::v0(dag_node.multihash).ok().filter(|_| dag_node.codec == Codec::DAG_PB)
 }

@@ -69,7 +69,8 @@ impl PinRules<'_, '_> {
         new_id: PinId,
         request: &NewPin,
     ) -> Result<DagOutcome, RowError> {
-        if matches!(self.dag.link(request.root.vertex, DagLinks::default())?, Outcome::Absent | Outcome::TooManyCodecs) {
+        if matches!(self.dag.link(request.root.vertex, DagLinks::default())?, Outcome::Absent | Outcome::TooManyCodecs)
+        {
             return Ok(DagOutcome::PinAbsent);
         }
         match self.add(position, new_id, request, HoldMode::Shared)? {
@@ -147,16 +148,22 @@ impl PinRules<'_, '_> {
         self.gradual.release(self.dag, old)
     }
 
-    pub(crate) fn remove(&mut self, selection: &PinSelection, whose: OwnerFilter) -> Result<DagOutcome, RowError> {
+    pub(crate) fn remove(
+        &mut self,
+        selection: &PinSelection,
+        owner_filter: OwnerFilter,
+    ) -> Result<DagOutcome, RowError> {
         let PinSelection { root, modes, names, successor } = selection;
         let until = self.gradual.asked_expiry();
         if let Some(successor) = successor
-            && !self.keeps_graph(*successor, until, |root, name| selection.may_take_recursive(root, name))?
+            && !self.keeps_dag(*successor, until, |root, name| selection.may_take_recursive(root, name))?
         {
             return Ok(DagOutcome::PinIncomplete);
         }
-        let takes_owned =
-            whose == OwnerFilter::Visible && self.gradual.owner().is_none() && *names == PinNames::All && successor.is_none();
+        let takes_owned = owner_filter == OwnerFilter::Visible
+            && self.gradual.owner().is_none()
+            && *names == PinNames::All
+            && successor.is_none();
         let mut pins = Vec::new();
         for mode in [PinMode::Direct, PinMode::Recursive] {
             pins.extend(self.selected(*root, mode, names)?.into_iter().map(|pin| (mode, pin)));
@@ -190,17 +197,17 @@ impl PinRules<'_, '_> {
 
     /// Whether the current owner has a complete recursive pin of a root, which lasts as long as the command asks for.
     pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> Result<bool, RowError> {
-        self.keeps_graph(root, self.gradual.asked_expiry(), |_, _| false)
+        self.keeps_dag(root, self.gradual.asked_expiry(), |_, _| false)
     }
 
     /// Likewise for the new target of a reference. Any expiry does if the reference keeps its targets itself.
     pub(crate) fn is_pinned_for(&self, reference: &Label, root: PinRoot) -> Result<bool, RowError> {
         let is_kept = self.gradual.store.retention(self.dag.view(), reference.as_str())?.is_some();
-        self.keeps_graph(root, if is_kept { Some(0) } else { self.gradual.asked_expiry() }, |_, _| false)
+        self.keeps_dag(root, if is_kept { Some(0) } else { self.gradual.asked_expiry() }, |_, _| false)
     }
 
     /// Whether a root has a complete recursive pin, apart from the pins that are about to go.
-    fn keeps_graph(
+    fn keeps_dag(
         &self,
         root: PinRoot,
         until: Option<u64>,
@@ -228,7 +235,11 @@ impl PinRules<'_, '_> {
             }
         };
         let has_immediate = names.contains(&Label::default()) && self.has_immediate(root, mode)?;
-        Ok(gradual.into_iter().map(SelectedPin::Gradual).chain(has_immediate.then_some(SelectedPin::Immediate)).collect())
+        Ok(gradual
+            .into_iter()
+            .map(SelectedPin::Gradual)
+            .chain(has_immediate.then_some(SelectedPin::Immediate))
+            .collect())
     }
 
     /// Immediate pins have no owner.

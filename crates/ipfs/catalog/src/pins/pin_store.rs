@@ -7,11 +7,11 @@ use serde::de::DeserializeOwned;
 use crate::audit::underflows::UnderflowCount;
 use crate::dag::dag_run::DagRun;
 use crate::dag::node_id::DagNodeId;
-use crate::pins::gradual_pin::{PinFrontier, FrontierPart};
+use crate::pins::gradual_pin::{FrontierPart, PinFrontier};
 use crate::pins::pin_id::PinId;
 use crate::pins::totals::TotalsRecord;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{RecordOverlay, after_prefix, behind};
 use crate::storage::record::{decode, encode};
 
@@ -85,19 +85,25 @@ impl PinStore {
     }
 
     /// Puts a vertex on the frontier that isn't there yet.
-    pub(crate) fn want(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, vertex: &DagNodeId) {
+    pub(crate) fn want(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, dag_node: &DagNodeId) {
         *frontier.count_mut(part) += 1;
-        self.add(RecordKind::Frontiers, self.keys.frontier(id, part, vertex), encode(&()));
+        self.add(RecordKind::Frontiers, self.keys.frontier(id, part, dag_node), encode(&()));
     }
 
     /// Takes a vertex from the frontier.
-    pub(crate) fn unwant(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, vertex: &DagNodeId) {
+    pub(crate) fn unwant(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, dag_node: &DagNodeId) {
         self.underflows.take(frontier.count_mut(part), 1);
-        self.take(RecordKind::Frontiers, self.keys.frontier(id, part, vertex));
+        self.take(RecordKind::Frontiers, self.keys.frontier(id, part, dag_node));
     }
 
-    pub(crate) fn is_wanted(&self, view: &dyn View, id: &PinId, part: FrontierPart, vertex: &DagNodeId) -> Result<bool, RowError> {
-        self.has(view, &self.keys.frontier(id, part, vertex))
+    pub(crate) fn is_wanted(
+        &self,
+        view: &dyn View,
+        id: &PinId,
+        part: FrontierPart,
+        dag_node: &DagNodeId,
+    ) -> Result<bool, RowError> {
+        self.has(view, &self.keys.frontier(id, part, dag_node))
     }
 
     /// The next vertices of a part of the frontier: from the last examined vertex to the end, and from the front again.
@@ -128,13 +134,13 @@ impl PinStore {
             pairs = scan(&next, &end, limit)?;
             pairs.extend(scan(&first, &next, limit - pairs.len())?);
         }
-        let vertex = |(key, _): &(Vec<u8>, _)| self.keys.frontier_vertex(id, part, key);
-        pairs.iter().map(vertex).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+        let dag_node = |(key, _): &(Vec<u8>, _)| self.keys.frontier_dag_node(id, part, key);
+        pairs.iter().map(dag_node).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
     }
 
     /// Whether the pin has a private hold on a vertex.
-    pub(crate) fn holds(&self, view: &dyn View, id: &PinId, vertex: &DagNodeId) -> Result<bool, RowError> {
-        self.has(view, &self.keys.hold(vertex, id))
+    pub(crate) fn holds(&self, view: &dyn View, id: &PinId, dag_node: &DagNodeId) -> Result<bool, RowError> {
+        self.has(view, &self.keys.hold(dag_node, id))
     }
 
     /// Whether the pin has a private hold on a block under any codec.
@@ -150,15 +156,15 @@ impl PinStore {
         &mut self,
         dag: &mut DagRun<'_>,
         id: &PinId,
-        vertex: &DagNodeId,
+        dag_node: &DagNodeId,
     ) -> Result<Option<u64>, RowError> {
-        self.take(RecordKind::Holds, self.keys.hold(vertex, id));
+        self.take(RecordKind::Holds, self.keys.hold(dag_node, id));
         // Lookups are cheaper than a scan. A direct pin has one hold, and a recursive pin holds only vertices with known links.
-        for codec in dag.bond(&vertex.multihash)?.linked.into_iter().chain([Codec::RAW]) {
-            if self.holds(dag.view(), id, &DagNodeId { codec, ..*vertex })? {
+        for codec in dag.block_refs(&dag_node.multihash)?.linked.into_iter().chain([Codec::RAW]) {
+            if self.holds(dag.view(), id, &DagNodeId { codec, ..*dag_node })? {
                 return Ok(None);
             }
         }
-        dag.give_back(vertex.multihash).map(Some)
+        dag.give_back(dag_node.multihash).map(Some)
     }
 }

@@ -6,8 +6,8 @@ use crate::dag::dag_run::DagRun;
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
-use crate::storage::keys::RecordKind;
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::RecordKind;
 
 impl GradualRun {
     /// Replaces the record of an existing pin.

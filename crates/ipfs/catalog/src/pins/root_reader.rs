@@ -10,8 +10,8 @@ use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_reader::{ListedPin, PinPage};
 use crate::reader::{AsOf, CatalogReader};
+use crate::storage::consistent_view::{RowError, pin_in, scan, scan_block_refs};
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::consistent_view::{RowError, bonds_in, pin_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Table, View};
@@ -59,12 +59,12 @@ impl<T: Table> CatalogReader<T> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let bonds = bonds_in(view.as_ref(), keys, after, None, limit)?;
-        let last = bonds.last().map(|(multihash, _)| *multihash).filter(|_| bonds.len() == limit);
+        let refs_records = scan_block_refs(view.as_ref(), keys, after, None, limit)?;
+        let last = refs_records.last().map(|(multihash, _)| *multihash).filter(|_| refs_records.len() == limit);
         let PinPage { items: gradual, next: cut } = gradual_pins(view.as_ref(), keys, (after, last), limit)?;
         let next = cut.or(last);
-        let immediate = bonds.into_iter().flat_map(|(multihash, bond)| {
-            bond.pins.into_iter().map(move |(codec, mode)| (DagNodeId { multihash, codec }, mode))
+        let immediate = refs_records.into_iter().flat_map(|(multihash, block_refs)| {
+            block_refs.pins.into_iter().map(move |(codec, mode)| (DagNodeId { multihash, codec }, mode))
         });
         let immediate = immediate.filter(|(root, _)| next.is_none_or(|next| root.multihash <= next));
         let items = immediate.map(|(root, mode)| ListedPin::Immediate { root, mode }).chain(gradual).collect();

@@ -26,12 +26,12 @@ impl<T: Table> CatalogReader<T> {
 }
 
 impl GradualRun {
-    /// Records that the request at `place`, with these notes, has found the pin `id`. The longer life counts.
+    /// Records that the request at `command_id`, with these notes, has found the pin `id`. The longer life counts.
     pub(crate) fn note_request(
         &mut self,
         dag: &DagRun<'_>,
         id: PinId,
-        place: PinId,
+        command_id: PinId,
         notes: &Notes,
     ) -> Result<(), RowError> {
         if !self.knows_upkeep() {
@@ -48,7 +48,7 @@ impl GradualRun {
         }
         if let Some(mut pin) = self.pin(dag, &id)? {
             if is_replaceable(&pin) {
-                pin.claims = ReplacementClaims { cancelled: Some(place), renewed: None };
+                pin.claims = ReplacementClaims { cancelled: Some(command_id), renewed: None };
             }
             let requested = self.asked_expiry();
             pin.expires = pin.expires.zip(requested).map(|(own, requested)| own.max(requested));

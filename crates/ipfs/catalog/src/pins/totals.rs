@@ -5,8 +5,8 @@ use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::cluster_version::ClusterVersion;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
 
 /// The number of records of each kind. The record exists once the catalog had a command for gradual pins.
@@ -110,8 +110,13 @@ impl RecordCounts {
             RecordKind::Shares => Some(&mut self.shares),
             RecordKind::Referrers => Some(&mut self.referrers),
             RecordKind::Ledger => Some(&mut self.ledger),
-            RecordKind::Rows | RecordKind::Bonds | RecordKind::Links | RecordKind::Sessions | RecordKind::Imports | RecordKind::Totals => None,
-            RecordKind::Tier | RecordKind::Packs | RecordKind::Places | RecordKind::Contents => None,
+            RecordKind::Rows
+            | RecordKind::BlockRefs
+            | RecordKind::Links
+            | RecordKind::Sessions
+            | RecordKind::Imports
+            | RecordKind::Totals => None,
+            RecordKind::Tier | RecordKind::Packs | RecordKind::Locations | RecordKind::Contents => None,
         }
     }
 }

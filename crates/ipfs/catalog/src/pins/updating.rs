@@ -8,13 +8,13 @@ use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::notes::parse_id;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_rules::PinRules;
-use crate::storage::keys::RecordKind;
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
-    /// Applies the [`UpdatePin`](crate::RequestCommand::UpdatePin) at `place`.
-    pub(crate) fn update(&mut self, place: PinId, update: &PinUpdate) -> Result<DagOutcome, RowError> {
+    /// Applies the [`UpdatePin`](crate::RequestCommand::UpdatePin) at `command_id`.
+    pub(crate) fn update(&mut self, command_id: PinId, update: &PinUpdate) -> Result<DagOutcome, RowError> {
         let (author, owner) = (self.gradual.owner(), update.owner.as_ref());
         if !self.gradual.knows_hosting() || (author.is_some() && (author != owner || update.new_owner.is_some())) {
             return Ok(DagOutcome::NotAllowed);
@@ -26,7 +26,7 @@ impl PinRules<'_, '_> {
             let has_immediate = is_plain && self.dag.has_pin(update.root.vertex, update.mode)?;
             return Ok(if has_immediate { DagOutcome::PinIncomplete } else { DagOutcome::PinAbsent });
         }
-        if pins.iter().any(|(_, pin)| pin.is_of_folders() || pin.name.kept_reference().is_some()) {
+        if pins.iter().any(|(_, pin)| pin.is_mfs_pin() || pin.name.kept_reference().is_some()) {
             return Ok(DagOutcome::PinKept);
         }
         let mut receiver = None;
@@ -51,14 +51,14 @@ impl PinRules<'_, '_> {
             }
         }
         for (id, pin) in &pins {
-            self.rewrite(*id, pin, &pin.updated(place, update))?;
+            self.rewrite(*id, pin, &pin.updated(command_id, update))?;
         }
         // The price of a pin depends on the receiver's other pins, so only the write itself tells it.
         if let Some((new_owner, before)) = receiver
             && self.gradual.owner_record(self.dag.view(), new_owner)?.is_some_and(|after| outgrows(&before, &after))
         {
             for (id, pin) in pins.iter().rev() {
-                self.rewrite(*id, &pin.updated(place, update), pin)?;
+                self.rewrite(*id, &pin.updated(command_id, update), pin)?;
             }
             return Ok(DagOutcome::OverQuota);
         }
@@ -94,10 +94,10 @@ impl GradualPin {
     #[must_use]
     pub fn interim_for(&self) -> Option<PinId> {
         let id = parse_id(self.name.as_str().strip_prefix("replacing ")?)?;
-        (self.phase != PinPhase::Releasing && self.notes.ordered_at().is_some()).then_some(id)
+        (self.phase != PinPhase::Releasing && self.notes.requested_at().is_some()).then_some(id)
     }
 
-    fn updated(&self, place: PinId, update: &PinUpdate) -> Self {
+    fn updated(&self, command_id: PinId, update: &PinUpdate) -> Self {
         let mut pin = self.clone();
         pin.expires = update.expires.unwrap_or(pin.expires);
         if let Some(meta) = &update.meta {
@@ -107,7 +107,7 @@ impl GradualPin {
             // The former owner's request must not take a direct pin of the new owner.
             (pin.owner, pin.stopped_at, pin.terms.replaces_direct) = (owner.clone(), None, None);
         }
-        (pin.claims, pin.terms.waits) = (ReplacementClaims { cancelled: Some(place), renewed: None }, true);
+        (pin.claims, pin.terms.waits) = (ReplacementClaims { cancelled: Some(command_id), renewed: None }, true);
         pin
     }
 }

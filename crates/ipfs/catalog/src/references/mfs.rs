@@ -2,7 +2,7 @@
 //!
 //! Once the log has request commands, three rules keep the content from collection, whichever command asks:
 //!
-//! 1. The reference moves only to a root with a complete pin named [`FOLDERS_PIN`].
+//! 1. The reference moves only to a root with a complete pin named [`MFS_PIN`].
 //! 2. That pin isn't released while the reference names its root.
 //! 3. The release begins with the command that moves the reference on.
 //!
@@ -30,7 +30,11 @@ pub struct MfsCommit {
 impl MfsCommit {
     /// A commit of these parts.
     #[must_use]
-    pub const fn new(expected: Option<ReferenceTarget>, root: ReferenceTarget, links: Vec<(DagNodeId, Vec<DagNodeId>)>) -> Self {
+    pub const fn new(
+        expected: Option<ReferenceTarget>,
+        root: ReferenceTarget,
+        links: Vec<(DagNodeId, Vec<DagNodeId>)>,
+    ) -> Self {
         Self { expected, root, links }
     }
 
@@ -38,27 +42,27 @@ impl MfsCommit {
     #[must_use]
     pub fn change(&self) -> ReferenceChange {
         let (expected, target) = (self.expected.clone(), Some(self.root.clone()));
-        ReferenceChange { name: Label::folders_reference(), expected, target }
+        ReferenceChange { name: Label::mfs_reference(), expected, target }
     }
 }
 
 /// The reference that names the root of the mutable folders.
-pub const FOLDERS_REFERENCE: &str = Reserved::MfsRoot.prefix();
+pub const MFS_REFERENCE: &str = Reserved::MfsRoot.prefix();
 
 /// The name of the pins of the mutable folders. Listings and removals by root pass over these pins. No command line can
 /// hold the first byte, so no pin of a user has the name.
-pub const FOLDERS_PIN: &str = "\0blockraft/files";
+pub const MFS_PIN: &str = "\0blockraft/files";
 
 impl Label {
-    /// [`FOLDERS_REFERENCE`] as a label.
+    /// [`MFS_REFERENCE`] as a label.
     #[must_use]
-    pub fn folders_reference() -> Self {
-        Self::new(FOLDERS_REFERENCE).expect("the name is short")
+    pub fn mfs_reference() -> Self {
+        Self::new(MFS_REFERENCE).expect("the name is short")
     }
 
-    /// [`FOLDERS_PIN`] as a label.
+    /// [`MFS_PIN`] as a label.
     #[must_use]
-    pub fn folders_pin() -> Self {
-        Self::new(FOLDERS_PIN).expect("the name is short")
+    pub fn mfs_pin() -> Self {
+        Self::new(MFS_PIN).expect("the name is short")
     }
 }

@@ -12,9 +12,9 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn is_held_whole(&self, vertex: &DagNodeId) -> Result<AsOf<bool>, RowError> {
+    pub fn is_held_whole(&self, dag_node: &DagNodeId) -> Result<AsOf<bool>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: SharesView::new(view.as_ref(), keys).share(vertex)?.is_whole() })
+        Ok(AsOf { position, value: SharesView::new(view.as_ref(), keys).share(dag_node)?.is_whole() })
     }
 }

@@ -17,18 +17,18 @@ use crate::storage::consistent_view::RowError;
 
 impl PinRules<'_, '_> {
     /// See [`CommitFolders`](crate::RequestCommand::CommitFolders). A new pin gets `new_id`.
-    pub(crate) fn commit_folders(
+    pub(crate) fn commit_mfs(
         &mut self,
         position: Position,
         new_id: PinId,
         commit: MfsCommit,
     ) -> Result<DagOutcome, RowError> {
         let change = commit.change();
-        let old = self.gradual.folders_pin(self.dag, commit.expected.as_ref())?;
+        let old = self.gradual.mfs_pin(self.dag, commit.expected.as_ref())?;
         // A first try spares a lost race all further work.
         let mut outcome = self.gradual.move_reference(self.dag, position, change.clone())?;
         if outcome == DagOutcome::PinIncomplete {
-            self.pin_folders(position, new_id, commit)?;
+            self.pin_mfs(position, new_id, commit)?;
             outcome = self.gradual.move_reference(self.dag, position, change)?;
         }
         if outcome != DagOutcome::ReferenceMoved {
@@ -43,7 +43,7 @@ impl PinRules<'_, '_> {
         Ok(outcome)
     }
 
-    fn pin_folders(&mut self, position: Position, new_id: PinId, commit: MfsCommit) -> Result<(), RowError> {
+    fn pin_mfs(&mut self, position: Position, new_id: PinId, commit: MfsCommit) -> Result<(), RowError> {
         let Some(root) = PinRoot::of(&commit.root.0) else { return Ok(()) };
         for (parent, links) in commit.links {
             // Links that can't be recorded leave the pin incomplete.
@@ -51,7 +51,7 @@ impl PinRules<'_, '_> {
                 self.dag.link(parent, links)?;
             }
         }
-        let plain = NewPin::new(root, PinMode::Recursive, Label::folders_pin(), Notes::default());
+        let plain = NewPin::new(root, PinMode::Recursive, Label::mfs_pin(), Notes::default());
         if let DagOutcome::PinOpened { pin } | DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } =
             self.add(position, new_id, &NewPin { is_exact: true, ..plain }, HoldMode::Shared)?
         {

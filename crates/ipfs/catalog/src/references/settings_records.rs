@@ -93,7 +93,7 @@ pub const PARTS: &str = Reserved::SettingPart.prefix();
 /// The beginning of the names of heads. The key follows.
 pub const SETTINGS: &str = Reserved::Setting.prefix();
 
-/// The name of the pins of denylist files. It is hidden like [`FOLDERS_PIN`](crate::FOLDERS_PIN), so that no cleanup of
+/// The name of the pins of denylist files. It is hidden like [`MFS_PIN`](crate::MFS_PIN), so that no cleanup of
 /// pins loses a list.
 pub const DENYLIST_PIN: &str = "\0blockraft/denylist";
 

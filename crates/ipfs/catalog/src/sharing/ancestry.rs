@@ -15,7 +15,7 @@ use crate::storage::consistent_view::RowError;
 /// A request for the oldest pins that cover a held vertex.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CoveringPinQuery {
-    pub(crate) vertex: DagNodeId,
+    pub(crate) dag_node: DagNodeId,
     /// Pins with a lower id are left out.
     pub(crate) first: PinId,
     pub(crate) limit: usize,
@@ -36,9 +36,9 @@ impl CoveringPinQuery {
 
     /// `None` if the reads reach `reads_max`.
     pub(crate) fn walk_up(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
-        let (mut pins, mut met, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![self.vertex]);
-        while let Some(vertex) = ahead.pop() {
-            let Some(referrers) = shares.all_referrers(&vertex, reads_max)? else { return Ok(None) };
+        let (mut pins, mut met, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![self.dag_node]);
+        while let Some(dag_node) = ahead.pop() {
+            let Some(referrers) = shares.all_referrers(&dag_node, reads_max)? else { return Ok(None) };
             for referrer in referrers {
                 match referrer {
                     Referrer::Pin(id) => pins.extend([id]),
@@ -81,14 +81,14 @@ impl CoveringPinQuery {
         barren: &mut BTreeSet<DagNodeId>,
         reads_max: usize,
     ) -> Result<bool, RowError> {
-        if root == self.vertex {
+        if root == self.dag_node {
             return Ok(true);
         }
         let (mut met, mut ahead) = (BTreeSet::new(), vec![root]);
-        while let Some(vertex) = ahead.pop().filter(|_| shares.reads() < reads_max) {
-            if !barren.contains(&vertex) && shares.share(&vertex)?.is_parent() && met.insert(vertex) {
-                let links = shares.links(&vertex)?;
-                if links.as_slice().contains(&self.vertex) {
+        while let Some(dag_node) = ahead.pop().filter(|_| shares.reads() < reads_max) {
+            if !barren.contains(&dag_node) && shares.share(&dag_node)?.is_parent() && met.insert(dag_node) {
+                let links = shares.links(&dag_node)?;
+                if links.as_slice().contains(&self.dag_node) {
                     return Ok(true);
                 }
                 ahead.extend(links.as_slice().iter().filter(|link| !link.is_raw()));

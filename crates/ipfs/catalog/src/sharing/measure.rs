@@ -38,12 +38,12 @@ fn race(shares: &SharesView<'_>, root: DagNodeId, goes_on: &dyn Fn() -> bool) ->
     let mut difference = base_of(shares, root)?.map(|base| DagDifference::new(root, &base));
     while goes_on() {
         let before = shares.reads();
-        match difference.as_mut().map(|difference| difference.go_on(shares, TURN_READS)).transpose()? {
+        match difference.as_mut().map(|difference| difference.go_on(shares, READS_PER_ROUND)).transpose()? {
             Some(MeasureProgress::Done(size)) => return Ok(Some(size)),
             Some(MeasureProgress::TooCostly) => difference = None,
             Some(MeasureProgress::GoesOn) | None => {}
         }
-        if let MeasureProgress::Done(size) = plain.go_on(shares, TURN_READS.max(shares.reads() - before))? {
+        if let MeasureProgress::Done(size) = plain.go_on(shares, READS_PER_ROUND.max(shares.reads() - before))? {
             return Ok(Some(size));
         }
     }
@@ -53,15 +53,16 @@ fn race(shares: &SharesView<'_>, root: DagNodeId, goes_on: &dyn Fn() -> bool) ->
 /// The measured pin that covers most of some shared vertices near `root`, the newest among equals.
 fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin>, RowError> {
     let (mut votes, mut ahead, mut samples) = (BTreeMap::<PinId, usize>::new(), VecDeque::from([root]), 0);
-    while let Some(vertex) = ahead.pop_front().filter(|_| samples < SAMPLES_MAX && shares.reads() < SEARCH_READS_MAX) {
-        let share = shares.share(&vertex)?;
+    while let Some(dag_node) = ahead.pop_front().filter(|_| samples < SAMPLES_MAX && shares.reads() < SEARCH_READS_MAX)
+    {
+        let share = shares.share(&dag_node)?;
         if 1 < share.referrers() {
             samples += 1;
-            recent_pins_above(shares, vertex)?.into_iter().for_each(|id| *votes.entry(id).or_default() += 1);
+            recent_pins_above(shares, dag_node)?.into_iter().for_each(|id| *votes.entry(id).or_default() += 1);
         }
         // The other referrers of the root may be unmeasured too.
-        if share.is_parent() && (share.referrers() == 1 || vertex == root) {
-            ahead.extend(shares.links(&vertex)?.as_slice());
+        if share.is_parent() && (share.referrers() == 1 || dag_node == root) {
+            ahead.extend(shares.links(&dag_node)?.as_slice());
         }
     }
     let mut candidates = BTreeMap::new();
@@ -73,10 +74,10 @@ fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin
 }
 
 /// Some pins that cover a vertex, found through the newest referrers.
-fn recent_pins_above(shares: &SharesView<'_>, vertex: DagNodeId) -> Result<BTreeSet<PinId>, RowError> {
-    let (mut pins, mut ahead, reads_max) = (BTreeSet::new(), vec![vertex], shares.reads() + SAMPLE_READS_MAX);
-    while let Some(vertex) = ahead.pop().filter(|_| shares.reads() < reads_max) {
-        for referrer in shares.referrers(&vertex, SAMPLE_FAR_MAX)? {
+fn recent_pins_above(shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<BTreeSet<PinId>, RowError> {
+    let (mut pins, mut ahead, reads_max) = (BTreeSet::new(), vec![dag_node], shares.reads() + SAMPLE_READS_MAX);
+    while let Some(dag_node) = ahead.pop().filter(|_| shares.reads() < reads_max) {
+        for referrer in shares.referrers(&dag_node, SAMPLE_FAR_MAX)? {
             match referrer {
                 Referrer::Pin(id) => pins.extend([id]),
                 Referrer::Parent(parent) => ahead.push(parent),
@@ -103,7 +104,7 @@ pub(crate) struct DagDifference {
 
 impl DagDifference {
     pub(crate) fn new(root: DagNodeId, base: &GradualPin) -> Self {
-        let search_reads_max = usize::try_from(base.vertices).unwrap_or(usize::MAX).max(TURN_READS);
+        let search_reads_max = usize::try_from(base.vertices).unwrap_or(usize::MAX).max(READS_PER_ROUND);
         let only = |root, other| DagNodeCounter::new(root, Some(DagMembership::below(other, search_reads_max)));
         Self { base: base.size(), added: only(root, base.root), removed: only(base.root, root) }
     }
@@ -113,8 +114,8 @@ impl DagDifference {
             (MeasureProgress::Done(added), MeasureProgress::Done(removed)) => {
                 let sum = |of: fn(PinSize) -> u64| of(self.base).saturating_add(of(added)).checked_sub(of(removed));
                 match (sum(|size| size.vertices), sum(|size| size.blocks), sum(|size| size.bytes)) {
-                    (Some(vertices), Some(blocks), Some(bytes)) => {
-                        MeasureProgress::Done(PinSize::new(vertices, blocks, bytes))
+                    (Some(dag_nodes), Some(blocks), Some(bytes)) => {
+                        MeasureProgress::Done(PinSize::new(dag_nodes, blocks, bytes))
                     }
                     // The size of the base is wrong, so only the plain count will do.
                     _ => MeasureProgress::TooCostly,
@@ -131,7 +132,7 @@ struct DagNodeCounter {
     other: Option<DagMembership>,
     ahead: Vec<DagNodeId>,
     /// The counted vertices with several referrers. No other vertex can be met twice.
-    vertices: BTreeSet<DagNodeId>,
+    dag_nodes: BTreeSet<DagNodeId>,
     /// The counted blocks that may be held under several codecs.
     twins: BTreeSet<Multihash>,
     size: PinSize,
@@ -139,14 +140,14 @@ struct DagNodeCounter {
 
 impl DagNodeCounter {
     fn new(root: DagNodeId, other: Option<DagMembership>) -> Self {
-        Self { other, ahead: vec![root], vertices: BTreeSet::new(), twins: BTreeSet::new(), size: PinSize::default() }
+        Self { other, ahead: vec![root], dag_nodes: BTreeSet::new(), twins: BTreeSet::new(), size: PinSize::default() }
     }
 
     fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<MeasureProgress, RowError> {
         let reads_max = shares.reads().saturating_add(reads);
         while shares.reads() < reads_max {
-            let Some(vertex) = self.ahead.pop() else { return Ok(MeasureProgress::Done(self.size)) };
-            self.visit(shares, vertex)?;
+            let Some(dag_node) = self.ahead.pop() else { return Ok(MeasureProgress::Done(self.size)) };
+            self.visit(shares, dag_node)?;
             if self.other.as_ref().is_some_and(|other| other.has_given_up) {
                 return Ok(MeasureProgress::TooCostly);
             }
@@ -154,23 +155,23 @@ impl DagNodeCounter {
         Ok(MeasureProgress::GoesOn)
     }
 
-    fn visit(&mut self, shares: &SharesView<'_>, vertex: DagNodeId) -> Result<(), RowError> {
-        if self.vertices.contains(&vertex) || self.is_in_other(shares, vertex)? {
+    fn visit(&mut self, shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<(), RowError> {
+        if self.dag_nodes.contains(&dag_node) || self.is_in_other(shares, dag_node)? {
             return Ok(());
         }
-        let share = shares.share(&vertex)?;
+        let share = shares.share(&dag_node)?;
         if 1 < share.referrers() {
-            self.vertices.insert(vertex);
+            self.dag_nodes.insert(dag_node);
         }
         if share.is_parent() {
-            self.ahead.extend(shares.links(&vertex)?.as_slice());
+            self.ahead.extend(shares.links(&dag_node)?.as_slice());
         }
         self.size.vertices += 1;
-        let bond = shares.bond(&vertex.multihash)?;
+        let block_refs = shares.block_refs(&dag_node.multihash)?;
         let mut is_new_block = true;
-        if bond.may_have_twin() {
-            is_new_block = self.twins.insert(vertex.multihash);
-            for twin in shares.held(vertex.multihash, &bond)? {
+        if block_refs.may_have_twin() {
+            is_new_block = self.twins.insert(dag_node.multihash);
+            for twin in shares.held(dag_node.multihash, &block_refs)? {
                 is_new_block &= !self.is_in_other(shares, twin)?;
             }
         }
@@ -181,8 +182,8 @@ impl DagNodeCounter {
         Ok(())
     }
 
-    fn is_in_other(&mut self, shares: &SharesView<'_>, vertex: DagNodeId) -> Result<bool, RowError> {
-        self.other.as_mut().map_or(Ok(false), |other| other.contains(shares, vertex))
+    fn is_in_other(&mut self, shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<bool, RowError> {
+        self.other.as_mut().map_or(Ok(false), |other| other.contains(shares, dag_node))
     }
 }
 
@@ -235,7 +236,7 @@ impl DagMembership {
 }
 
 /// The reads of a count before the other count has its turn.
-const TURN_READS: usize = 512;
+const READS_PER_ROUND: usize = 512;
 
 /// The search for a base ends after so many shared vertices, or reads.
 const SAMPLES_MAX: usize = 8;

@@ -18,8 +18,8 @@ use crate::pins::pin_id::PinId;
 use crate::reader::{AsOf, CatalogReader};
 use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
-use crate::storage::keys::KeySpace;
 use crate::storage::consistent_view::{RowError, record_in, scan};
+use crate::storage::keys::KeySpace;
 use crate::storage::overlay::after_prefix;
 
 /// The blocks under the public pins of one catalog, with a bounded memory of earlier searches.
@@ -92,10 +92,10 @@ impl PublicBlocks {
 impl PublicPinSearch<'_> {
     /// Reads `width` records of each list of holds or referrers. `None` if that doesn't tell.
     fn block(&self, multihash: &Multihash, width: usize) -> Result<Option<bool>, RowError> {
-        let bond = self.shares.bond(multihash)?;
-        let (held, mut is_whole) = (self.shares.held(*multihash, &bond)?, true);
-        for &vertex in &held {
-            match self.walk_up(vertex, width)? {
+        let block_refs = self.shares.block_refs(multihash)?;
+        let (held, mut is_whole) = (self.shares.held(*multihash, &block_refs)?, true);
+        for &dag_node in &held {
+            match self.walk_up(dag_node, width)? {
                 Some(true) => return Ok(Some(true)),
                 found => is_whole &= found.is_some(),
             }
@@ -109,7 +109,7 @@ impl PublicPinSearch<'_> {
             }
         }
         // Immediate pins have neither name nor owner, and show only in the count.
-        let has_immediate = ((holders.len() + held.len()) as u64) < bond.holders;
+        let has_immediate = ((holders.len() + held.len()) as u64) < block_refs.holders;
         Ok((is_whole && holds.len() < width).then_some(has_immediate && !self.blocks.needs_mark))
     }
 
@@ -124,13 +124,13 @@ impl PublicPinSearch<'_> {
             path.truncate(depth);
             let witness = match referrer {
                 Referrer::Pin(id) => Some(id),
-                Referrer::Parent(vertex) => {
+                Referrer::Parent(dag_node) => {
                     let memory = self.blocks.memory.lock();
-                    if memory.is_barren(&vertex, self.position) || !met.insert(vertex) {
+                    if memory.is_barren(&dag_node, self.position) || !met.insert(dag_node) {
                         continue;
                     }
-                    path.push(vertex);
-                    memory.witness(&vertex)
+                    path.push(dag_node);
+                    memory.witness(&dag_node)
                 }
             };
             if let Some(id) = witness
@@ -141,8 +141,8 @@ impl PublicPinSearch<'_> {
                 self.blocks.memory.lock().note_witness(id, links.chain(&path));
                 return Ok(Some(true));
             }
-            if let Referrer::Parent(vertex) = referrer {
-                let referrers = self.shares.referrers(&vertex, width)?;
+            if let Referrer::Parent(dag_node) = referrer {
+                let referrers = self.shares.referrers(&dag_node, width)?;
                 is_whole &= referrers.len() < width;
                 ahead.extend(referrers.into_iter().map(|referrer| (referrer, depth + 1)));
             }
@@ -169,30 +169,30 @@ impl PublicPinSearch<'_> {
 }
 
 impl PublicSearchCache {
-    fn witness(&self, vertex: &DagNodeId) -> Option<PinId> {
-        self.witnesses.get(vertex).or_else(|| self.older.get(vertex)).copied()
+    fn witness(&self, dag_node: &DagNodeId) -> Option<PinId> {
+        self.witnesses.get(dag_node).or_else(|| self.older.get(dag_node)).copied()
     }
 
-    fn note_witness<'a>(&mut self, id: PinId, vertices: impl Iterator<Item = &'a DagNodeId>) {
-        for vertex in vertices.take(VERTICES_MAX) {
-            if VERTICES_MAX <= self.witnesses.len() {
+    fn note_witness<'a>(&mut self, id: PinId, dag_nodes: impl Iterator<Item = &'a DagNodeId>) {
+        for dag_node in dag_nodes.take(DAG_NODES_MAX) {
+            if DAG_NODES_MAX <= self.witnesses.len() {
                 self.older = core::mem::take(&mut self.witnesses);
             }
-            self.witnesses.insert(*vertex, id);
+            self.witnesses.insert(*dag_node, id);
         }
     }
 
-    fn is_barren(&self, vertex: &DagNodeId, position: Position) -> bool {
-        self.barren_at == Some(position) && self.barren.contains(vertex)
+    fn is_barren(&self, dag_node: &DagNodeId, position: Position) -> bool {
+        self.barren_at == Some(position) && self.barren.contains(dag_node)
     }
 
-    fn note_barren(&mut self, position: Position, vertices: impl Iterator<Item = DagNodeId>) {
-        if self.barren_at.replace(position) != Some(position) || VERTICES_MAX <= self.barren.len() {
+    fn note_barren(&mut self, position: Position, dag_nodes: impl Iterator<Item = DagNodeId>) {
+        if self.barren_at.replace(position) != Some(position) || DAG_NODES_MAX <= self.barren.len() {
             self.barren.clear();
         }
-        self.barren.extend(vertices.take(VERTICES_MAX - self.barren.len()));
+        self.barren.extend(dag_nodes.take(DAG_NODES_MAX - self.barren.len()));
     }
 }
 
 /// The size of each part of the memory.
-const VERTICES_MAX: usize = 1 << 15;
+const DAG_NODES_MAX: usize = 1 << 15;

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use crate::dag::node_id::DagNodeId;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::{RowError, records_of};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{decode, encode};
 
 /// The state and the referrers of a vertex.
@@ -65,10 +65,10 @@ impl SharedHold {
     }
 
     /// Adds a new referrer. The caller stores the share.
-    pub(crate) fn add(&mut self, store: &mut PinStore, vertex: &DagNodeId, referrer: Referrer) {
+    pub(crate) fn add(&mut self, store: &mut PinStore, dag_node: &DagNodeId, referrer: Referrer) {
         if NEAR_MAX <= self.near.len() {
             let oldest = self.near.remove(0);
-            store.add(RecordKind::Referrers, oldest.key(store.keys, vertex), encode(&()));
+            store.add(RecordKind::Referrers, oldest.key(store.keys, dag_node), encode(&()));
             self.far += 1;
         }
         // A run keeps many shares in memory, and most have one referrer.
@@ -81,14 +81,14 @@ impl SharedHold {
         &mut self,
         store: &mut PinStore,
         view: &dyn View,
-        vertex: &DagNodeId,
+        dag_node: &DagNodeId,
         referrer: Referrer,
     ) -> Result<bool, RowError> {
-        if let Some(place) = self.near.iter().position(|near| *near == referrer) {
-            self.near.remove(place);
+        if let Some(at_index) = self.near.iter().position(|near| *near == referrer) {
+            self.near.remove(at_index);
             return Ok(true);
         }
-        let key = referrer.key(store.keys, vertex);
+        let key = referrer.key(store.keys, dag_node);
         let is_far = 0 < self.far && store.has(view, &key)?;
         if is_far {
             store.take(RecordKind::Referrers, key);
@@ -99,16 +99,20 @@ impl SharedHold {
 }
 
 impl Referrer {
-    /// The key of a referrer that has no room in the share of `vertex`.
-    pub(crate) fn key(&self, keys: KeySpace, vertex: &DagNodeId) -> Vec<u8> {
-        [keys.referrers_of(vertex), encode(self)].concat()
+    /// The key of a referrer that has no room in the share of `dag_node`.
+    pub(crate) fn key(&self, keys: KeySpace, dag_node: &DagNodeId) -> Vec<u8> {
+        [keys.referrers_of(dag_node), encode(self)].concat()
     }
 }
 
 /// The stored share of each vertex.
-pub(crate) fn shares_of(view: &dyn View, keys: KeySpace, vertices: &[DagNodeId]) -> Result<Vec<Option<SharedHold>>, RowError> {
+pub(crate) fn shares_of(
+    view: &dyn View,
+    keys: KeySpace,
+    dag_nodes: &[DagNodeId],
+) -> Result<Vec<Option<SharedHold>>, RowError> {
     let decode = |_: &_, record: &_| decode(record).map_err(|source| RowError::Pin { source });
-    records_of(view, vertices, |vertex| keys.share(vertex), decode)
+    records_of(view, dag_nodes, |dag_node| keys.share(dag_node), decode)
 }
 
 /// Referrers inside a share: enough for an old version of a graph, its successor, and one more.

@@ -8,16 +8,16 @@ use indexmap::IndexSet;
 
 use crate::dag::dag_run::DagRun;
 use crate::dag::links::DagLinks;
-use crate::dag::walk::LinkLookup;
 use crate::dag::node_id::DagNodeId;
-use crate::pins::gradual_pin::{GradualPin, HoldMode, FrontierPart, PinPhase};
+use crate::dag::walk::LinkLookup;
+use crate::pins::gradual_pin::{FrontierPart, GradualPin, HoldMode, PinPhase};
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::sharing::share::{Referrer, SharedHold, ShareState, shares_of};
+use crate::sharing::share::{Referrer, ShareState, SharedHold, shares_of};
 use crate::storage::cache::RecordCache;
-use crate::storage::keys::RecordKind;
 use crate::storage::consistent_view::{RowError, record_in};
+use crate::storage::keys::RecordKind;
 use crate::storage::record::DecodeRecordError;
 
 /// A step under way.
@@ -83,37 +83,39 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     fn walk(&mut self, examine: impl Fn(&mut Self, &DagNodeId) -> Result<bool, RowError>) -> Result<(), RowError> {
         let part = self.pin.frontier.begin_step();
         let mut due = self.next(part)?.into_iter();
-        while 0 < self.left.vertices_max && 0 < self.left.links_max {
-            let (vertex, from) = if let Some(vertex) = self.stack.pop() {
-                (vertex, FrontierPart::Ahead)
-            } else if let Some(vertex) = due.next() {
-                self.pin.frontier.pass(part, vertex);
+        while 0 < self.left.dag_nodes_max && 0 < self.left.links_max {
+            let (dag_node, from) = if let Some(dag_node) = self.stack.pop() {
+                (dag_node, FrontierPart::Ahead)
+            } else if let Some(dag_node) = due.next() {
+                self.pin.frontier.pass(part, dag_node);
                 if part == FrontierPart::Ahead {
-                    self.store.unwant(&self.id, &mut self.pin.frontier, part, &vertex);
+                    self.store.unwant(&self.id, &mut self.pin.frontier, part, &dag_node);
                 }
-                (vertex, part)
+                (dag_node, part)
             } else {
                 break;
             };
-            if self.pin.phase == PinPhase::Filling && !self.foreseen.contains(&vertex) {
+            if self.pin.phase == PinPhase::Filling && !self.foreseen.contains(&dag_node) {
                 let waiting = self.stack.iter().rev().chain(due.as_slice());
-                self.look_ahead([&vertex].into_iter().chain(waiting).take(WAITING_AHEAD_MAX).copied().collect());
+                self.look_ahead([&dag_node].into_iter().chain(waiting).take(WAITING_AHEAD_MAX).copied().collect());
             }
-            self.left.vertices_max -= 1;
-            let is_done = examine(self, &vertex)?;
+            self.left.dag_nodes_max -= 1;
+            let is_done = examine(self, &dag_node)?;
             let frontier = &mut self.pin.frontier;
             frontier.missed = match is_done {
                 true => 0,
                 false => frontier.missed + u64::from(from == FrontierPart::Lacking || frontier.is_round_over()),
             };
             match (is_done, from) {
-                (true, FrontierPart::Lacking) => self.store.unwant(&self.id, frontier, FrontierPart::Lacking, &vertex),
-                (false, FrontierPart::Ahead) => self.store.want(&self.id, frontier, FrontierPart::Lacking, &vertex),
+                (true, FrontierPart::Lacking) => {
+                    self.store.unwant(&self.id, frontier, FrontierPart::Lacking, &dag_node)
+                }
+                (false, FrontierPart::Ahead) => self.store.want(&self.id, frontier, FrontierPart::Lacking, &dag_node),
                 _ => {}
             }
         }
-        for vertex in self.stack.drain(..) {
-            self.store.want(&self.id, &mut self.pin.frontier, FrontierPart::Ahead, &vertex);
+        for dag_node in self.stack.drain(..) {
+            self.store.want(&self.id, &mut self.pin.frontier, FrontierPart::Ahead, &dag_node);
         }
         Ok(())
     }
@@ -121,19 +123,19 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     /// Reads the records of the next vertices, and of those below them, with one batch per kind of record and level.
     /// This only fills caches, so it has no effect on the result of the step.
     fn look_ahead(&mut self, mut level: Vec<DagNodeId>) {
-        let mut left = self.left.vertices_max.min(AHEAD_MAX);
+        let mut left = self.left.dag_nodes_max.min(AHEAD_MAX);
         level.truncate(left);
         while !level.is_empty() {
             left -= level.len();
             self.foreseen.extend(&level);
             self.look_ahead_shares(&level);
-            level.retain(|vertex| self.find(vertex).is_ok_and(|found| found.is_none_or(|found| !found.is_whole())));
+            level.retain(|dag_node| self.find(dag_node).is_ok_and(|found| found.is_none_or(|found| !found.is_whole())));
             level = self.dag.look_below(level, left);
         }
     }
 
-    fn look_ahead_shares(&mut self, vertices: &[DagNodeId]) {
-        self.shares.look_ahead(vertices.to_vec(), |vertices| shares_of(self.dag.view(), self.store.keys, vertices));
+    fn look_ahead_shares(&mut self, dag_nodes: &[DagNodeId]) {
+        self.shares.look_ahead(dag_nodes.to_vec(), |dag_nodes| shares_of(self.dag.view(), self.store.keys, dag_nodes));
     }
 
     /// Takes visited vertices from the frontier, once no vertex is wanted.
@@ -141,29 +143,29 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         if self.pin.frontier.wanted() == 0 {
             let visited = self.next(FrontierPart::Visited)?;
             self.look_ahead_shares(&visited);
-            for vertex in visited {
-                self.left.vertices_max -= 1;
-                self.pin.frontier.pass(FrontierPart::Visited, vertex);
-                self.store.unwant(&self.id, &mut self.pin.frontier, FrontierPart::Visited, &vertex);
-                each(self, &vertex)?;
+            for dag_node in visited {
+                self.left.dag_nodes_max -= 1;
+                self.pin.frontier.pass(FrontierPart::Visited, dag_node);
+                self.store.unwant(&self.id, &mut self.pin.frontier, FrontierPart::Visited, &dag_node);
+                each(self, &dag_node)?;
             }
         }
         Ok(())
     }
 
-    fn seal(&mut self, vertex: &DagNodeId) -> Result<(), RowError> {
-        let share = self.find(vertex)?.ok_or_else(contradiction)?;
-        self.save(vertex, SharedHold { state: ShareState::Whole, ..share });
+    fn seal(&mut self, dag_node: &DagNodeId) -> Result<(), RowError> {
+        let share = self.find(dag_node)?.ok_or_else(contradiction)?;
+        self.save(dag_node, SharedHold { state: ShareState::Whole, ..share });
         Ok(())
     }
 
-    fn fill(&mut self, vertex: &DagNodeId) -> Result<bool, RowError> {
-        let mut share = self.find(vertex)?.ok_or_else(contradiction)?;
-        let links = if share.is_whole() { Some(DagLinks::default()) } else { self.follow(vertex)? };
+    fn fill(&mut self, dag_node: &DagNodeId) -> Result<bool, RowError> {
+        let mut share = self.find(dag_node)?.ok_or_else(contradiction)?;
+        let links = if share.is_whole() { Some(DagLinks::default()) } else { self.follow(dag_node)? };
         let Some(links) = links else { return Ok(false) };
-        let referrer = self.hold(vertex, &mut share, &links)?;
-        self.count(vertex, &mut share)?;
-        self.save(vertex, share);
+        let referrer = self.hold(dag_node, &mut share, &links)?;
+        self.count(dag_node, &mut share)?;
+        self.save(dag_node, share);
         for link in links.as_slice() {
             let (mut below, is_new) = self.take_or_new(link)?;
             referrer.into_iter().for_each(|referrer| below.add(self.store, link, referrer));
@@ -171,7 +173,10 @@ impl<'run, 'view> SharingStep<'run, 'view> {
                 self.count(link, &mut below)?;
             } else {
                 // Each vertex on the frontier of a filling pin has a share.
-                self.discover(link, if is_new { &[] } else { &[FrontierPart::Visited, FrontierPart::Ahead, FrontierPart::Lacking] })?;
+                self.discover(
+                    link,
+                    if is_new { &[] } else { &[FrontierPart::Visited, FrontierPart::Ahead, FrontierPart::Lacking] },
+                )?;
             }
             self.save(link, below);
         }
@@ -179,12 +184,12 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Replaces a private hold of a complete pin. The counts of the pin stay.
-    fn convert(&mut self, vertex: &DagNodeId) -> Result<bool, RowError> {
-        let mut share = self.find(vertex)?.ok_or_else(contradiction)?;
-        let links = self.follow(vertex)?.ok_or_else(contradiction)?;
-        let referrer = self.hold(vertex, &mut share, &links)?;
-        self.save(vertex, share);
-        self.store.drop_hold(self.dag, &self.id, vertex)?;
+    fn convert(&mut self, dag_node: &DagNodeId) -> Result<bool, RowError> {
+        let mut share = self.find(dag_node)?.ok_or_else(contradiction)?;
+        let links = self.follow(dag_node)?.ok_or_else(contradiction)?;
+        let referrer = self.hold(dag_node, &mut share, &links)?;
+        self.save(dag_node, share);
+        self.store.drop_hold(self.dag, &self.id, dag_node)?;
         for link in links.as_slice() {
             if let Some(referrer) = referrer {
                 let mut below = self.take_or_new(link)?.0;
@@ -199,17 +204,17 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Gives a vertex back, unless the vertex has a referrer: another pin may have come since the last step.
-    fn release(&mut self, vertex: &DagNodeId) -> Result<bool, RowError> {
-        let Some(share) = self.find(vertex)?.filter(|orphan| orphan.referrers() == 0) else { return Ok(true) };
+    fn release(&mut self, dag_node: &DagNodeId) -> Result<bool, RowError> {
+        let Some(share) = self.find(dag_node)?.filter(|orphan| orphan.referrers() == 0) else { return Ok(true) };
         self.store.count_removed(RecordKind::Shares);
-        self.shares.set(*vertex, None);
+        self.shares.set(*dag_node, None);
         if share.is_parent() {
-            for link in self.follow(vertex)?.ok_or_else(contradiction)?.as_slice() {
-                self.withdraw(link, Referrer::Parent(*vertex))?;
+            for link in self.follow(dag_node)?.ok_or_else(contradiction)?.as_slice() {
+                self.withdraw(link, Referrer::Parent(*dag_node))?;
             }
         }
         if share.is_held() {
-            self.dag.drop_holder(vertex.multihash)?;
+            self.dag.drop_holder(dag_node.multihash)?;
             // Only a sign of progress: a release also gives back vertices that other pins have counted.
             self.pin.vertices = self.pin.vertices.saturating_sub(1);
             self.pin.blocks = self.pin.blocks.saturating_sub(1);
@@ -219,14 +224,14 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Removes a referrer, if present. The pin that removes the last referrer gives the vertex back.
-    fn withdraw(&mut self, vertex: &DagNodeId, referrer: Referrer) -> Result<(), RowError> {
-        let cached = self.shares.get_mut(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))?;
+    fn withdraw(&mut self, dag_node: &DagNodeId, referrer: Referrer) -> Result<(), RowError> {
+        let cached = self.shares.get_mut(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))?;
         if let Some(share) = &mut cached.value
-            && share.remove(self.store, self.dag.view(), vertex, referrer)?
+            && share.remove(self.store, self.dag.view(), dag_node, referrer)?
         {
             cached.is_changed = true;
             if share.referrers() == 0 {
-                self.discover(vertex, &[FrontierPart::Ahead, FrontierPart::Lacking])?;
+                self.discover(dag_node, &[FrontierPart::Ahead, FrontierPart::Lacking])?;
             }
         }
         Ok(())
@@ -234,27 +239,32 @@ impl<'run, 'view> SharingStep<'run, 'view> {
 
     /// Holds a vertex, and lists an open vertex as visited. Returns the referrer to add to the links, unless the vertex
     /// was held before.
-    fn hold(&mut self, vertex: &DagNodeId, share: &mut SharedHold, links: &DagLinks) -> Result<Option<Referrer>, RowError> {
+    fn hold(
+        &mut self,
+        dag_node: &DagNodeId,
+        share: &mut SharedHold,
+        links: &DagLinks,
+    ) -> Result<Option<Referrer>, RowError> {
         let is_first = !share.is_held();
         if is_first {
-            share.length = self.dag.hold(vertex.multihash)?;
+            share.length = self.dag.hold(dag_node.multihash)?;
             share.state = if links.as_slice().is_empty() { ShareState::Leaf } else { ShareState::Open };
         }
         if share.state == ShareState::Open {
-            self.store.want(&self.id, &mut self.pin.frontier, FrontierPart::Visited, vertex);
+            self.store.want(&self.id, &mut self.pin.frontier, FrontierPart::Visited, dag_node);
         }
-        Ok(is_first.then_some(Referrer::Parent(*vertex)))
+        Ok(is_first.then_some(Referrer::Parent(*dag_node)))
     }
 
     /// Adds a held vertex to the counts of the pin, and notices when the counts stop being exact: the pin skips the
     /// vertices below, a newer pin has replaced the mark, or the pin may have counted the block under another codec.
-    fn count(&mut self, vertex: &DagNodeId, share: &mut SharedHold) -> Result<(), RowError> {
+    fn count(&mut self, dag_node: &DagNodeId, share: &mut SharedHold) -> Result<(), RowError> {
         let mark = Some(self.id);
         if share.counted_by == mark {
             return Ok(());
         }
         if self.pin.holding == HoldMode::Shared
-            && (share.state == ShareState::Whole || mark < share.counted_by || self.dag.may_have_twin(vertex)?)
+            && (share.state == ShareState::Whole || mark < share.counted_by || self.dag.may_have_twin(dag_node)?)
         {
             self.pin.holding = HoldMode::Unmeasured;
         }
@@ -266,36 +276,36 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Puts a vertex on the stack, unless the vertex is there already or in one of `parts`.
-    fn discover(&mut self, vertex: &DagNodeId, parts: &[FrontierPart]) -> Result<(), RowError> {
+    fn discover(&mut self, dag_node: &DagNodeId, parts: &[FrontierPart]) -> Result<(), RowError> {
         for &part in parts {
-            if 0 < self.pin.frontier.count(part) && self.store.is_wanted(self.dag.view(), &self.id, part, vertex)? {
+            if 0 < self.pin.frontier.count(part) && self.store.is_wanted(self.dag.view(), &self.id, part, dag_node)? {
                 return Ok(());
             }
         }
-        self.stack.insert(*vertex);
+        self.stack.insert(*dag_node);
         Ok(())
     }
 
     /// The links of a vertex, charged to the step; `None` if block or links are missing.
-    fn follow(&mut self, vertex: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
-        let LinkLookup::Known(links) = self.dag.sight(vertex, PinMode::Recursive)? else { return Ok(None) };
+    fn follow(&mut self, dag_node: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
+        let LinkLookup::Known(links) = self.dag.link_lookup(dag_node, PinMode::Recursive)? else { return Ok(None) };
         self.left.links_max = self.left.links_max.saturating_sub(links.as_slice().len());
         self.look_ahead_shares(links.as_slice());
         Ok(Some(links))
     }
 
     fn next(&self, part: FrontierPart) -> Result<Vec<DagNodeId>, RowError> {
-        self.store.next(self.dag.view(), &self.id, &self.pin.frontier, part, self.left.vertices_max)
+        self.store.next(self.dag.view(), &self.id, &self.pin.frontier, part, self.left.dag_nodes_max)
     }
 
-    fn find(&self, vertex: &DagNodeId) -> Result<Option<SharedHold>, RowError> {
-        self.shares.get(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))
+    fn find(&self, dag_node: &DagNodeId) -> Result<Option<SharedHold>, RowError> {
+        self.shares.get(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))
     }
 
     /// Moves the share of a vertex out of the cache, and tells whether the share is new. The caller must [save](Self::save)
     /// the share before it looks up another.
-    fn take_or_new(&mut self, vertex: &DagNodeId) -> Result<(SharedHold, bool), RowError> {
-        let cached = self.shares.get_mut(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))?;
+    fn take_or_new(&mut self, dag_node: &DagNodeId) -> Result<(SharedHold, bool), RowError> {
+        let cached = self.shares.get_mut(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))?;
         let is_new = cached.value.is_none();
         if is_new {
             self.store.count_added(RecordKind::Shares);
@@ -303,8 +313,8 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok((cached.value.take().unwrap_or_default(), is_new))
     }
 
-    fn save(&mut self, vertex: &DagNodeId, share: SharedHold) {
-        self.shares.set(*vertex, Some(share));
+    fn save(&mut self, dag_node: &DagNodeId, share: SharedHold) {
+        self.shares.set(*dag_node, Some(share));
     }
 }
 

@@ -11,8 +11,8 @@ use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::sharing::share::{Referrer, SharedHold};
+use crate::storage::consistent_view::{RowError, block_refs_in, links_in, pin_in, record_in, scan};
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::consistent_view::{RowError, bond_in, links_in, pin_in, record_in, scan};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::decode;
 
@@ -34,14 +34,14 @@ impl<'a> SharesView<'a> {
     }
 
     /// The share of a vertex; an empty share if none is recorded.
-    pub(crate) fn share(&self, vertex: &DagNodeId) -> Result<SharedHold, RowError> {
+    pub(crate) fn share(&self, dag_node: &DagNodeId) -> Result<SharedHold, RowError> {
         self.charge(1);
-        Ok(record_in(self.view, &self.keys.share(vertex))?.unwrap_or_default())
+        Ok(record_in(self.view, &self.keys.share(dag_node))?.unwrap_or_default())
     }
 
-    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
+    pub(crate) fn block_refs(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
         self.charge(1);
-        Ok(bond_in(self.view, self.keys, multihash)?.unwrap_or_default())
+        Ok(block_refs_in(self.view, self.keys, multihash)?.unwrap_or_default())
     }
 
     pub(crate) fn pin(&self, id: &PinId) -> Result<Option<GradualPin>, RowError> {
@@ -57,30 +57,30 @@ impl<'a> SharesView<'a> {
         pins.collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
     }
 
-    pub(crate) fn links(&self, vertex: &DagNodeId) -> Result<DagLinks, RowError> {
-        let links = links_in(self.view, self.keys, vertex)?.unwrap_or_default();
+    pub(crate) fn links(&self, dag_node: &DagNodeId) -> Result<DagLinks, RowError> {
+        let links = links_in(self.view, self.keys, dag_node)?.unwrap_or_default();
         self.charge(1 + links.as_slice().len() / LINKS_PER_READ);
         Ok(links)
     }
 
     /// The held vertices of a block with this bond.
-    pub(crate) fn held(&self, multihash: Multihash, bond: &BlockRefs) -> Result<Vec<DagNodeId>, RowError> {
+    pub(crate) fn held(&self, multihash: Multihash, block_refs: &BlockRefs) -> Result<Vec<DagNodeId>, RowError> {
         let mut held = Vec::new();
-        for &codec in [Codec::RAW].iter().chain(&bond.linked) {
-            let vertex = DagNodeId { multihash, codec };
-            held.extend(self.share(&vertex)?.is_held().then_some(vertex));
+        for &codec in [Codec::RAW].iter().chain(&block_refs.linked) {
+            let dag_node = DagNodeId { multihash, codec };
+            held.extend(self.share(&dag_node)?.is_held().then_some(dag_node));
         }
         Ok(held)
     }
 
     /// At most `far_max` referrers from outside the share, and then the referrers inside, the newest last.
-    pub(crate) fn referrers(&self, vertex: &DagNodeId, far_max: usize) -> Result<Vec<Referrer>, RowError> {
-        let SharedHold { near, far, .. } = self.share(vertex)?;
+    pub(crate) fn referrers(&self, dag_node: &DagNodeId, far_max: usize) -> Result<Vec<Referrer>, RowError> {
+        let SharedHold { near, far, .. } = self.share(dag_node)?;
         let limit = far_max.min(far.try_into().unwrap_or(usize::MAX));
         if limit == 0 {
             return Ok(near);
         }
-        let first = self.keys.referrers_of(vertex);
+        let first = self.keys.referrers_of(dag_node);
         let pairs = scan(self.view, &first, &after_prefix(first.clone()), limit)?;
         self.charge(pairs.len());
         let far = pairs.iter().map(|(key, _)| decode(key.get(first.len()..).unwrap_or_default()));
@@ -88,15 +88,19 @@ impl<'a> SharesView<'a> {
     }
 
     /// All referrers of a vertex; `None` if the [reads](Self::reads) reach `reads_max`.
-    pub(crate) fn all_referrers(&self, vertex: &DagNodeId, reads_max: usize) -> Result<Option<Vec<Referrer>>, RowError> {
-        let referrers = self.referrers(vertex, reads_max.saturating_sub(self.reads()))?;
+    pub(crate) fn all_referrers(
+        &self,
+        dag_node: &DagNodeId,
+        reads_max: usize,
+    ) -> Result<Option<Vec<Referrer>>, RowError> {
+        let referrers = self.referrers(dag_node, reads_max.saturating_sub(self.reads()))?;
         Ok((self.reads() < reads_max).then_some(referrers))
     }
 
-    pub(crate) fn has_referrer(&self, vertex: &DagNodeId, referrer: Referrer) -> Result<bool, RowError> {
-        let SharedHold { near, far, .. } = self.share(vertex)?;
+    pub(crate) fn has_referrer(&self, dag_node: &DagNodeId, referrer: Referrer) -> Result<bool, RowError> {
+        let SharedHold { near, far, .. } = self.share(dag_node)?;
         Ok(near.contains(&referrer)
-            || (0 < far && record_in::<()>(self.view, &referrer.key(self.keys, vertex))?.is_some()))
+            || (0 < far && record_in::<()>(self.view, &referrer.key(self.keys, dag_node))?.is_some()))
     }
 
     fn charge(&self, reads: usize) {

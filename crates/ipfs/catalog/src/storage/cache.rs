@@ -114,7 +114,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
     ) -> Result<&'a mut CachedRecord<V>, RowError> {
         Ok(match records.entry(*key) {
             Entry::Occupied(cached) => cached.into_mut(),
-            Entry::Vacant(place) => place.insert(CachedRecord { value: read()?, is_changed: false }),
+            Entry::Vacant(vacant) => vacant.insert(CachedRecord { value: read()?, is_changed: false }),
         })
     }
 }

@@ -6,8 +6,8 @@ use thiserror::Error;
 
 use crate::dag::block_refs::BlockRefs;
 use crate::dag::links::DagLinks;
-use crate::dag::walk::{MissingPart, LinkLookup};
 use crate::dag::node_id::DagNodeId;
+use crate::dag::walk::{LinkLookup, MissingPart};
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::storage::keys::{KeySpace, RecordKind};
@@ -31,7 +31,7 @@ pub enum RowError {
     },
     /// The record of a block's links or pins is damaged.
     #[error("the links or pins of block {multihash} are damaged")]
-    Bond {
+    BlockRefs {
         /// The block.
         multihash: Multihash,
         /// The reason.
@@ -110,7 +110,11 @@ pub(crate) fn row_in(view: &dyn View, keys: KeySpace, multihash: &Multihash) -> 
 }
 
 /// As [`row_in`], for each block.
-pub(crate) fn rows_of(view: &dyn View, keys: KeySpace, multihashes: &[Multihash]) -> Result<Vec<Option<BlockRecord>>, RowError> {
+pub(crate) fn rows_of(
+    view: &dyn View,
+    keys: KeySpace,
+    multihashes: &[Multihash],
+) -> Result<Vec<Option<BlockRecord>>, RowError> {
     // Most reads ask for one block, and the lists below would only cost them allocations.
     if let [multihash] = multihashes {
         return Ok(vec![row_in(view, keys, multihash)?]);
@@ -130,51 +134,66 @@ fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<B
 }
 
 /// At most `limit` bonds of blocks after `after`, up to `last` if given.
-pub(crate) fn bonds_in<'a>(
+pub(crate) fn scan_block_refs<'a>(
     view: &dyn View,
     keys: KeySpace,
     after: Option<Multihash>,
     last: impl Into<Option<&'a Multihash>>,
     limit: usize,
 ) -> Result<Vec<(Multihash, BlockRefs)>, RowError> {
-    let first = after.map_or_else(|| keys.first(RecordKind::Bonds), |after| keys.behind(RecordKind::Bonds, &after));
-    let end = last.into().map_or_else(|| keys.end(RecordKind::Bonds), |last| keys.behind(RecordKind::Bonds, last));
+    let first =
+        after.map_or_else(|| keys.first(RecordKind::BlockRefs), |after| keys.behind(RecordKind::BlockRefs, &after));
+    let end =
+        last.into().map_or_else(|| keys.end(RecordKind::BlockRefs), |last| keys.behind(RecordKind::BlockRefs, last));
     let range = KeyRange { first: &first, end: &end };
     let pairs = view.scan(range, limit).map_err(|source| RowError::Table { source })?;
-    let bond = |(key, record): Pair| {
-        let multihash = keys.multihash(RecordKind::Bonds, &key).map_err(|source| RowError::Key { source })?;
-        let bond = BlockRefs::decode(&record).map_err(|source| RowError::Bond { multihash, source })?;
-        Ok((multihash, bond))
+    let block_refs = |(key, record): Pair| {
+        let multihash = keys.multihash(RecordKind::BlockRefs, &key).map_err(|source| RowError::Key { source })?;
+        let block_refs = BlockRefs::decode(&record).map_err(|source| RowError::BlockRefs { multihash, source })?;
+        Ok((multihash, block_refs))
     };
-    pairs.into_iter().map(bond).collect()
+    pairs.into_iter().map(block_refs).collect()
 }
 
-pub(crate) fn bond_in(view: &dyn View, keys: KeySpace, multihash: &Multihash) -> Result<Option<BlockRefs>, RowError> {
-    let record = view.get(&keys.bond(multihash)).map_err(|source| RowError::Table { source })?;
-    let bond = record.map(|record| BlockRefs::decode(&record)).transpose();
-    bond.map_err(|source| RowError::Bond { multihash: *multihash, source })
+pub(crate) fn block_refs_in(
+    view: &dyn View,
+    keys: KeySpace,
+    multihash: &Multihash,
+) -> Result<Option<BlockRefs>, RowError> {
+    let record = view.get(&keys.block_refs(multihash)).map_err(|source| RowError::Table { source })?;
+    let block_refs = record.map(|record| BlockRefs::decode(&record)).transpose();
+    block_refs.map_err(|source| RowError::BlockRefs { multihash: *multihash, source })
 }
 
 /// The recorded links of a vertex.
-pub(crate) fn links_in(view: &dyn View, keys: KeySpace, vertex: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
-    let record = view.get(&keys.links(vertex)).map_err(|source| RowError::Table { source })?;
+pub(crate) fn links_in(view: &dyn View, keys: KeySpace, dag_node: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
+    let record = view.get(&keys.links(dag_node)).map_err(|source| RowError::Table { source })?;
     let links = record.map(|record| DagLinks::decode(&record)).transpose();
-    links.map_err(|source| RowError::Bond { multihash: vertex.multihash, source })
+    links.map_err(|source| RowError::BlockRefs { multihash: dag_node.multihash, source })
 }
 
-/// As [`bond_in`], for each block.
-pub(crate) fn bonds_of(view: &dyn View, keys: KeySpace, multihashes: &[Multihash]) -> Result<Vec<Option<BlockRefs>>, RowError> {
-    let decode =
-        |&multihash: &_, record: &_| BlockRefs::decode(record).map_err(|source| RowError::Bond { multihash, source });
-    records_of(view, multihashes, |multihash| keys.bond(multihash), decode)
+/// As [`block_refs_in`], for each block.
+pub(crate) fn block_refs_of(
+    view: &dyn View,
+    keys: KeySpace,
+    multihashes: &[Multihash],
+) -> Result<Vec<Option<BlockRefs>>, RowError> {
+    let decode = |&multihash: &_, record: &_| {
+        BlockRefs::decode(record).map_err(|source| RowError::BlockRefs { multihash, source })
+    };
+    records_of(view, multihashes, |multihash| keys.block_refs(multihash), decode)
 }
 
 /// As [`links_in`], for each vertex.
-pub(crate) fn links_of(view: &dyn View, keys: KeySpace, vertices: &[DagNodeId]) -> Result<Vec<Option<DagLinks>>, RowError> {
+pub(crate) fn links_of(
+    view: &dyn View,
+    keys: KeySpace,
+    dag_nodes: &[DagNodeId],
+) -> Result<Vec<Option<DagLinks>>, RowError> {
     let decode = |&DagNodeId { multihash, .. }: &_, record: &_| {
-        DagLinks::decode(record).map_err(|source| RowError::Bond { multihash, source })
+        DagLinks::decode(record).map_err(|source| RowError::BlockRefs { multihash, source })
     };
-    records_of(view, vertices, |vertex| keys.links(vertex), decode)
+    records_of(view, dag_nodes, |dag_node| keys.links(dag_node), decode)
 }
 
 /// The record for each of `names`, read in one batch.
@@ -191,14 +210,14 @@ pub(crate) fn records_of<N, R>(
 }
 
 /// The links of a vertex, or the missing part.
-pub(crate) fn sight_in(view: &dyn View, keys: KeySpace, vertex: &DagNodeId) -> Result<LinkLookup, RowError> {
-    if row_in(view, keys, &vertex.multihash)?.is_none() {
+pub(crate) fn link_lookup_in(view: &dyn View, keys: KeySpace, dag_node: &DagNodeId) -> Result<LinkLookup, RowError> {
+    if row_in(view, keys, &dag_node.multihash)?.is_none() {
         return Ok(LinkLookup::Lacks(MissingPart::Block));
     }
-    if vertex.is_raw() {
+    if dag_node.is_raw() {
         return Ok(LinkLookup::Known(DagLinks::default()));
     }
-    Ok(links_in(view, keys, vertex)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
+    Ok(links_in(view, keys, dag_node)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
 }
 
 pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {

@@ -35,16 +35,16 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::key_list::KeyList;
 use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
 
-use crate::tiering::command_position::CommandPosition;
 use crate::dag::node_id::DagNodeId;
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{GradualPin, FrontierPart};
+use crate::pins::gradual_pin::{FrontierPart, GradualPin};
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::storage::record::DecodeRecordError;
 use crate::storage::row::StorageSlot;
+use crate::tiering::command_position::CommandPosition;
 
 /// The keys of one group in one slot.
 #[derive(Clone, Copy, Debug)]
@@ -57,7 +57,7 @@ pub(crate) struct KeySpace {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordKind {
     Rows,
-    Bonds,
+    BlockRefs,
     Links,
     Sessions,
     Imports,
@@ -71,7 +71,7 @@ pub(crate) enum RecordKind {
     Referrers,
     Tier,
     Packs,
-    Places,
+    Locations,
     Contents,
     Ledger,
 }
@@ -130,26 +130,26 @@ impl KeySpace {
         keys
     }
 
-    pub(crate) fn bond(self, multihash: &Multihash) -> Vec<u8> {
-        self.of_block(RecordKind::Bonds, multihash)
+    pub(crate) fn block_refs(self, multihash: &Multihash) -> Vec<u8> {
+        self.of_block(RecordKind::BlockRefs, multihash)
     }
 
-    pub(crate) fn links(self, vertex: &DagNodeId) -> Vec<u8> {
-        self.of_vertex(RecordKind::Links, vertex)
+    pub(crate) fn links(self, dag_node: &DagNodeId) -> Vec<u8> {
+        self.of_dag_node(RecordKind::Links, dag_node)
     }
 
-    pub(crate) fn share(self, vertex: &DagNodeId) -> Vec<u8> {
-        self.of_vertex(RecordKind::Shares, vertex)
+    pub(crate) fn share(self, dag_node: &DagNodeId) -> Vec<u8> {
+        self.of_dag_node(RecordKind::Shares, dag_node)
     }
 
     /// The start of all keys of a vertex's referrers.
-    pub(crate) fn referrers_of(self, vertex: &DagNodeId) -> Vec<u8> {
-        self.of_vertex(RecordKind::Referrers, vertex)
+    pub(crate) fn referrers_of(self, dag_node: &DagNodeId) -> Vec<u8> {
+        self.of_dag_node(RecordKind::Referrers, dag_node)
     }
 
-    fn of_vertex(self, kind: RecordKind, vertex: &DagNodeId) -> Vec<u8> {
-        let mut key = self.of_block(kind, &vertex.multihash);
-        key.extend_from_slice(&vertex.codec.0.to_be_bytes());
+    fn of_dag_node(self, kind: RecordKind, dag_node: &DagNodeId) -> Vec<u8> {
+        let mut key = self.of_block(kind, &dag_node.multihash);
+        key.extend_from_slice(&dag_node.codec.0.to_be_bytes());
         key
     }
 
@@ -205,7 +205,7 @@ impl KeySpace {
 
     /// The start of all keys by `root` of pins with any owner.
     pub(crate) fn owned_roots(self, root: &DagNodeId) -> Vec<u8> {
-        let mut key = self.of_vertex(RecordKind::Roots, root);
+        let mut key = self.of_dag_node(RecordKind::Roots, root);
         key.push(2);
         key
     }
@@ -220,8 +220,9 @@ impl KeySpace {
     }
 
     pub(crate) fn root(self, owner: Option<&Owner>, root: PinRoot, mode: PinMode, name: &Label) -> Vec<u8> {
-        let PinRoot { vertex, version } = root;
-        let mut key = owner.map_or_else(|| self.of_vertex(RecordKind::Roots, &vertex), |owner| self.roots_by(&vertex, owner));
+        let PinRoot { vertex: dag_node, version } = root;
+        let mut key = owner
+            .map_or_else(|| self.of_dag_node(RecordKind::Roots, &dag_node), |owner| self.roots_by(&dag_node, owner));
         key.push(match mode {
             PinMode::Direct => 0,
             PinMode::Recursive => 1,
@@ -247,16 +248,21 @@ impl KeySpace {
         key
     }
 
-    pub(crate) fn frontier(self, id: &PinId, part: FrontierPart, vertex: &DagNodeId) -> Vec<u8> {
+    pub(crate) fn frontier(self, id: &PinId, part: FrontierPart, dag_node: &DagNodeId) -> Vec<u8> {
         let mut key = self.frontier_of(id, part);
-        key.extend_from_slice(vertex.multihash.as_bytes());
-        key.extend_from_slice(&vertex.codec.0.to_be_bytes());
+        key.extend_from_slice(dag_node.multihash.as_bytes());
+        key.extend_from_slice(&dag_node.codec.0.to_be_bytes());
         key
     }
 
-    pub(crate) fn frontier_vertex(self, id: &PinId, part: FrontierPart, key: &[u8]) -> Result<DagNodeId, DecodeRecordError> {
-        let vertex = key.strip_prefix(self.frontier_of(id, part).as_slice()).ok_or(DecodeRecordError::Pin)?;
-        let (multihash, codec) = vertex.split_last_chunk::<8>().ok_or(DecodeRecordError::Pin)?;
+    pub(crate) fn frontier_dag_node(
+        self,
+        id: &PinId,
+        part: FrontierPart,
+        key: &[u8],
+    ) -> Result<DagNodeId, DecodeRecordError> {
+        let dag_node = key.strip_prefix(self.frontier_of(id, part).as_slice()).ok_or(DecodeRecordError::Pin)?;
+        let (multihash, codec) = dag_node.split_last_chunk::<8>().ok_or(DecodeRecordError::Pin)?;
         let multihash = Multihash::from_bytes(multihash).map_err(|source| DecodeRecordError::Key { source })?;
         Ok(DagNodeId { multihash, codec: Codec(u64::from_be_bytes(*codec)) })
     }
@@ -274,9 +280,9 @@ impl KeySpace {
         key
     }
 
-    pub(crate) fn hold(self, vertex: &DagNodeId, id: &PinId) -> Vec<u8> {
-        let mut key = self.holds_by(&vertex.multihash, id);
-        key.extend_from_slice(&vertex.codec.0.to_be_bytes());
+    pub(crate) fn hold(self, dag_node: &DagNodeId, id: &PinId) -> Vec<u8> {
+        let mut key = self.holds_by(&dag_node.multihash, id);
+        key.extend_from_slice(&dag_node.codec.0.to_be_bytes());
         key
     }
 
@@ -316,8 +322,8 @@ impl KeySpace {
         [&self.first(RecordKind::Packs)[..], &id.0.to_be_bytes()].concat()
     }
 
-    pub(crate) fn place(self, multihash: &Multihash) -> Vec<u8> {
-        self.of_block(RecordKind::Places, multihash)
+    pub(crate) fn location(self, multihash: &Multihash) -> Vec<u8> {
+        self.of_block(RecordKind::Locations, multihash)
     }
 
     /// The start of all keys of the blocks in a pack, or in the queue.
@@ -355,7 +361,7 @@ impl RecordKind {
     /// All kinds, rows first.
     pub(crate) const ALL: [Self; 18] = [
         Self::Rows,
-        Self::Bonds,
+        Self::BlockRefs,
         Self::Links,
         Self::Sessions,
         Self::Imports,
@@ -369,7 +375,7 @@ impl RecordKind {
         Self::Referrers,
         Self::Tier,
         Self::Packs,
-        Self::Places,
+        Self::Locations,
         Self::Contents,
         Self::Ledger,
     ];
@@ -382,7 +388,7 @@ impl RecordKind {
     const fn letter(self, slot: StorageSlot) -> u8 {
         let letter = match self {
             Self::Rows => b'r',
-            Self::Bonds => b'b',
+            Self::BlockRefs => b'b',
             Self::Links => b'l',
             Self::Sessions => b'c',
             Self::Imports => b'u',
@@ -396,7 +402,7 @@ impl RecordKind {
             Self::Referrers => b'e',
             Self::Tier => b'a',
             Self::Packs => b'd',
-            Self::Places => b'k',
+            Self::Locations => b'k',
             Self::Contents => b'q',
             Self::Ledger => b'x',
         };

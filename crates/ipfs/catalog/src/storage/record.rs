@@ -46,7 +46,7 @@ pub enum DecodeRecordError {
     },
     /// The record of a block's links and pins contradicts itself.
     #[error("corrupt link or pin record")]
-    Bond,
+    BlockRefs,
     /// The table has more imports than a catalog keeps, or the key of an import is malformed.
     #[error("corrupt import record")]
     Import,

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Multihash;
 
-use crate::storage::keys::KeySpace;
 use crate::storage::consistent_view::{RowError, rows_of};
+use crate::storage::keys::KeySpace;
 use crate::storage::row::StorageSlot;
 use blockraft_table::table::View;
 

@@ -42,7 +42,7 @@ struct ApplyProgress {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FlushHealth {
-    Sound,
+    Healthy,
     Failed,
 }
 
@@ -50,7 +50,7 @@ impl<T: Table> SharedCatalog<T> {
     /// For a freshly opened table: all content survived until now, so it is durable.
     pub(crate) fn new(table: T, applied: CatalogState, slot: StorageSlot) -> Self {
         let (pin_limits, flushed) = (PinLimits::FORMAT, applied.position);
-        let progress = ApplyProgress { applied, slot, pin_limits, flushed, flushes: FlushHealth::Sound };
+        let progress = ApplyProgress { applied, slot, pin_limits, flushed, flushes: FlushHealth::Healthy };
         Self {
             table,
             progress: Mutex::new(progress),

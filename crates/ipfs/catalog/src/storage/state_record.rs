@@ -24,7 +24,9 @@ impl StateRecord {
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         let (genesis, state, slot) = match record.first().copied() {
-            Some(VERSION_WITHOUT_SLOT) => decode(record).map(|(genesis, state)| (genesis, state, StorageSlot::First))?,
+            Some(VERSION_WITHOUT_SLOT) => {
+                decode(record).map(|(genesis, state)| (genesis, state, StorageSlot::First))?
+            }
             Some(version @ FIRST_VERSION_WITH_SLOT..STATE_VERSION) => decode_as(version, record)?,
             _ => decode_as(STATE_VERSION, record)?,
         };

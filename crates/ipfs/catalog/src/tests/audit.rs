@@ -5,14 +5,14 @@ use std::sync::Arc;
 use blockraft_table::{Change, KeyRange, MemoryTable, Table, WriteBatch};
 use parking_lot::Mutex;
 
-use super::gradual::{basic, graph, leaf, link, node, open_pin, pin_id, settle};
+use super::gradual::{basic, dag, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, delete, name, open, put};
 use super::sharing::add_pin;
 use crate::audit::{AUDIT_ALARM, AUDIT_ROUND, AuditError, DagCheck};
 use crate::storage::keys::KeySpace;
 use crate::{
-    BlockRefs, Catalog, ClusterVersion, Command, DagCompleteness, DagCommand, DagOutcome, Label, Names, PinMode,
-    ReferenceChange, RequestCommand, ReferenceTarget,
+    BlockRefs, Catalog, ClusterVersion, Command, DagCommand, DagCompleteness, DagOutcome, Label, Names, PinMode,
+    ReferenceChange, ReferenceTarget, RequestCommand,
 };
 
 /// A shared pin (entry 2), a private pin (entry 3) and an immediate pin, on overlapping graphs.
@@ -21,8 +21,8 @@ fn pinned() -> (MemoryTable, Catalog<MemoryTable>, Log) {
     let (mut catalog, mut log) = (open(&table), Log::new());
     let links = [1, 2, 3].map(|root| link(node(root), [leaf(root + 3), leaf(7)]));
     catalog.apply_one(&log.commands((1..=8).map(put).chain(links))).unwrap();
-    graph(&mut catalog, &mut log, add_pin(node(1), "shared"));
-    graph(&mut catalog, &mut log, open_pin(node(2), PinMode::Recursive, "private"));
+    dag(&mut catalog, &mut log, add_pin(node(1), "shared"));
+    dag(&mut catalog, &mut log, open_pin(node(2), PinMode::Recursive, "private"));
     basic(&mut catalog, &mut log, Command::Pin { root: node(3), mode: PinMode::Recursive });
     for opened in [2, 3] {
         assert_eq!(settle(&mut catalog, &mut log, pin_id(opened, 0)), Some(DagOutcome::PinComplete));
@@ -40,7 +40,7 @@ fn keys(catalog: &Catalog<MemoryTable>) -> KeySpace {
     catalog.reader().export().unwrap().keys
 }
 
-fn plant(table: &MemoryTable, change: Change) {
+fn inject(table: &MemoryTable, change: Change) {
     table.write(WriteBatch { changes: vec![change] }).unwrap();
 }
 
@@ -52,15 +52,15 @@ fn set(name: &str) -> DagCommand {
 #[test]
 fn the_loss_of_any_record_changes_the_digest_and_fails_the_recount() {
     let (table, catalog, _) = pinned();
-    let (sound, faults) = audit(&catalog);
+    let (intact, faults) = audit(&catalog);
     assert_eq!(faults, [""; 0]);
     let records = table.view().scan(KeyRange { first: &[], end: &[0xff] }, 1_000).unwrap();
     assert!(25 < records.len());
     for (key, value) in records.into_iter().filter(|(key, _)| *key != keys(&catalog).state()) {
-        plant(&table, Change::Remove { key: key.clone() });
+        inject(&table, Change::Remove { key: key.clone() });
         let (digest, faults) = audit(&catalog);
-        assert!(digest != sound && !faults.is_empty(), "{key:?}");
-        plant(&table, Change::Set { key, value });
+        assert!(digest != intact && !faults.is_empty(), "{key:?}");
+        inject(&table, Change::Set { key, value });
     }
     assert!(matches!(catalog.reader().export().unwrap().recount(&|| false), Err(AuditError::Cancelled)));
 }
@@ -70,7 +70,7 @@ fn a_recount_names_a_block_with_too_few_or_too_many_holders() {
     let (table, catalog, _) = pinned();
     for holders in [2, 4] {
         let value = BlockRefs { holders, ..BlockRefs::default() }.encode();
-        plant(&table, Change::Set { key: keys(&catalog).bond(&name(7)), value });
+        inject(&table, Change::Set { key: keys(&catalog).block_refs(&name(7)), value });
         assert_eq!(audit(&catalog).1, [format!("the holders of block {}: {holders} recorded, 3 counted", name(7))]);
     }
 }
@@ -79,14 +79,14 @@ fn a_recount_names_a_block_with_too_few_or_too_many_holders() {
 fn an_underflow_is_counted_and_stops_no_replica() {
     let (table, mut catalog, mut log) = pinned();
     basic(&mut catalog, &mut log, Command::Pin { root: leaf(7), mode: PinMode::Direct });
-    let bond = BlockRefs { holders: 1, ..catalog.reader().bond(&name(7)).unwrap().value.unwrap() };
-    plant(&table, Change::Set { key: keys(&catalog).bond(&name(7)), value: bond.encode() });
-    plant(&table, Change::Remove { key: keys(&catalog).bond(&name(4)) });
-    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin: pin_id(2, 0) });
+    let block_refs = BlockRefs { holders: 1, ..catalog.reader().block_refs(&name(7)).unwrap().value.unwrap() };
+    inject(&table, Change::Set { key: keys(&catalog).block_refs(&name(7)), value: block_refs.encode() });
+    inject(&table, Change::Remove { key: keys(&catalog).block_refs(&name(4)) });
+    dag(&mut catalog, &mut log, DagCommand::ReleasePin { pin: pin_id(2, 0) });
     assert_eq!(catalog.reader().underflows(), 0);
     assert_eq!(settle(&mut catalog, &mut log, pin_id(2, 0)), Some(DagOutcome::PinReleased));
     assert_eq!(catalog.reader().underflows(), 2);
-    assert_eq!(catalog.reader().bond(&name(7)).unwrap().value, Some(bond));
+    assert_eq!(catalog.reader().block_refs(&name(7)).unwrap().value, Some(block_refs));
 }
 
 #[test]
@@ -103,19 +103,19 @@ fn a_round_is_seen_at_its_own_entry_amid_others() {
 }
 
 #[test]
-fn an_alarm_holds_the_collection_once_all_members_know_the_rule() {
+fn an_alarm_holds_the_gc_once_all_members_know_the_rule() {
     let (_, mut catalog, mut log) = pinned();
     let collect = DagCommand::CollectOlder { names: Names::default(), before: log.position.index };
-    graph(&mut catalog, &mut log, set(AUDIT_ALARM));
-    assert_ne!(graph(&mut catalog, &mut log, collect.clone()), DagOutcome::CollectionHeld);
-    graph(&mut catalog, &mut log, DagCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::Upkeep)));
-    assert_eq!(graph(&mut catalog, &mut log, collect), DagOutcome::CollectionHeld);
+    dag(&mut catalog, &mut log, set(AUDIT_ALARM));
+    assert_ne!(dag(&mut catalog, &mut log, collect.clone()), DagOutcome::CollectionHeld);
+    dag(&mut catalog, &mut log, DagCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::Upkeep)));
+    assert_eq!(dag(&mut catalog, &mut log, collect), DagOutcome::CollectionHeld);
 }
 
 #[test]
 fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.limit_pins(crate::PinLimits { vertices_max: 100, links_max: 100 });
+    catalog.limit_pins(crate::PinLimits { dag_nodes_max: 100, links_max: 100 });
     for hundred in 0..50 {
         catalog.apply_one(&log.commands((hundred * 100..hundred * 100 + 100).map(put))).unwrap();
     }
@@ -125,7 +125,7 @@ fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
     let missing = || {
         let half = DagCheck::new(node(0)).step(&reader).unwrap();
         assert_eq!(half.missing(), None);
-        half.step(&reader).unwrap().missing().unwrap().iter().map(|missing| missing.vertex).collect::<Vec<_>>()
+        half.step(&reader).unwrap().missing().unwrap().iter().map(|missing| missing.dag_node).collect::<Vec<_>>()
     };
     assert_eq!(missing(), []);
     basic(&mut catalog, &mut log, delete(4_999));

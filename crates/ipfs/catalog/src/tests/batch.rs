@@ -6,14 +6,14 @@ use blockraft_types::{ImportId, LogIndex};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use super::history::{delete, in_turn, name, put, put_inline, vertex};
+use super::history::{dag_node, delete, in_session, name, put, put_inline};
 use crate::commands::batch::{
     BATCH_BYTES_MAX, BatchBuilder, BatchLimits, COMMANDS_MAX, DecodeBatchError, INLINE_BYTES_MAX, PushError, WALKS_MAX,
     decode, encode,
 };
 use crate::commands::command::Command;
 use crate::commands::dag_command::{AnyCommand, Request};
-use crate::dag::links::{LINKS_BYTES_MAX, LINKS_MAX, DagLinks, LinksError};
+use crate::dag::links::{DagLinks, LINKS_BYTES_MAX, LINKS_MAX, LinksError};
 use crate::pins::pin::PinMode;
 
 const FORMAT: BatchLimits =
@@ -97,14 +97,14 @@ fn bytes_that_are_no_batch_are_refused_by_name() {
 
 #[test]
 fn a_batch_sets_so_many_recursive_pins_and_no_more() {
-    let recursive = |block| Command::Pin { root: vertex(block, Codec::DAG_PB), mode: PinMode::Recursive };
-    let direct = |block| Command::Pin { root: vertex(block, Codec::DAG_PB), mode: PinMode::Direct };
+    let recursive = |block| Command::Pin { root: dag_node(block, Codec::DAG_PB), mode: PinMode::Recursive };
+    let direct = |block| Command::Pin { root: dag_node(block, Codec::DAG_PB), mode: PinMode::Direct };
     let mut builder = BatchBuilder::new(FORMAT);
     for block in 0..WALKS_MAX as u64 {
         builder.push(recursive(block)).unwrap();
         builder.push(direct(block)).unwrap();
     }
-    let unpin = Command::Unpin { root: vertex(1, Codec::DAG_PB), mode: PinMode::Recursive };
+    let unpin = Command::Unpin { root: dag_node(1, Codec::DAG_PB), mode: PinMode::Recursive };
     assert_eq!(builder.push(recursive(99)), Err(PushError::Full));
     assert_eq!(builder.push(unpin), Err(PushError::Full));
     let body = builder.finish();
@@ -118,9 +118,9 @@ fn a_batch_sets_so_many_recursive_pins_and_no_more() {
 
 #[test]
 fn a_block_has_so_many_links_and_no_more() {
-    let links = |count: u64, codec| (0..count).map(move |block| vertex(block, Codec(codec)));
+    let links = |count: u64, codec| (0..count).map(move |block| dag_node(block, Codec(codec)));
     let most = DagLinks::new(links(LINKS_MAX as u64, 1)).unwrap();
-    let command = Command::Link { parent: vertex(1, Codec::DAG_PB), links: most.clone() };
+    let command = Command::Link { parent: dag_node(1, Codec::DAG_PB), links: most.clone() };
     let body = encode([command.clone()], BatchLimits::default()).unwrap();
     assert!(body.len() <= LINKS_BYTES_MAX + 100);
     assert_eq!(decode(&body).unwrap(), [command.into()]);
@@ -150,19 +150,19 @@ fn inlined_blocks_are_slices_of_the_body() {
     }
 }
 
-fn graph_command() -> impl Strategy<Value = Command> {
-    let vertex = || (0u64..50, any::<u64>()).prop_map(|(block, codec)| vertex(block, Codec(codec)));
+fn dag_command() -> impl Strategy<Value = Command> {
+    let dag_node = || (0u64..50, any::<u64>()).prop_map(|(block, codec)| dag_node(block, Codec(codec)));
     let mode = || prop_oneof![Just(PinMode::Direct), Just(PinMode::Recursive)];
     let import = || any::<(u64, u32)>().prop_map(|(opened, number)| ImportId { opened: LogIndex(opened), number });
-    let links = || prop::collection::vec(vertex(), 0..5).prop_map(|links| DagLinks::new(links).unwrap());
+    let links = || prop::collection::vec(dag_node(), 0..5).prop_map(|links| DagLinks::new(links).unwrap());
     prop_oneof![
         Just(Command::OpenImport),
         import().prop_map(|import| Command::KeepImport { import }),
         import().prop_map(|import| Command::EndImport { import }),
         (import(), any::<u64>()).prop_map(|(import, kept)| Command::ExpireImport { import, last_kept: LogIndex(kept) }),
-        (vertex(), links()).prop_map(|(parent, links)| Command::Link { parent, links }),
-        (vertex(), Just(PinMode::Direct)).prop_map(|(root, mode)| Command::Pin { root, mode }),
-        (vertex(), mode()).prop_map(|(root, mode)| Command::Unpin { root, mode }).prop_filter(
+        (dag_node(), links()).prop_map(|(parent, links)| Command::Link { parent, links }),
+        (dag_node(), Just(PinMode::Direct)).prop_map(|(root, mode)| Command::Pin { root, mode }),
+        (dag_node(), mode()).prop_map(|(root, mode)| Command::Unpin { root, mode }).prop_filter(
             "a batch takes few walks",
             |command| !matches!(command, Command::Unpin { mode: PinMode::Recursive, .. }),
         ),
@@ -177,12 +177,14 @@ fn request() -> impl Strategy<Value = Request> {
         (0u64..50).prop_map(delete),
         (0u64..50).prop_map(put),
         (0usize..300).prop_map(inline_of),
-        graph_command(),
+        dag_command(),
     ];
-    (command, prop::option::weighted(0.1, any::<(u64, u64, u64)>())).prop_map(|(command, turn)| match turn {
-        Some((opened, sequence, first_unanswered)) => in_turn(opened, sequence, first_unanswered, command),
-        None => command.into(),
-    })
+    (command, prop::option::weighted(0.1, any::<(u64, u64, u64)>())).prop_map(
+        |(command, request_id)| match request_id {
+            Some((opened, sequence, first_unanswered)) => in_session(opened, sequence, first_unanswered, command),
+            None => command.into(),
+        },
+    )
 }
 
 proptest! {
@@ -204,9 +206,9 @@ proptest! {
         mutations in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
         let mut body = encode(requests, FORMAT).unwrap().to_vec();
-        for (place, byte) in mutations {
-            let place = place.index(body.len());
-            body[place] = byte;
+        for (at_index, byte) in mutations {
+            let at_index = at_index.index(body.len());
+            body[at_index] = byte;
         }
         if let Ok(read) = decode(&body.into()) {
             prop_assert_eq!(decode(&encode(read.clone(), FORMAT).unwrap()).unwrap(), read);

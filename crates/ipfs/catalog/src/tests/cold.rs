@@ -8,17 +8,18 @@ use super::golden::{check_batch, hex, lines};
 use super::history::{Log, delete, name, open, put};
 use super::snapshot::{exported, import};
 use crate::catalog::Catalog;
-use crate::tiering::ColdChange::{self, *};
-use crate::tiering::{
-    BlockTotals, BackfillProgress, ColdCommand, Epoch, BlockOffsets, TierLocation, Report, CommandPosition, BucketTier, is_left_in_bucket, is_safe_in_bucket,
-};
 use crate::commands::command::Command;
 use crate::commands::dag_command::{DagCommand, Request};
 use crate::commands::names::Names;
-use crate::transfer::dump::DumpPage;
-use crate::transfer::snapshot::SnapshotImportError;
 use crate::outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 use crate::pins::label::Label;
+use crate::tiering::ColdChange::{self, *};
+use crate::tiering::{
+    BackfillProgress, BlockOffsets, BlockTotals, BucketTier, ColdCommand, CommandPosition, Epoch, Report, TierLocation,
+    is_left_in_bucket, is_safe_in_bucket,
+};
+use crate::transfer::dump::DumpPage;
+use crate::transfer::snapshot::SnapshotImportError;
 
 struct Bench {
     table: MemoryTable,
@@ -58,9 +59,9 @@ impl Bench {
 
     fn try_to(&mut self, change: ColdChange) -> Option<CommandPosition> {
         match self.catalog.apply(&[self.log.commands([cold(change)])], |_| None).unwrap()[0].outcomes[..] {
-            [AnyOutcome::Graph(DagOutcome::ColdDone { stamp })] => Some(stamp),
+            [AnyOutcome::Dag(DagOutcome::ColdDone { stamp })] => Some(stamp),
             ref outcomes => {
-                assert_eq!(outcomes, [AnyOutcome::Graph(DagOutcome::ColdRefused)]);
+                assert_eq!(outcomes, [AnyOutcome::Dag(DagOutcome::ColdRefused)]);
                 None
             }
         }
@@ -109,7 +110,8 @@ fn an_inherited_pack_needs_a_free_past_id_and_replaces_no_copy_before_its_adopti
     let take = TakeOver { folder: label.clone(), holder: label, epoch: Epoch(5), former: vec![Epoch(0)], time: 900 };
     bench.done(take.clone());
     let written = BlockTotals { blocks: 1, bytes: 101 };
-    let inherit = |id| Inherit { id: CommandPosition(id), epoch: Epoch(0), nonce: 9, length: 5_000, written, time: 300 };
+    let inherit =
+        |id| Inherit { id: CommandPosition(id), epoch: Epoch(0), nonce: 9, length: 5_000, written, time: 300 };
     bench.done(inherit(1));
     for change in [inherit(0), inherit(1), inherit(u64::MAX), take, WantPurge] {
         bench.refused(change);
@@ -122,7 +124,7 @@ fn an_inherited_pack_needs_a_free_past_id_and_replaces_no_copy_before_its_adopti
 }
 
 #[test]
-fn no_upload_to_the_old_folder_counts_during_a_move_or_after_it() {
+fn no_upload_to_the_old_prefix_counts_during_a_move_or_after_it() {
     let (mut bench, address) = (Bench::new(), Label::new("s3://copy").unwrap());
     let begin = BeginMove { folder: Label::new("f").unwrap(), id: 8, address: address.clone() };
     let (pack, cancelled) = (bench.open_pack(&[1, 2]), bench.done(begin.clone()));
@@ -147,7 +149,7 @@ fn the_queue_has_old_and_new_blocks_once_and_in_the_order_of_their_puts() {
 }
 
 #[test]
-fn only_an_open_pack_takes_blocks_and_no_place_revives_or_outlives_a_row() {
+fn only_an_open_pack_takes_blocks_and_no_location_revives_or_outlives_a_row() {
     let mut bench = Bench::new();
     let pack = bench.open_pack(&[1, 2]);
     bench.basic([delete(2)]);
@@ -157,7 +159,7 @@ fn only_an_open_pack_takes_blocks_and_no_place_revives_or_outlives_a_row() {
     bench.basic([delete(1), put(1), put(2)]);
     bench.refused(Locate(pack, offsets(&[1, 2])));
     bench.refused(Locate(CommandPosition(1), offsets(&[1, 2])));
-    assert!(matches!(bench.catalog.reader().place(&name(1)).unwrap().value, Some(TierLocation::Queued { .. })));
+    assert!(matches!(bench.catalog.reader().location(&name(1)).unwrap().value, Some(TierLocation::Queued { .. })));
 }
 
 #[test]
@@ -171,7 +173,7 @@ fn a_put_raises_the_needed_entry_a_repack_keeps_it_and_damage_forbids_eviction()
     bench.done(MarkDamaged(second));
     assert_eq!((bench.needed(1), bench.tier().damaged_packs), (None, 1));
     let rows = exported(&bench.catalog).1.concat();
-    assert!(rows.iter().all(|row| is_left_in_bucket(&row.bond) && !is_safe_in_bucket(&row.bond)));
+    assert!(rows.iter().all(|row| is_left_in_bucket(&row.block_refs) && !is_safe_in_bucket(&row.block_refs)));
     bench.pack(&[1, 2]);
     assert_eq!((bench.needed(1), bench.tier().damaged_packs), (needed[0], 0));
 }
@@ -252,7 +254,7 @@ fn a_forced_recovery_begins_an_epoch_and_stops_evictions_until_a_survey() {
 }
 
 #[test]
-fn a_detachment_ends_evictions_and_only_its_own_answers_end_it() {
+fn a_detachment_ends_evictions_and_only_its_own_responses_end_it() {
     let mut bench = Bench::new();
     let open = bench.open_pack(&[2]);
     bench.pack(&[1]);
@@ -260,7 +262,7 @@ fn a_detachment_ends_evictions_and_only_its_own_answers_end_it() {
     bench.refused(Propose(Label::default()));
     let first = bench.done(BeginDetach);
     assert_eq!(bench.needed(1), None);
-    assert!(exported(&bench.catalog).1.concat().iter().all(|row| !is_safe_in_bucket(&row.bond)));
+    assert!(exported(&bench.catalog).1.concat().iter().all(|row| !is_safe_in_bucket(&row.block_refs)));
     bench.refused(Locate(open, offsets(&[2])));
     bench.done(Attach(first));
     let second = bench.done(BeginDetach);
@@ -270,7 +272,10 @@ fn a_detachment_ends_evictions_and_only_its_own_answers_end_it() {
     bench.refused(Detach(second));
     bench.done(Detach(bench.tier().since));
     let reader = bench.catalog.reader();
-    assert_eq!((reader.located(&name(1)).unwrap(), reader.packs(CommandPosition::ZERO, 9).unwrap()), (None, Vec::new()));
+    assert_eq!(
+        (reader.located(&name(1)).unwrap(), reader.packs(CommandPosition::ZERO, 9).unwrap()),
+        (None, Vec::new())
+    );
     assert_eq!(reader.contents(None, None).unwrap().value, []);
 }
 
@@ -281,7 +286,7 @@ fn a_snapshot_in_the_other_slot_keeps_the_copies_that_it_needs() {
     ahead.pack(&[1, 2]);
     ahead.basic([delete(1), put(1)]);
     let (manifest, chunks) = exported(&ahead.catalog);
-    assert_eq!(chunks.concat().iter().filter(|row| is_left_in_bucket(&row.bond)).count(), 1);
+    assert_eq!(chunks.concat().iter().filter(|row| is_left_in_bucket(&row.block_refs)).count(), 1);
     let mut importer = behind.catalog.importer();
     import(&mut importer, &chunks);
     assert_eq!((behind.needed(1), behind.needed(2).is_some()), (None, true));
@@ -300,13 +305,14 @@ fn a_dump_has_no_trace_of_the_bucket() {
     bench.pack(&[1]);
     let reader = bench.catalog.reader();
     let pages: Vec<DumpPage> = reader.export().unwrap().dump().collect::<Result<_, _>>().unwrap();
-    assert!(pages.iter().flat_map(DumpPage::rows).all(|row| row.bond.is_empty()));
+    assert!(pages.iter().flat_map(DumpPage::rows).all(|row| row.block_refs.is_empty()));
     assert!(pages.iter().all(|page| !hex(&page.encode()).contains(&hex(b"s3://b"))));
 }
 
 #[test]
 fn commands_and_records_are_read_and_written_as_ever() {
-    let (stamp, report) = (CommandPosition(300), Report { node: NodeId(2), is_ready: true, trouble: Label::new("t").ok() });
+    let (stamp, report) =
+        (CommandPosition(300), Report { node: NodeId(2), is_ready: true, trouble: Label::new("t").ok() });
     let commands = [
         Propose(Label::new("s3://b").unwrap()),
         Report(stamp, report.clone()),
@@ -337,8 +343,8 @@ fn commands_and_records_are_read_and_written_as_ever() {
     bench.pack(&[1]);
     bench.checkpoint();
     bench.done(Report(bench.tier().since, report));
-    let bonds = exported(&bench.catalog).1.concat().into_iter().map(|row| hex(&row.bond));
-    let found: Vec<String> = bonds.chain(lines(&bench.table)).collect();
+    let refs_records = exported(&bench.catalog).1.concat().into_iter().map(|row| hex(&row.block_refs));
+    let found: Vec<String> = refs_records.chain(lines(&bench.table)).collect();
     let golden: Vec<&str> = include_str!("golden/bucket.v6.hex").lines().collect();
     assert_eq!(found, golden[1..]);
     check_batch(golden[0], &commands.map(Request::from));
@@ -356,7 +362,10 @@ fn a_block_that_is_located_before_the_backfill_is_never_queued() {
     let names = [1, 2, 3].map(name);
     bench.done(Enqueue(Names::new(names.to_vec()).unwrap(), BackfillProgress::Done));
     let (tier, reader) = (bench.tier(), bench.catalog.reader());
-    let places = reader.places(&names).unwrap();
-    assert!(matches!(places[..], [Some(TierLocation::Packed { .. }), Some(TierLocation::Queued { .. }), None]), "{places:?}");
+    let locations = reader.locations(&names).unwrap();
+    assert!(
+        matches!(locations[..], [Some(TierLocation::Packed { .. }), Some(TierLocation::Queued { .. }), None]),
+        "{locations:?}"
+    );
     assert_eq!((tier.packed.blocks, tier.queued.blocks, reader.underflows()), (1, 1, 0));
 }

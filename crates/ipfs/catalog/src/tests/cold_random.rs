@@ -8,13 +8,13 @@ use proptest::prelude::*;
 use super::cold::{cold, offsets, reserve};
 use super::golden::lines;
 use super::history::{Log, delete, name, open, put};
-use super::snapshot::{sound_digest, take_over};
+use super::snapshot::{intact_digest, take_over};
 use crate::catalog::Catalog;
-use crate::tiering::ColdChange::*;
-use crate::tiering::{BlockTotals, BackfillProgress, PackRecord, PackState, TieredBlock, CommandPosition, BucketTier};
 use crate::commands::dag_command::Request;
 use crate::commands::names::Names;
 use crate::pins::label::Label;
+use crate::tiering::ColdChange::*;
+use crate::tiering::{BackfillProgress, BlockTotals, BucketTier, CommandPosition, PackRecord, PackState, TieredBlock};
 
 /// The entries for the choices, which refer to the state that `catalog` reaches.
 fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Entry> {
@@ -50,8 +50,8 @@ fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Ent
 fn image(catalog: &Catalog<MemoryTable>) -> (Option<BucketTier>, Vec<PackRecord>, Vec<Vec<TieredBlock>>) {
     let reader = catalog.reader();
     let packs = reader.packs(CommandPosition::ZERO, 1_000).unwrap();
-    let places = [None].into_iter().chain(packs.iter().map(|pack| Some(pack.id)));
-    let contents = places.map(|pack| reader.contents(pack, None).unwrap().value).collect();
+    let locations = [None].into_iter().chain(packs.iter().map(|pack| Some(pack.id)));
+    let contents = locations.map(|pack| reader.contents(pack, None).unwrap().value).collect();
     (reader.tier().unwrap().value, packs, contents)
 }
 
@@ -70,8 +70,8 @@ fn check_totals(catalog: &Catalog<MemoryTable>) {
         assert!(blocks.is_empty() || !matches!(pack.state, PackState::Condemned { .. }));
     }
     for block in contents.concat() {
-        let (row, place) = (reader.visible(&block.name).unwrap().value, reader.place(&block.name).unwrap().value);
-        assert_eq!(place.unwrap().of(block.name, row.unwrap().length), block);
+        let (row, location) = (reader.visible(&block.name).unwrap().value, reader.location(&block.name).unwrap().value);
+        assert_eq!(location.unwrap().of(block.name, row.unwrap().length), block);
     }
     if tier.backfill == BackfillProgress::Done {
         assert_eq!(contents.concat().len() as u64, catalog.state().blocks);
@@ -99,6 +99,6 @@ proptest! {
         }
         prop_assert_eq!(lines(&together), lines(&singly));
         prop_assert_eq!(image(&copy), image(&catalog));
-        prop_assert_eq!(sound_digest(&copy), sound_digest(&catalog));
+        prop_assert_eq!(intact_digest(&copy), intact_digest(&catalog));
     }
 }

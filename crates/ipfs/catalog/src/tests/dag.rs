@@ -9,15 +9,15 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 
-use super::history::{Log, choices, delete, history, image, in_turn, name, open, outcomes, put, settled, vertex};
+use super::history::{Log, choices, dag_node, delete, history, image, in_session, name, open, outcomes, put, settled};
 use super::model::{Limits, Model};
 use crate::callers::imports::ImportLimits;
 use crate::callers::sessions::SessionLimits;
 use crate::commands::command::Command;
 use crate::dag::block_refs::BlockRefs;
 use crate::dag::links::DagLinks;
-use crate::dag::walk::{MissingPart, MissingDagNode};
 use crate::dag::node_id::DagNodeId;
+use crate::dag::walk::{MissingDagNode, MissingPart};
 use crate::outcomes::applied::PayloadChange;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
@@ -27,11 +27,11 @@ use blockraft_table::memory::MemoryTable;
 const DAG_PB: Codec = Codec::DAG_PB;
 
 fn node(block: u64) -> DagNodeId {
-    vertex(block, DAG_PB)
+    dag_node(block, DAG_PB)
 }
 
 fn leaf(block: u64) -> DagNodeId {
-    vertex(block, Codec::RAW)
+    dag_node(block, Codec::RAW)
 }
 
 fn link(parent: DagNodeId, links: impl IntoIterator<Item = DagNodeId>) -> Command {
@@ -64,8 +64,8 @@ fn come_to(commands: impl IntoIterator<Item = Command>) -> Vec<Outcome> {
 #[test]
 fn a_recursive_pin_holds_everything_that_its_root_leads_to_and_nothing_else() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    let graph = [link(node(1), [node(2), leaf(3)]), link(node(2), [leaf(3), leaf(4)]), pin(node(1))];
-    catalog.apply_one(&log.commands((1..=5).map(put).chain(graph))).unwrap();
+    let dag = [link(node(1), [node(2), leaf(3)]), link(node(2), [leaf(3), leaf(4)]), pin(node(1))];
+    catalog.apply_one(&log.commands((1..=5).map(put).chain(dag))).unwrap();
     let applied = catalog.apply_one(&log.commands((1..=5).map(delete))).unwrap();
     let held = [Outcome::HeldByPin; 4];
     assert_eq!(outcomes(&applied), [&held[..], &[Outcome::Deleted]].concat());
@@ -77,7 +77,7 @@ fn a_recursive_pin_holds_everything_that_its_root_leads_to_and_nothing_else() {
     let applied = catalog.apply_one(&log.commands([unpin(node(1)), collect(3), delete(1), unpin(node(1))])).unwrap();
     let expected = [Outcome::Unpinned, Outcome::Collected, Outcome::Deleted, Outcome::NotPinned];
     assert_eq!(outcomes(&applied), expected);
-    assert_eq!(catalog.reader().bond(&name(1)).unwrap().value, None, "a bond goes with its row");
+    assert_eq!(catalog.reader().block_refs(&name(1)).unwrap().value, None, "a bond goes with its row");
     assert_eq!(catalog.reader().links(&node(1)).unwrap().value, None, "and so do links");
     assert!(catalog.reader().links(&node(2)).unwrap().value.is_some());
 }
@@ -133,10 +133,13 @@ fn a_pin_that_was_not_set_holds_nothing() {
 #[test]
 fn what_two_pins_cover_is_held_until_both_are_taken_away() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    let graph = [link(node(1), [leaf(3)]), link(node(2), [leaf(3)]), pin(node(1)), pin(node(2)), pin_directly(leaf(3))];
-    catalog.apply_one(&log.commands((1..=3).map(put).chain(graph))).unwrap();
-    let bond = catalog.reader().bond(&name(3)).unwrap().value.unwrap();
-    assert_eq!(bond, BlockRefs { holders: 3, pins: [(Codec::RAW, PinMode::Direct)].into(), ..BlockRefs::default() });
+    let dag = [link(node(1), [leaf(3)]), link(node(2), [leaf(3)]), pin(node(1)), pin(node(2)), pin_directly(leaf(3))];
+    catalog.apply_one(&log.commands((1..=3).map(put).chain(dag))).unwrap();
+    let block_refs = catalog.reader().block_refs(&name(3)).unwrap().value.unwrap();
+    assert_eq!(
+        block_refs,
+        BlockRefs { holders: 3, pins: [(Codec::RAW, PinMode::Direct)].into(), ..BlockRefs::default() }
+    );
     let unpin_directly = Command::Unpin { root: leaf(3), mode: PinMode::Direct };
     let commands = [unpin(node(1)), delete(3), unpin_directly, delete(3), unpin(node(2)), delete(3)];
     let expected = [
@@ -154,19 +157,19 @@ fn what_two_pins_cover_is_held_until_both_are_taken_away() {
 #[test]
 fn a_pin_holds_a_block_once_however_often_it_leads_there() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    let graph = [
+    let dag = [
         link(node(1), [node(2), leaf(2), leaf(3), node(4)]),
         link(node(2), [leaf(3)]),
         link(node(4), [leaf(3), node(1)]),
         pin(node(1)),
     ];
-    let applied = catalog.apply_one(&log.commands((1..=4).map(put).chain(graph))).unwrap();
+    let applied = catalog.apply_one(&log.commands((1..=4).map(put).chain(dag))).unwrap();
     assert_eq!(outcomes(&applied).last(), Some(&Outcome::Pinned), "a circle, which no hash allows, ends too");
     for block in 1..=4 {
-        assert_eq!(catalog.reader().bond(&name(block)).unwrap().value.unwrap().holders, 1);
+        assert_eq!(catalog.reader().block_refs(&name(block)).unwrap().value.unwrap().holders, 1);
     }
     catalog.apply_one(&log.commands([unpin(node(1))])).unwrap();
-    assert_eq!(catalog.reader().bond(&name(3)).unwrap().value, None, "no bond is kept of what nothing binds");
+    assert_eq!(catalog.reader().block_refs(&name(3)).unwrap().value, None, "no bond is kept of what nothing binds");
 }
 
 #[test]
@@ -199,11 +202,11 @@ fn the_first_word_on_what_a_block_links_to_stands_until_the_block_goes() {
 
 #[test]
 fn a_block_is_read_under_so_many_codecs_and_no_more() {
-    let linked = [DAG_PB, Codec::DAG_CBOR, Codec::CBOR].map(|codec| link(vertex(1, codec), []));
-    let at_bound = [pin_directly(leaf(1)), link(vertex(1, Codec::JSON), []), pin_directly(vertex(1, Codec::JSON))];
+    let linked = [DAG_PB, Codec::DAG_CBOR, Codec::CBOR].map(|codec| link(dag_node(1, codec), []));
+    let at_bound = [pin_directly(leaf(1)), link(dag_node(1, Codec::JSON), []), pin_directly(dag_node(1, Codec::JSON))];
     let within = [pin(node(1)), pin(leaf(1)), Command::Unpin { root: leaf(1), mode: PinMode::Direct }, unpin(leaf(1))];
     let commands =
-        [put(1)].into_iter().chain(linked).chain(at_bound).chain(within).chain([link(vertex(1, Codec::JSON), [])]);
+        [put(1)].into_iter().chain(linked).chain(at_bound).chain(within).chain([link(dag_node(1, Codec::JSON), [])]);
     let expected = [
         &[Outcome::Created][..],
         &[Outcome::Linked; 3],
@@ -216,8 +219,8 @@ fn a_block_is_read_under_so_many_codecs_and_no_more() {
 
 #[test]
 fn a_pin_covers_so_much_and_no_more() {
-    let limits = PinLimits { vertices_max: 4, links_max: 5 };
-    let graph = |children: u64| {
+    let limits = PinLimits { dag_nodes_max: 4, links_max: 5 };
+    let dag = |children: u64| {
         let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
         catalog.limit_pins(limits);
         let first = link(node(0), (1..=children).map(node));
@@ -228,9 +231,9 @@ fn a_pin_covers_so_much_and_no_more() {
         (outcomes(&applied), catalog.reader().reach(node(0), 9).unwrap().value)
     };
     // Two children: three vertices with four links.
-    assert_eq!(graph(2), (vec![Outcome::Pinned; 2], DagCompleteness::Complete { blocks: 3 }));
+    assert_eq!(dag(2), (vec![Outcome::Pinned; 2], DagCompleteness::Complete { blocks: 3 }));
     // Three: four vertices, and six links.
-    assert_eq!(graph(3), (vec![Outcome::TooLarge, Outcome::Pinned], DagCompleteness::TooLarge));
+    assert_eq!(dag(3), (vec![Outcome::TooLarge, Outcome::Pinned], DagCompleteness::TooLarge));
 
     let flat = |children: u64, visible: u64| {
         let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
@@ -247,11 +250,11 @@ fn what_is_missing_is_named_nearest_to_the_root_first() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let reach = |catalog: &crate::Catalog<MemoryTable>, limit| catalog.reader().reach(node(1), limit).unwrap();
     let missing = |missing: &[MissingDagNode]| DagCompleteness::Incomplete { missing: missing.to_vec() };
-    let no_block = |vertex| MissingDagNode { vertex, lack: MissingPart::Block };
+    let no_block = |dag_node| MissingDagNode { dag_node, lack: MissingPart::Block };
     assert_eq!(reach(&catalog, 9).value, missing(&[no_block(node(1))]));
-    let graph = [link(node(1), [node(2), leaf(3), node(4)]), link(node(2), [leaf(5)])];
-    catalog.apply_one(&log.commands([put(1), put(2), put(4)].into_iter().chain(graph))).unwrap();
-    let all = [no_block(leaf(3)), MissingDagNode { vertex: node(4), lack: MissingPart::Links }, no_block(leaf(5))];
+    let dag = [link(node(1), [node(2), leaf(3), node(4)]), link(node(2), [leaf(5)])];
+    catalog.apply_one(&log.commands([put(1), put(2), put(4)].into_iter().chain(dag))).unwrap();
+    let all = [no_block(leaf(3)), MissingDagNode { dag_node: node(4), lack: MissingPart::Links }, no_block(leaf(5))];
     assert_eq!((reach(&catalog, 9).value, reach(&catalog, 9).position.index), (missing(&all), LogIndex(1)));
     assert_eq!(reach(&catalog, 2).value, missing(&all[..2]));
     assert_eq!(reach(&catalog, 0).value, missing(&all[..1]));
@@ -262,8 +265,8 @@ fn what_is_missing_is_named_nearest_to_the_root_first() {
 #[test]
 fn a_collector_is_shown_every_block_that_no_pin_covers() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    let graph = [link(node(1), (2..=9).map(leaf)), pin(node(1)), link(node(12), [])];
-    catalog.apply_one(&log.commands((1..=20).map(put).chain(graph))).unwrap();
+    let dag = [link(node(1), (2..=9).map(leaf)), pin(node(1)), link(node(12), [])];
+    catalog.apply_one(&log.commands((1..=20).map(put).chain(dag))).unwrap();
     let mut expected: Vec<_> = (10..=20).map(name).collect();
     expected.sort();
     for limit in [1, 3, LIST_LIMIT_MAX] {
@@ -286,17 +289,17 @@ fn a_collector_is_shown_every_block_that_no_pin_covers() {
 fn a_pin_is_set_once_in_a_session() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     catalog.apply_one(&log.commands([Command::OpenSession, put(1)])).unwrap();
-    let first = catalog.apply_one(&log.commands([in_turn(1, 1, 1, pin(leaf(1)))])).unwrap();
-    let second = catalog.apply_one(&log.commands([unpin(leaf(1)).into(), in_turn(1, 1, 1, pin(leaf(1)))])).unwrap();
+    let first = catalog.apply_one(&log.commands([in_session(1, 1, 1, pin(leaf(1)))])).unwrap();
+    let second = catalog.apply_one(&log.commands([unpin(leaf(1)).into(), in_session(1, 1, 1, pin(leaf(1)))])).unwrap();
     assert_eq!(second.outcomes[1], first.outcomes[0]);
-    assert_eq!(catalog.reader().bond(&name(1)).unwrap().value, None, "it isn't set again");
+    assert_eq!(catalog.reader().block_refs(&name(1)).unwrap().value, None, "it isn't set again");
 }
 
 pub(super) fn limits() -> impl Strategy<Value = Limits> {
-    (1..4_usize, 1..7_usize, 0..9_usize).prop_map(|(imports_max, vertices_max, links_max)| Limits {
+    (1..4_usize, 1..7_usize, 0..9_usize).prop_map(|(imports_max, dag_nodes_max, links_max)| Limits {
         sessions: SessionLimits::FORMAT,
         imports: ImportLimits { imports_max },
-        pins: PinLimits { vertices_max, links_max },
+        pins: PinLimits { dag_nodes_max, links_max },
     })
 }
 
@@ -319,7 +322,7 @@ pub(super) fn agrees_with_the_model(entries: &[Entry], limits: Limits) -> bool {
     }
     let image = image(&catalog);
     image.rows == model.rows
-        && image.bonds == model.dag.bonds()
+        && image.refs_records == model.dag.refs_records()
         && image.clients.imports.iter().eq(model.dag.imports)
         && super::history::image(&at_once) == image
 }
@@ -336,9 +339,9 @@ proptest! {
 /// Without this coverage, the comparison with the model would prove less than it seems.
 #[test]
 fn histories_come_to_every_outcome_of_imports_links_and_pins() {
-    let (mut chance, mut met) = (TestRunner::deterministic(), BTreeSet::new());
+    let (mut rng, mut met) = (TestRunner::deterministic(), BTreeSet::new());
     for _ in 0..1_000 {
-        let (choices, limits) = (choices(), limits()).new_tree(&mut chance).unwrap().current();
+        let (choices, limits) = (choices(), limits()).new_tree(&mut rng).unwrap().current();
         met.extend(Model::of(&history(&choices), limits).outcomes.concat().into_iter().map(|settled| settled.outcome));
     }
     let never: Vec<Outcome> =

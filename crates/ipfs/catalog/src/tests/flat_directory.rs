@@ -8,11 +8,11 @@ use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{KeyRange, Table};
 
 use super::golden::hex;
-use super::gradual::{graph, leaf, link, node, pin_id, settle};
+use super::gradual::{dag, leaf, link, node, pin_id, settle};
 use super::gradual_costs::Counted;
-use super::history::{GENESIS, GROUP, Log, name, open, put, vertex};
+use super::history::{GENESIS, GROUP, Log, dag_node, name, open, put};
 use super::sharing::add_pin;
-use crate::{Catalog, Command, DagCommand, DagOutcome, PinId, Request, DagNodeId};
+use crate::{Catalog, Command, DagCommand, DagNodeId, DagOutcome, PinId, Request};
 
 /// The commands that store a DAG with the root 0.
 #[derive(Default)]
@@ -56,7 +56,7 @@ fn commit<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, commands: &[Command
 }
 
 fn begin_pin<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, root: DagNodeId) -> PinId {
-    graph(catalog, log, add_pin(root, ""));
+    dag(catalog, log, add_pin(root, ""));
     pin_id(log.position.index.0, 0)
 }
 
@@ -91,10 +91,10 @@ fn the_pin_of_a_directory_reads_its_records_in_sorted_batches() {
 }
 
 #[test]
-fn only_vertices_without_recorded_links_are_unlinked() {
+fn only_dag_nodes_without_recorded_links_are_unlinked() {
     let mut catalog = open(&MemoryTable::new());
     commit(&mut catalog, &mut Log::new(), &[put(1), put(2), link(node(1), [])]);
-    let mut unlinked = vec![vertex(1, Codec::DAG_CBOR), node(2), node(3)];
+    let mut unlinked = vec![dag_node(1, Codec::DAG_CBOR), node(2), node(3)];
     let found = catalog.reader().unlinked([&[node(1)], &unlinked[..]].concat()).unwrap();
     unlinked.sort();
     assert_eq!(found, unlinked);
@@ -111,7 +111,7 @@ fn reading_ahead_changes_no_byte_of_the_table() {
     let mut steps = |catalog: &mut Catalog<MemoryTable>, log: &mut Log, pins: &[PinId], rounds| {
         let mut outcomes = Vec::new();
         for _ in 0..rounds {
-            outcomes = pins.iter().map(|&pin| graph(catalog, log, DagCommand::AdvancePin { pin })).collect();
+            outcomes = pins.iter().map(|&pin| dag(catalog, log, DagCommand::AdvancePin { pin })).collect();
             let mut pairs = table.view().scan(KeyRange { first: &[], end: &[0xff; 8] }, usize::MAX).unwrap();
             // The state record is local to a replica, and has a digest of the batches.
             pairs.retain(|(key, _)| key[..] != *b"\0\0\0\0s");
@@ -134,7 +134,7 @@ fn reading_ahead_changes_no_byte_of_the_table() {
     let links = every(&upload.links, 1).into_iter().map(Request::from);
     catalog.apply(&[log.commands(step().into_iter().chain(links).chain(step()))], |_| None).unwrap();
     assert_eq!(steps(&mut catalog, &mut log, &pins, 6), [DagOutcome::PinComplete; 2]);
-    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin: pins[0] });
+    dag(&mut catalog, &mut log, DagCommand::ReleasePin { pin: pins[0] });
     assert_eq!(steps(&mut catalog, &mut log, &pins[..1], 5), [DagOutcome::PinAbsent]);
     assert_eq!(hex(Multihash::of(HashCode::Blake3, &digests).as_bytes()), DIGEST);
 }

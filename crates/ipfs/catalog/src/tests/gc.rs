@@ -2,8 +2,8 @@
 
 use blockraft_types::{ImportId, LogIndex};
 
-use super::gradual::{basic, graph, leaf, link, node, open_pin, pin_id, settle};
-use super::history::{Log, delete, image, in_turn, name, open, put};
+use super::gradual::{basic, dag, leaf, link, node, open_pin, pin_id, settle};
+use super::history::{Log, delete, image, in_session, name, open, put};
 use super::snapshot::take_over;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
@@ -36,8 +36,8 @@ impl Cluster {
         basic(&mut self.catalog, &mut self.log, command)
     }
 
-    fn graph(&mut self, command: DagCommand) -> DagOutcome {
-        graph(&mut self.catalog, &mut self.log, command)
+    fn dag(&mut self, command: DagCommand) -> DagOutcome {
+        dag(&mut self.catalog, &mut self.log, command)
     }
 
     fn put(&mut self, block: u64) -> Outcome {
@@ -54,7 +54,7 @@ impl Cluster {
     }
 
     fn collect(&mut self, blocks: &[u64], before: u64) -> DagOutcome {
-        self.graph(DagCommand::CollectOlder { names: names(blocks), before: LogIndex(before) })
+        self.dag(DagCommand::CollectOlder { names: names(blocks), before: LogIndex(before) })
     }
 
     /// Collects blocks of any age, and returns the blocks that are left.
@@ -72,7 +72,7 @@ impl Cluster {
         let renewed = blocks.iter().copied().filter(|block| unprotected.contains(&name(*block))).collect();
         if !unprotected.is_empty() {
             let names = Names::new(unprotected).unwrap();
-            assert_eq!(self.graph(DagCommand::Renew { names }), DagOutcome::Renewed);
+            assert_eq!(self.dag(DagCommand::Renew { names }), DagOutcome::Renewed);
         }
         renewed
     }
@@ -126,7 +126,7 @@ pub(super) fn an_import_protects_what_was_put_since_it_began_and_nothing_else() 
 }
 
 #[test]
-fn an_import_from_before_the_first_collection_protects_all_blocks() {
+fn an_import_from_before_the_first_gc_protects_all_blocks() {
     let mut cluster = Cluster::new();
     cluster.put(1);
     let import = cluster.open_import();
@@ -167,7 +167,7 @@ fn a_put_of_a_present_block_protects_the_block_with_and_without_a_session() {
     let session = cluster.log.position.index.0;
     cluster.open_import();
     assert_eq!(cluster.put(1), Outcome::AlreadyPresent);
-    let entry = cluster.log.commands([in_turn(session, 1, 1, put(2))]);
+    let entry = cluster.log.commands([in_session(session, 1, 1, put(2))]);
     cluster.catalog.apply_one(&entry).unwrap();
     assert_eq!(cluster.left_of(&[1, 2]), [1, 2]);
 }
@@ -181,7 +181,7 @@ fn a_block_that_was_collected_before_its_renewal_is_absent_afterwards() {
     let row = reader.visible(&name(1)).unwrap().value.unwrap();
     assert_eq!(reader.unprotected([(name(1), row)]).unwrap(), [name(1)]);
     assert_eq!(cluster.collect(&[1], u64::MAX), collected(1, 101));
-    assert_eq!(cluster.graph(DagCommand::Renew { names: names(&[1]) }), DagOutcome::Renewed);
+    assert_eq!(cluster.dag(DagCommand::Renew { names: names(&[1]) }), DagOutcome::Renewed);
     assert_eq!(cluster.put(1), Outcome::Created);
 }
 
@@ -195,13 +195,13 @@ pub(super) fn an_import_keeps_a_block_whose_last_pin_is_taken_away() {
     cluster.basic(link(node(1), [leaf(2)]));
     let (root, mode) = (node(1), PinMode::Recursive);
     cluster.basic(Command::Pin { root, mode });
-    cluster.graph(open_pin(leaf(3), mode, "a"));
+    cluster.dag(open_pin(leaf(3), mode, "a"));
     let pin = pin_id(cluster.log.position.index.0, 0);
     settle(&mut cluster.catalog, &mut cluster.log, pin);
     let import = cluster.open_import();
     assert_eq!(cluster.find(&[1, 2, 3]), [0; 0]);
     assert_eq!(cluster.basic(Command::Unpin { root, mode }), Outcome::Unpinned);
-    cluster.graph(DagCommand::ReleasePin { pin });
+    cluster.dag(DagCommand::ReleasePin { pin });
     assert_eq!(settle(&mut cluster.catalog, &mut cluster.log, pin), Some(DagOutcome::PinReleased));
     assert_eq!(cluster.left_of(&[1, 2, 3]), [1, 2, 3]);
     cluster.end(import);
@@ -283,7 +283,7 @@ fn the_age_of_a_block_begins_anew_with_each_put_and_each_renewal() {
     assert_eq!(cluster.catalog.reader().collects_since(), Some(cluster.log.position.index));
     assert_eq!(cluster.put(1), Outcome::AlreadyPresent);
     assert_eq!(cluster.collect(&[1, 2], created + 1), collected(1, 102));
-    assert_eq!(cluster.graph(DagCommand::Renew { names: names(&[1, 2]) }), DagOutcome::Renewed);
+    assert_eq!(cluster.dag(DagCommand::Renew { names: names(&[1, 2]) }), DagOutcome::Renewed);
     let renewed = cluster.log.position.index.0;
     assert_eq!(cluster.collect(&[1], renewed), collected(0, 0));
     assert_eq!(cluster.collect(&[1], renewed + 1), collected(1, 101));

@@ -3,20 +3,20 @@
 use blockraft_blocks::Codec;
 use blockraft_types::{ImportId, Incarnation, LogIndex, Membership, NodeId, Position, Term};
 
-use super::history::{GENESIS, Log, delete, image, in_turn, name, open, put, put_inline, vertex};
+use super::history::{GENESIS, Log, dag_node, delete, image, in_session, name, open, put, put_inline};
 use super::old_batches::with_version;
 use crate::callers::clients::Clients;
 use crate::callers::sessions::Sessions;
 use crate::commands::batch::{self, BatchLimits};
 use crate::commands::command::Command;
 use crate::commands::dag_command::Request;
-use crate::transfer::snapshot::SnapshotManifest;
 use crate::dag::block_refs::SnapshotBlockRefs;
 use crate::dag::links::DagLinks;
 use crate::pins::pin::PinMode;
 use crate::storage::record::DecodeRecordError;
 use crate::storage::row::{BlockRecord, StorageSlot};
 use crate::storage::state_record::StateRecord;
+use crate::transfer::snapshot::SnapshotManifest;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{KeyRange, Table};
 
@@ -29,7 +29,7 @@ fn a_batch_of_version_1_is_read_as_ever() {
 
 #[test]
 fn a_batch_of_version_2_is_read_and_written_as_ever() {
-    let requests = [Command::OpenSession.into(), in_turn(300, 7, 2, put_inline(b"one")), put(1).into()];
+    let requests = [Command::OpenSession.into(), in_session(300, 7, 2, put_inline(b"one")), put(1).into()];
     let golden = include_str!("golden/batch.v2.hex");
     check_batch(golden, &requests);
 }
@@ -37,14 +37,14 @@ fn a_batch_of_version_2_is_read_and_written_as_ever() {
 #[test]
 fn a_batch_of_version_3_is_read_and_written_as_ever() {
     let import = ImportId { opened: LogIndex(300), number: 7 };
-    let root = vertex(1, Codec::DAG_PB);
-    let links = DagLinks::new([vertex(2, Codec::RAW), vertex(3, Codec::DAG_JSON)]).unwrap();
+    let root = dag_node(1, Codec::DAG_PB);
+    let links = DagLinks::new([dag_node(2, Codec::RAW), dag_node(3, Codec::DAG_JSON)]).unwrap();
     let requests = [
         Command::OpenImport.into(),
         Command::KeepImport { import }.into(),
         Command::EndImport { import }.into(),
         Command::ExpireImport { import, last_kept: LogIndex(400) }.into(),
-        in_turn(300, 7, 2, put_inline(b"one")),
+        in_session(300, 7, 2, put_inline(b"one")),
         Command::Link { parent: root, links }.into(),
         Command::Pin { root, mode: PinMode::Recursive }.into(),
         Command::Unpin { root, mode: PinMode::Direct }.into(),
@@ -55,11 +55,11 @@ fn a_batch_of_version_3_is_read_and_written_as_ever() {
 }
 
 #[test]
-fn a_table_with_graphs_and_imports_is_read_and_written_as_ever() {
+fn a_table_with_dags_and_imports_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
     let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
-    let root = vertex(1, Codec::DAG_PB);
-    let links = DagLinks::new([vertex(2, Codec::RAW)]).unwrap();
+    let root = dag_node(1, Codec::DAG_PB);
+    let links = DagLinks::new([dag_node(2, Codec::RAW)]).unwrap();
     let link = Command::Link { parent: root, links };
     let pin = Command::Pin { root, mode: PinMode::Recursive };
     catalog.apply_one(&log.commands([put(1), put(2), Command::OpenImport, link, pin])).unwrap();
@@ -70,14 +70,15 @@ fn a_table_with_graphs_and_imports_is_read_and_written_as_ever() {
     let export = catalog.reader().export().map(|export| (export.rows(None, 9), export.clients())).unwrap();
     let (rows, clients) = (export.0.unwrap().rows, export.1.unwrap());
     let golden: Vec<&str> = include_str!("golden/snapshot.v1.hex").lines().collect();
-    let bonds: Vec<String> = rows.iter().map(|row| hex(&row.bond)).collect();
+    let refs_records: Vec<String> = rows.iter().map(|row| hex(&row.block_refs)).collect();
     assert_eq!(
-        (bonds, hex(&clients.encode())),
+        (refs_records, hex(&clients.encode())),
         (golden[..2].iter().map(|&line| line.into()).collect(), golden[2].into())
     );
     assert_eq!(Clients::decode(&unhex(golden[2])).unwrap(), clients);
-    let carried: Vec<SnapshotBlockRefs> = golden[..2].iter().map(|bond| SnapshotBlockRefs::decode(&unhex(bond)).unwrap()).collect();
-    assert_eq!(carried, image(&catalog).bonds.into_values().collect::<Vec<_>>());
+    let carried: Vec<SnapshotBlockRefs> =
+        golden[..2].iter().map(|block_refs| SnapshotBlockRefs::decode(&unhex(block_refs)).unwrap()).collect();
+    assert_eq!(carried, image(&catalog).refs_records.into_values().collect::<Vec<_>>());
 }
 
 #[test]
@@ -100,10 +101,10 @@ fn state_records_of_all_versions_are_read_and_the_newest_is_written() {
 fn a_table_with_sessions_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
     let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
-    let second = in_turn(1, 2, 1, put(1));
+    let second = in_session(1, 2, 1, put(1));
     catalog.apply_one(&log.commands([Command::OpenSession, Command::OpenSession, put(1)])).unwrap();
-    catalog.apply_one(&log.commands([in_turn(1, 1, 0, delete(1)), second, in_turn(1, 4, 1, delete(3))])).unwrap();
-    catalog.apply_one(&log.commands([in_turn(1, 5, 2, put(1))])).unwrap();
+    catalog.apply_one(&log.commands([in_session(1, 1, 0, delete(1)), second, in_session(1, 4, 1, delete(3))])).unwrap();
+    catalog.apply_one(&log.commands([in_session(1, 5, 2, put(1))])).unwrap();
     let golden: Vec<&str> = include_str!("golden/table-with-sessions.v1.hex").lines().collect();
     assert_eq!(lines(&table), with_newest_state(&golden));
     assert_eq!(open(&table).sessions(), catalog.sessions());

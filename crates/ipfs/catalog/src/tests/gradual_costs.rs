@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
+use super::gradual::{dag, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{GENESIS, GROUP, Log, put};
 use super::sharing::add_pin;
 use crate::catalog::Catalog;
@@ -80,7 +80,7 @@ impl View for CountedView<'_> {
 }
 
 /// A root with `nodes` nodes, each with `leaves` leaves.
-pub(super) fn two_floors<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, nodes: u64, leaves: u64) {
+pub(super) fn two_levels<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, nodes: u64, leaves: u64) {
     let leaf_of = |node, number| leaf(1 + nodes + node * leaves + number);
     for first in (1..=nodes).step_by(20) {
         let commands = (first..=nodes.min(first + 19)).flat_map(|parent| {
@@ -96,29 +96,29 @@ pub(super) fn two_floors<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, node
 }
 
 #[test]
-fn a_step_costs_the_same_in_a_small_and_in_a_large_graph() {
+fn a_step_costs_the_same_in_a_small_and_in_a_large_dag() {
     let most = |nodes| {
         let table = Counted::default();
         let rows = Arc::clone(&table.rows);
         let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
-        catalog.limit_steps(StepLimits { vertices_max: 8, links_max: 40 });
-        two_floors(&mut catalog, &mut log, nodes, 5);
-        graph(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
+        catalog.limit_steps(StepLimits { dag_nodes_max: 8, links_max: 40 });
+        two_levels(&mut catalog, &mut log, nodes, 5);
+        dag(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
         let pin = pin_id(log.position.index.0, 0);
         // The first step meets all links of the root.
-        graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
+        dag(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
         let mut most = 0;
         for end in [DagOutcome::PinComplete, DagOutcome::PinReleased] {
             loop {
                 let before = rows.load(Ordering::Relaxed);
-                let outcome = graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
+                let outcome = dag(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
                 most = most.max(rows.load(Ordering::Relaxed) - before);
                 if outcome == end {
                     break;
                 }
             }
-            graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
-            graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
+            dag(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+            dag(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
         }
         most
     };
@@ -138,17 +138,17 @@ fn a_pin_and_its_release_look_up_each_record_of_a_block_once() {
             let table = Counted::default();
             let (reads, blocks) = (Arc::clone(&table.reads), nodes * 100);
             let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
-            two_floors(&mut catalog, &mut log, nodes as u64, 99);
+            two_levels(&mut catalog, &mut log, nodes as u64, 99);
             let take = || [&reads.lookups, &reads.scans].map(|count| count.swap(0, Ordering::Relaxed));
             take();
-            graph(&mut catalog, &mut log, command.clone());
+            dag(&mut catalog, &mut log, command.clone());
             let pin = pin_id(log.position.index.0, 0);
             for (end, budget) in [DagOutcome::PinComplete, DagOutcome::PinReleased].into_iter().zip(budgets) {
                 assert_eq!(settle(&mut catalog, &mut log, pin), Some(end));
                 let [lookups, scans] = take();
                 assert!(lookups <= budget * blocks + blocks / 4, "{end:?}: {lookups} lookups for {blocks} blocks");
                 assert!(scans <= blocks / 20, "{end:?}: {scans} scans for {blocks} blocks");
-                graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+                dag(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
             }
         }
     }
@@ -158,9 +158,9 @@ fn a_pin_and_its_release_look_up_each_record_of_a_block_once() {
 fn a_large_pin_is_filled_and_released() {
     let branches = sized(100, 1_000);
     let (mut catalog, mut log) = (Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap(), Log::new());
-    two_floors(&mut catalog, &mut log, branches, 199);
+    two_levels(&mut catalog, &mut log, branches, 199);
     catalog.flusher().flush().unwrap();
-    graph(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
+    dag(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
     let pin = pin_id(log.position.index.0, 0);
     let first = log.position.index.0;
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
@@ -168,7 +168,7 @@ fn a_large_pin_is_filled_and_released() {
     let record = catalog.reader().gradual_pin(&pin).unwrap().value.unwrap();
     assert_eq!((record.vertices, record.blocks), (200 * branches + 1, 200 * branches + 1));
     catalog.flusher().flush().unwrap();
-    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+    dag(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinReleased));
     assert_eq!(super::history::pin_records(&catalog).len(), 1);
 }
@@ -179,9 +179,9 @@ fn the_pins_of_a_block_and_a_page_cost_the_same_with_ten_times_the_pins() {
         let table = Counted::default();
         let rows = Arc::clone(&table.rows);
         let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
-        two_floors(&mut catalog, &mut log, pins, 1);
+        two_levels(&mut catalog, &mut log, pins, 1);
         for root in 1..=pins {
-            graph(&mut catalog, &mut log, open_pin(node(root), PinMode::Recursive, ""));
+            dag(&mut catalog, &mut log, open_pin(node(root), PinMode::Recursive, ""));
             let pin = pin_id(log.position.index.0, 0);
             assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
         }

@@ -7,7 +7,7 @@ use blockraft_test_inputs::rounds;
 use proptest::prelude::*;
 
 use super::gradual::{carry_out, link, open_pin};
-use super::history::{Log, delete, image, name, open, pin_records, put, vertex};
+use super::history::{Log, dag_node, delete, image, name, open, pin_records, put};
 use super::snapshot::take_over;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
@@ -36,17 +36,17 @@ impl Model {
     /// The vertices below a root whose blocks and links are present, and the other vertices that these lead to.
     fn reach(&self, root: DagNodeId, mode: PinMode) -> (BTreeSet<DagNodeId>, BTreeSet<DagNodeId>) {
         let (mut found, mut lacking, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![root]);
-        while let Some(vertex) = ahead.pop() {
-            let is_visible = self.blocks.iter().any(|block| name(*block) == vertex.multihash);
-            let is_leaf = vertex.is_raw() || mode == PinMode::Direct;
-            let links = if is_leaf { Some(Vec::new()) } else { self.links.get(&vertex).cloned() };
+        while let Some(dag_node) = ahead.pop() {
+            let is_visible = self.blocks.iter().any(|block| name(*block) == dag_node.multihash);
+            let is_leaf = dag_node.is_raw() || mode == PinMode::Direct;
+            let links = if is_leaf { Some(Vec::new()) } else { self.links.get(&dag_node).cloned() };
             match links {
                 Some(links) if is_visible => {
-                    if found.insert(vertex) {
+                    if found.insert(dag_node) {
                         ahead.extend(links);
                     }
                 }
-                _ => drop(lacking.insert(vertex)),
+                _ => drop(lacking.insert(dag_node)),
             }
         }
         (found, lacking)
@@ -54,7 +54,7 @@ impl Model {
 
     fn holds_immediately(&self, block: u64) -> u64 {
         let covers = |(root, mode): &&(DagNodeId, PinMode)| {
-            self.reach(*root, *mode).0.iter().any(|vertex| vertex.multihash == name(block))
+            self.reach(*root, *mode).0.iter().any(|dag_node| dag_node.multihash == name(block))
         };
         self.immediate.iter().filter(covers).count() as u64
     }
@@ -62,7 +62,7 @@ impl Model {
     fn note(&mut self, command: &AnyCommand, outcome: AnyOutcome) {
         match (command, outcome) {
             (AnyCommand::Basic(command), AnyOutcome::Basic(settled)) => self.note_basic(command, settled.outcome),
-            (AnyCommand::Graph(command), AnyOutcome::Graph(outcome)) => match (command, outcome) {
+            (AnyCommand::Dag(command), AnyOutcome::Dag(outcome)) => match (command, outcome) {
                 (DagCommand::OpenPin { root, mode, .. }, DagOutcome::PinOpened { pin }) => {
                     self.pins.insert(pin, (*root, *mode));
                 }
@@ -79,7 +79,7 @@ impl Model {
             (Command::Put { multihash, .. }, Outcome::Created) => drop(self.blocks.insert(block(*multihash))),
             (Command::Delete { multihash }, Outcome::Deleted) => {
                 self.blocks.remove(&block(*multihash));
-                self.links.retain(|vertex, _| vertex.multihash != *multihash);
+                self.links.retain(|dag_node, _| dag_node.multihash != *multihash);
             }
             (Command::Link { parent, links }, Outcome::Linked) => {
                 self.links.insert(*parent, links.as_slice().to_vec());
@@ -95,14 +95,14 @@ impl Model {
 fn held(catalog: &Catalog<MemoryTable>, pin: PinId) -> BTreeSet<DagNodeId> {
     let holders = |block| {
         let holders = catalog.reader().holders(&name(block), None, 100).unwrap().value.items;
-        holders.into_iter().filter(move |(id, _)| *id == pin).map(move |(_, codec)| vertex(block, codec))
+        holders.into_iter().filter(move |(id, _)| *id == pin).map(move |(_, codec)| dag_node(block, codec))
     };
     (0..BLOCKS).flat_map(holders).collect()
 }
 
 fn command([kind, first, second]: [u8; 3], pins: &[PinId]) -> Request {
     let block = |choice: u8| u64::from(choice) % BLOCKS;
-    let some = |choice: u8| vertex(block(choice), CODECS[usize::from(choice / 8) % 3]);
+    let some = |choice: u8| dag_node(block(choice), CODECS[usize::from(choice / 8) % 3]);
     let mode = if second.is_multiple_of(5) { PinMode::Direct } else { PinMode::Recursive };
     let pin = pins.get(usize::from(first) % pins.len().max(1)).copied();
     match (kind % 16, pin) {
@@ -121,16 +121,17 @@ fn command([kind, first, second]: [u8; 3], pins: &[PinId]) -> Request {
 fn check(catalog: &Catalog<MemoryTable>, model: &Model) {
     let held: BTreeMap<PinId, BTreeSet<DagNodeId>> = model.pins.keys().map(|pin| (*pin, held(catalog, *pin))).collect();
     for block in 0..BLOCKS {
-        let gradual = held.values().filter(|held| held.iter().any(|vertex| vertex.multihash == name(block))).count();
-        let bond = catalog.reader().bond(&name(block)).unwrap().value.unwrap_or_default();
-        assert_eq!(bond.holders, gradual as u64 + model.holds_immediately(block), "of block {block}");
+        let gradual =
+            held.values().filter(|held| held.iter().any(|dag_node| dag_node.multihash == name(block))).count();
+        let block_refs = catalog.reader().block_refs(&name(block)).unwrap().value.unwrap_or_default();
+        assert_eq!(block_refs.holders, gradual as u64 + model.holds_immediately(block), "of block {block}");
     }
     for (pin, (root, mode)) in &model.pins {
         let (found, lacking) = model.reach(*root, *mode);
         let record = catalog.reader().gradual_pin(pin).unwrap().value.unwrap();
         let held = &held[pin];
         assert_eq!(record.vertices, held.len() as u64);
-        let blocks: BTreeSet<_> = held.iter().map(|vertex| vertex.multihash).collect();
+        let blocks: BTreeSet<_> = held.iter().map(|dag_node| dag_node.multihash).collect();
         assert_eq!(record.blocks, blocks.len() as u64);
         if record.phase != PinPhase::Releasing {
             assert!(held.is_subset(&found));
@@ -154,7 +155,7 @@ fn check_end(catalog: &mut Catalog<MemoryTable>, log: &mut Log, model: &Model) {
         assert_eq!(super::gradual::settle(catalog, log, *pin), Some(expected));
         assert_eq!(held(catalog, *pin), found);
         let named = catalog.reader().lacking(pin, None, 100).unwrap().value.items;
-        assert_eq!(named.into_iter().map(|missing| missing.vertex).collect::<BTreeSet<_>>(), lacking);
+        assert_eq!(named.into_iter().map(|missing| missing.dag_node).collect::<BTreeSet<_>>(), lacking);
     }
 }
 
@@ -164,12 +165,12 @@ proptest! {
     #[test]
     fn gradual_pins_hold_what_the_model_reaches(
         choices in prop::collection::vec(any::<[u8; 3]>(), 1..120),
-        vertices_max in 1..5_usize,
+        dag_nodes_max in 1..5_usize,
         links_max in 1..6_usize,
     ) {
         let limited = || {
             let mut catalog = open(&MemoryTable::new());
-            catalog.limit_steps(StepLimits { vertices_max, links_max });
+            catalog.limit_steps(StepLimits { dag_nodes_max, links_max });
             catalog
         };
         let (mut catalog, mut log, mut model) = (limited(), Log::new(), Model::default());

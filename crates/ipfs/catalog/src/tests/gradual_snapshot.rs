@@ -1,21 +1,21 @@
 //! Snapshots with gradual pins.
 
-use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
+use super::gradual::{dag, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, image, open, pin_records, put};
 use super::snapshot::{exported, import, take_over};
 use crate::catalog::Catalog;
 use crate::commands::dag_command::DagCommand;
-use crate::transfer::pin_records::PinRecord;
-use crate::transfer::snapshot::SnapshotImportError;
 use crate::dag::block_refs::SnapshotBlockRefs;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::pins::pin::PinMode;
+use crate::transfer::pin_records::PinRecord;
+use crate::transfer::snapshot::SnapshotImportError;
 use blockraft_table::memory::MemoryTable;
 
 fn pinned() -> (Catalog<MemoryTable>, Log) {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2), leaf(3)])])).unwrap();
-    graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "a"));
+    dag(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "a"));
     settle(&mut catalog, &mut log, pin_id(2, 0));
     (catalog, log)
 }
@@ -74,11 +74,12 @@ fn records_of_an_import_that_broke_off_are_in_no_later_one() {
 fn an_older_release_refuses_a_snapshot_and_a_table_with_gradual_pins() {
     let (source, _) = pinned();
     let (_, chunks) = exported(&source);
-    let bonds: Vec<_> = chunks.concat().into_iter().map(|row| row.bond).filter(|bond| !bond.is_empty()).collect();
-    assert_eq!(bonds.len(), 2);
-    for bond in bonds {
-        assert_eq!(bond[0], 2);
-        assert_eq!(SnapshotBlockRefs::decode(&bond).unwrap().encode()[1..], bond[1..]);
+    let refs_records: Vec<_> =
+        chunks.concat().into_iter().map(|row| row.block_refs).filter(|block_refs| !block_refs.is_empty()).collect();
+    assert_eq!(refs_records.len(), 2);
+    for block_refs in refs_records {
+        assert_eq!(block_refs[0], 2);
+        assert_eq!(SnapshotBlockRefs::decode(&block_refs).unwrap().encode()[1..], block_refs[1..]);
     }
 }
 
@@ -97,6 +98,6 @@ fn a_pin_goes_on_where_a_snapshot_was_taken() {
     ];
     let applied = target.apply(&entries, |_| None).unwrap();
     assert_eq!(applied, source.apply(&entries, |_| None).unwrap());
-    assert_eq!(applied[1].outcomes, [crate::AnyOutcome::Graph(DagOutcome::PinComplete)]);
+    assert_eq!(applied[1].outcomes, [crate::AnyOutcome::Dag(DagOutcome::PinComplete)]);
     assert_eq!(image(&target), image(&source));
 }

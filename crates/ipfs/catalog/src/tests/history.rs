@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, Sequence, SessionId,
-    Term, RequestId,
+    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, RequestId, Sequence,
+    SessionId, Term,
 };
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -16,7 +16,6 @@ use crate::catalog::Catalog;
 use crate::commands::batch::{self, BatchLimits};
 use crate::commands::command::Command;
 use crate::commands::dag_command::Request;
-use crate::transfer::pin_records::PinRecord;
 use crate::dag::block_refs::SnapshotBlockRefs;
 use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
@@ -24,7 +23,8 @@ use crate::outcomes::applied::{AppliedEntry, ApplyError};
 use crate::outcomes::dag_outcome::AnyOutcome;
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::pin::PinMode;
-use crate::storage::row::{CatalogState, BlockRecord};
+use crate::storage::row::{BlockRecord, CatalogState};
+use crate::transfer::pin_records::PinRecord;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::Table;
 
@@ -91,15 +91,15 @@ pub(super) fn delete(block: u64) -> Command {
     Command::Delete { multihash: name(block) }
 }
 
-pub(super) fn vertex(block: u64, codec: Codec) -> DagNodeId {
+pub(super) fn dag_node(block: u64, codec: Codec) -> DagNodeId {
     DagNodeId { multihash: name(block), codec }
 }
 
 /// A command of the session that was opened by the first command of the entry at `opened`.
-pub(super) fn in_turn(opened: u64, sequence: u64, first_unanswered: u64, command: Command) -> Request {
+pub(super) fn in_session(opened: u64, sequence: u64, first_unanswered: u64, command: Command) -> Request {
     let session = SessionId { opened: LogIndex(opened), number: 0 };
-    let turn = RequestId { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) };
-    Request { turn: Some(turn), command: command.into() }
+    let request_id = RequestId { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) };
+    Request { request_id: Some(request_id), command: command.into() }
 }
 
 /// The input of [`history`]: a vector of commands for each entry.
@@ -126,7 +126,7 @@ pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
             let block = u64::from(choice >> 2) % 12;
             let command = match choice % 4 {
                 _ if kind % 3 != 0 => {
-                    let command = graph_command(&imports, kind / 3, choice, opened);
+                    let command = dag_command(&imports, kind / 3, choice, opened);
                     if command == Command::OpenImport {
                         imports.push(ImportId { opened, number });
                     }
@@ -141,12 +141,12 @@ pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
                 _ => put(block),
             };
             let of_session = 96 < choice && choice < 225 && !sessions.is_empty();
-            let turn = of_session.then(|| RequestId {
+            let request_id = of_session.then(|| RequestId {
                 session: sessions[usize::from(choice) % sessions.len()],
                 sequence: Sequence(u64::from(choice / 8)),
                 first_unanswered: Sequence(u64::from(choice.saturating_sub(100) / 8)),
             });
-            Request { turn, command: command.into() }
+            Request { request_id, command: command.into() }
         };
         let entry = log.commands((0..).zip(choices).map(request).collect::<Vec<_>>());
         sessions.extend(opens);
@@ -156,18 +156,18 @@ pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
 }
 
 /// A command about `imports`, links or pins, for the entry at `now`.
-fn graph_command(imports: &[ImportId], kind: u8, choice: u8, now: LogIndex) -> Command {
+fn dag_command(imports: &[ImportId], kind: u8, choice: u8, now: LogIndex) -> Command {
     let (block, further) = (u64::from(choice) % 6, u64::from(choice / 6));
     let multihash = name(block);
     let codec = [Codec::DAG_PB, Codec::DAG_PB, Codec::DAG_PB, Codec::RAW, Codec::DAG_CBOR, Codec::CBOR, Codec::JSON];
     let codec = |n: u64| codec.get(n as usize).copied().unwrap_or(Codec::DAG_JSON);
-    let root = vertex(block, codec(further % 8));
+    let root = dag_node(block, codec(further % 8));
     let import = imports.get(imports.len().wrapping_sub(1 + usize::from(choice) % 2)).copied();
     let mode = if further.is_multiple_of(4) { PinMode::Direct } else { PinMode::Recursive };
     match (kind % 16, import) {
         (0..5, _) => {
             let links =
-                (0..further % 3).map(|link| vertex((block + 1 + link * further) % 6, codec((block + link) % 5)));
+                (0..further % 3).map(|link| dag_node((block + 1 + link * further) % 6, codec((block + link) % 5)));
             Command::Link { parent: root, links: DagLinks::new(links).unwrap() }
         }
         (5..9, _) => Command::Pin { root, mode },
@@ -194,8 +194,8 @@ pub(super) fn image<T: Table>(catalog: &Catalog<T>) -> Image {
         after = page.next;
         if after.is_none() {
             let clients = Clients { sessions: catalog.sessions().clone(), imports: catalog.imports().clone() };
-            let bonds = rows.keys().filter_map(|name| Some((*name, carried(catalog, name)?))).collect();
-            return Image { state: catalog.state(), rows, bonds, clients, pins: pin_records(catalog) };
+            let refs_records = rows.keys().filter_map(|name| Some((*name, carried(catalog, name)?))).collect();
+            return Image { state: catalog.state(), rows, refs_records, clients, pins: pin_records(catalog) };
         }
     }
 }
@@ -205,7 +205,7 @@ pub(super) fn image<T: Table>(catalog: &Catalog<T>) -> Image {
 pub(super) struct Image {
     pub(super) state: CatalogState,
     pub(super) rows: BTreeMap<Multihash, BlockRecord>,
-    pub(super) bonds: BTreeMap<Multihash, SnapshotBlockRefs>,
+    pub(super) refs_records: BTreeMap<Multihash, SnapshotBlockRefs>,
     pub(super) clients: Clients,
     pub(super) pins: Vec<PinRecord>,
 }
@@ -227,10 +227,10 @@ pub(super) fn pin_records<T: Table>(catalog: &Catalog<T>) -> Vec<PinRecord> {
 
 fn carried<T: Table>(catalog: &Catalog<T>, name: &Multihash) -> Option<SnapshotBlockRefs> {
     let reader = catalog.reader();
-    let bond = reader.bond(name).unwrap().value?;
+    let block_refs = reader.block_refs(name).unwrap().value?;
     let links = |&codec| reader.links(&DagNodeId { multihash: *name, codec }).unwrap().value.unwrap();
-    let links = bond.linked.iter().map(links).collect();
-    Some(SnapshotBlockRefs { bond, links })
+    let links = block_refs.linked.iter().map(links).collect();
+    Some(SnapshotBlockRefs { block_refs, links })
 }
 
 pub(super) fn apply_all(catalog: &mut Catalog<MemoryTable>, entries: &[Entry]) -> Vec<AppliedEntry> {
@@ -246,7 +246,7 @@ pub(super) fn outcomes(applied: &AppliedEntry) -> Vec<Outcome> {
 pub(super) fn settled(applied: &AppliedEntry) -> Vec<RecordedOutcome> {
     let basic = |outcome: &AnyOutcome| match *outcome {
         AnyOutcome::Basic(settled) => settled,
-        AnyOutcome::Graph(outcome) => panic!("{outcome:?}"),
+        AnyOutcome::Dag(outcome) => panic!("{outcome:?}"),
     };
     applied.outcomes.iter().map(basic).collect()
 }

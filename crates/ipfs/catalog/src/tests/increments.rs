@@ -4,17 +4,17 @@ use blockraft_table::memory::MemoryTable;
 use blockraft_types::LogIndex;
 
 use super::cold::cold;
-use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
+use super::gradual::{dag, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, delete, image, open, put};
 use super::snapshot::install_from;
 use crate::audit::AUDIT_ALARM;
 use crate::catalog::Catalog;
-use crate::tiering::{ColdChange, HistoryChange, DumpMerger, MergeStep, RestorePoint, CommandPosition};
 use crate::commands::dag_command::DagCommand;
-use crate::transfer::dump::{DumpImporter, DumpPage};
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
+use crate::tiering::{ColdChange, CommandPosition, DumpMerger, HistoryChange, MergeStep, RestorePoint};
+use crate::transfer::dump::{DumpImporter, DumpPage};
 use crate::{ReferenceChange, ReferenceTarget};
 
 struct Bench {
@@ -38,7 +38,7 @@ impl Bench {
     }
 
     fn change(&mut self, change: ColdChange) -> Option<CommandPosition> {
-        let outcome = graph(&mut self.catalog, &mut self.log, cold(change));
+        let outcome = dag(&mut self.catalog, &mut self.log, cold(change));
         if let DagOutcome::ColdDone { stamp } = outcome { Some(stamp) } else { None }
     }
 
@@ -87,13 +87,13 @@ fn merged_layers_equal_the_dump_also_across_a_restart() {
     let commands = (2_000..2_040).map(put).chain([delete(7), link(node(1), (10..60).map(leaf))]);
     bench.catalog.apply_one(&bench.log.commands(commands)).unwrap();
     bench.add_layer(&mut layers);
-    graph(&mut bench.catalog, &mut bench.log, open_pin(node(1), PinMode::Recursive, "a"));
+    dag(&mut bench.catalog, &mut bench.log, open_pin(node(1), PinMode::Recursive, "a"));
     let pin = pin_id(bench.index().0, 0);
     settle(&mut bench.catalog, &mut bench.log, pin);
     bench.catalog = open(&bench.table);
     bench.add_layer(&mut layers);
     assert_eq!(bench.dump().last().unwrap().pins().unwrap().len(), 1);
-    graph(&mut bench.catalog, &mut bench.log, DagCommand::ReleasePin { pin });
+    dag(&mut bench.catalog, &mut bench.log, DagCommand::ReleasePin { pin });
     settle(&mut bench.catalog, &mut bench.log, pin);
     bench.catalog.apply_one(&bench.log.commands([put(7), delete(1), delete(2_000)])).unwrap();
     bench.add_layer(&mut layers);
@@ -166,7 +166,7 @@ fn no_increment_reaches_across_the_start_or_the_end_of_an_alarm() {
         for (expected, target) in [(None, set.clone()), (set.clone(), None)] {
             let (since, change) =
                 (bench.index(), ReferenceChange { name: Label::new(name).unwrap(), expected, target });
-            let outcome = graph(&mut bench.catalog, &mut bench.log, DagCommand::MoveReference(change));
+            let outcome = dag(&mut bench.catalog, &mut bench.log, DagCommand::MoveReference(change));
             assert_eq!(outcome, DagOutcome::ReferenceMoved);
             assert_eq!(open(&bench.table).reader().knows_changes(since).unwrap(), name != AUDIT_ALARM);
         }

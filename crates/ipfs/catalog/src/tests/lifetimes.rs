@@ -3,15 +3,16 @@
 use blockraft_table::memory::MemoryTable;
 use blockraft_types::{EntryKind, LogIndex, Membership, NodeId, Position, Term};
 
-use super::gradual::{basic, graph, leaf, pin_id, settle};
+use super::gradual::{basic, dag, leaf, pin_id, settle};
 use super::history::{Log, delete, open, put};
 use crate::DagOutcome::{Done, PinAbsent, PinKept, PinReleasing};
 use crate::LifetimeCommand::{Expire, ForgetClocks, Keep, ReportClock, Serve, StopServing};
 use crate::RequestCommand::{AddPin, ChangeReference, Lifetime, RaiseVersion, RemovePins, SetExpiry};
 use crate::storage::record::encode;
 use crate::{
-    CommandAuthor, Catalog, ClockReports, ClusterVersion, DagCommand, DagOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode,
-    PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, RequestCommand, ReferenceRetention, ReferenceTarget,
+    Catalog, ClockReports, ClusterVersion, CommandAuthor, DagCommand, DagOutcome, Label, NewPin, Notes, Outcome, PinId,
+    PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, ReferenceRetention, ReferenceTarget,
+    RequestCommand,
 };
 
 /// A catalog with the leaves 1 to 4.
@@ -19,14 +20,14 @@ struct Fixture(Catalog<MemoryTable>, Log);
 
 impl Fixture {
     fn new() -> Self {
-        let mut scene = Self(open(&MemoryTable::new()), Log::new());
-        scene.0.apply_one(&scene.1.commands((1..=4).map(put))).unwrap();
-        scene.ask(RaiseVersion(ClusterVersion::Upkeep));
-        scene
+        let mut fixture = Self(open(&MemoryTable::new()), Log::new());
+        fixture.0.apply_one(&fixture.1.commands((1..=4).map(put))).unwrap();
+        fixture.ask(RaiseVersion(ClusterVersion::Upkeep));
+        fixture
     }
 
     fn ask(&mut self, command: RequestCommand) -> DagOutcome {
-        graph(&mut self.0, &mut self.1, DagCommand::Request(command))
+        dag(&mut self.0, &mut self.1, DagCommand::Request(command))
     }
 
     fn until(&mut self, expires: Option<u64>, command: RequestCommand) -> DagOutcome {
@@ -58,7 +59,8 @@ impl Fixture {
 
     fn point(&mut self, block: Option<u64>) {
         let expected = self.0.reader().reference(&www()).unwrap().value.map(|reference| reference.target);
-        let change = ReferenceChange { name: www(), expected, target: block.map(|block| ReferenceTarget(root(block).cid())) };
+        let change =
+            ReferenceChange { name: www(), expected, target: block.map(|block| ReferenceTarget(root(block).cid())) };
         assert_eq!(self.ask(ChangeReference(change)), DagOutcome::ReferenceMoved);
     }
 
@@ -89,103 +91,103 @@ fn all(block: u64) -> PinSelection {
 
 #[test]
 fn a_pin_expires_only_by_the_clocks_of_a_majority_of_both_halves() {
-    let mut scene = Fixture::new();
-    let (pin, lasting) = (scene.pin(plain(1), Some(100)), scene.pin(plain(2), None));
+    let mut fixture = Fixture::new();
+    let (pin, lasting) = (fixture.pin(plain(1), Some(100)), fixture.pin(plain(2), None));
     for (node, time) in [(1, u64::MAX), (9, u64::MAX), (2, 99), (1, 50), (2, 100)] {
-        scene.report(node, time);
-        assert_eq!(scene.expire(pin, &[]), PinAbsent, "{node} at {time}");
+        fixture.report(node, time);
+        assert_eq!(fixture.expire(pin, &[]), PinAbsent, "{node} at {time}");
     }
-    scene.report(3, 100);
-    assert_eq!(scene.expire(pin, &[NodeId(1), NodeId(2)]), PinAbsent);
-    assert_eq!([scene.expire(lasting, &[]), scene.expire(pin, &[])], [PinAbsent, PinReleasing]);
-    assert_eq!(scene.expiries(), []);
+    fixture.report(3, 100);
+    assert_eq!(fixture.expire(pin, &[NodeId(1), NodeId(2)]), PinAbsent);
+    assert_eq!([fixture.expire(lasting, &[]), fixture.expire(pin, &[])], [PinAbsent, PinReleasing]);
+    assert_eq!(fixture.expiries(), []);
 }
 
 #[test]
 fn a_report_ends_with_its_round_its_term_and_its_members() {
     let ends: [fn(&mut Fixture); 3] = [
-        |scene| assert_eq!(scene.ask(Lifetime(ForgetClocks)), Done),
-        |scene| scene.1.position.term = Term(2),
-        |scene| {
+        |fixture| assert_eq!(fixture.ask(Lifetime(ForgetClocks)), Done),
+        |fixture| fixture.1.position.term = Term(2),
+        |fixture| {
             let members = Membership::default();
             let body = members.encode().into();
-            scene.0.apply_one(&scene.1.entry(EntryKind::Membership(members.into()), body)).unwrap();
+            fixture.0.apply_one(&fixture.1.entry(EntryKind::Membership(members.into()), body)).unwrap();
         },
     ];
     for end in ends {
-        let mut scene = Fixture::new();
-        let pin = scene.pin(plain(1), Some(100));
-        scene.report(1, 100);
-        let round = scene.1.position;
-        end(&mut scene);
-        scene.report(2, 100);
-        assert_eq!(scene.expire(pin, &[]), PinAbsent);
-        assert_eq!(scene.ask(Lifetime(Expire { pin, round, voters: [vec![NodeId(2)], Vec::new()] })), PinAbsent);
-        scene.report(1, 100);
-        assert_eq!(scene.expire(pin, &[]), PinReleasing);
+        let mut fixture = Fixture::new();
+        let pin = fixture.pin(plain(1), Some(100));
+        fixture.report(1, 100);
+        let round = fixture.1.position;
+        end(&mut fixture);
+        fixture.report(2, 100);
+        assert_eq!(fixture.expire(pin, &[]), PinAbsent);
+        assert_eq!(fixture.ask(Lifetime(Expire { pin, round, voters: [vec![NodeId(2)], Vec::new()] })), PinAbsent);
+        fixture.report(1, 100);
+        assert_eq!(fixture.expire(pin, &[]), PinReleasing);
     }
 }
 
 #[test]
 fn only_an_explicit_command_shortens_a_life() {
-    let mut scene = Fixture::new();
+    let mut fixture = Fixture::new();
     for (asked, kept) in [(Some(5), Some(5)), (Some(9), Some(9)), (Some(7), Some(9)), (None, None), (Some(7), None)] {
-        let pin = scene.pin(plain(1), asked);
-        assert_eq!(scene.expiries(), Vec::from_iter(kept.zip(Some(pin))));
+        let pin = fixture.pin(plain(1), asked);
+        assert_eq!(fixture.expiries(), Vec::from_iter(kept.zip(Some(pin))));
     }
-    assert_eq!([1, 2].map(|block| scene.until(Some(3), SetExpiry(plain(block)))), [Done, PinAbsent]);
-    assert_eq!(scene.expiries()[0].0, 3);
+    assert_eq!([1, 2].map(|block| fixture.until(Some(3), SetExpiry(plain(block)))), [Done, PinAbsent]);
+    assert_eq!(fixture.expiries()[0].0, 3);
 }
 
 #[test]
 fn no_request_relies_on_a_pin_that_expires_sooner() {
     for (expires, relies) in [(Some(100), false), (None, true)] {
-        let (mut scene, exclusive) = (Fixture::new(), |mode| NewPin { mode, is_exclusive: true, ..plain(1) });
-        let direct = scene.pin(exclusive(PinMode::Direct), None);
-        scene.pin(exclusive(PinMode::Recursive), expires);
-        assert_eq!(scene.0.reader().gradual_pin(&direct).unwrap().value.is_none(), relies);
-        assert_eq!(scene.ask(AddPin(exclusive(PinMode::Direct))) == DagOutcome::PinnedRecursively, relies);
+        let (mut fixture, exclusive) = (Fixture::new(), |mode| NewPin { mode, is_exclusive: true, ..plain(1) });
+        let direct = fixture.pin(exclusive(PinMode::Direct), None);
+        fixture.pin(exclusive(PinMode::Recursive), expires);
+        assert_eq!(fixture.0.reader().gradual_pin(&direct).unwrap().value.is_none(), relies);
+        assert_eq!(fixture.ask(AddPin(exclusive(PinMode::Direct))) == DagOutcome::PinnedRecursively, relies);
         let removal = RemovePins(PinSelection { successor: Some(root(1)), ..all(2) });
-        assert_eq!(scene.ask(removal) != DagOutcome::PinIncomplete, relies);
+        assert_eq!(fixture.ask(removal) != DagOutcome::PinIncomplete, relies);
     }
 }
 
 #[test]
 fn a_reference_keeps_its_last_complete_versions() {
-    let mut scene = Fixture::new();
-    scene.point(Some(1));
-    assert_eq!(scene.kept(), [0_u64; 0]);
-    scene.ask(Lifetime(Keep { name: www(), versions: 2 }));
+    let mut fixture = Fixture::new();
+    fixture.point(Some(1));
+    assert_eq!(fixture.kept(), [0_u64; 0]);
+    fixture.ask(Lifetime(Keep { name: www(), versions: 2 }));
     for (block, kept) in [(2, &[1, 2][..]), (3, &[2, 3]), (2, &[2, 3]), (4, &[2, 4]), (5, &[2, 4, 5])] {
-        scene.point(Some(block));
-        assert_eq!(scene.kept(), kept);
+        fixture.point(Some(block));
+        assert_eq!(fixture.kept(), kept);
     }
-    basic(&mut scene.0, &mut scene.1, put(5));
-    let newest = scene.0.reader().retention(&www()).unwrap().value.unwrap().pins[0];
-    settle(&mut scene.0, &mut scene.1, newest);
-    assert_eq!(scene.kept(), [4, 5]);
-    scene.point(None);
-    assert!(scene.kept().is_empty() && scene.0.reader().retentions(None).unwrap().is_empty());
+    basic(&mut fixture.0, &mut fixture.1, put(5));
+    let newest = fixture.0.reader().retention(&www()).unwrap().value.unwrap().pins[0];
+    settle(&mut fixture.0, &mut fixture.1, newest);
+    assert_eq!(fixture.kept(), [4, 5]);
+    fixture.point(None);
+    assert!(fixture.kept().is_empty() && fixture.0.reader().retentions(None).unwrap().is_empty());
 }
 
 #[test]
 fn nothing_takes_the_version_of_a_site() {
-    let (mut scene, node) = (Fixture::new(), NodeId(1));
-    scene.ask(Lifetime(Serve { name: www(), node }));
+    let (mut fixture, node) = (Fixture::new(), NodeId(1));
+    fixture.ask(Lifetime(Serve { name: www(), node }));
     let staged = NewPin { name: www().version_pin().unwrap(), ..plain(1) };
-    let (pin, other) = (scene.pin(staged.clone(), Some(100)), scene.pin(plain(2), None));
-    scene.point(Some(1));
-    assert_eq!([scene.ask(RemovePins(all(1))), scene.until(Some(1), SetExpiry(staged))], [PinKept; 2]);
-    assert_eq!(scene.expiries(), []);
-    graph(&mut scene.0, &mut scene.1, DagCommand::ReleasePin { pin });
-    scene.ask(RequestCommand::ReplacePin { old: pin, new: other });
-    scene.ask(Lifetime(Keep { name: www(), versions: 0 }));
-    scene.ask(Lifetime(StopServing { name: www(), node }));
-    assert_eq!(scene.0.reader().gradual_pin(&pin).unwrap().value.unwrap().phase, PinPhase::Complete);
-    assert_eq!(basic(&mut scene.0, &mut scene.1, delete(1)), Outcome::HeldByPin);
-    scene.ask(Lifetime(Keep { name: www(), versions: 0 }));
-    settle(&mut scene.0, &mut scene.1, pin);
-    assert_eq!(basic(&mut scene.0, &mut scene.1, delete(1)), Outcome::Deleted);
+    let (pin, other) = (fixture.pin(staged.clone(), Some(100)), fixture.pin(plain(2), None));
+    fixture.point(Some(1));
+    assert_eq!([fixture.ask(RemovePins(all(1))), fixture.until(Some(1), SetExpiry(staged))], [PinKept; 2]);
+    assert_eq!(fixture.expiries(), []);
+    dag(&mut fixture.0, &mut fixture.1, DagCommand::ReleasePin { pin });
+    fixture.ask(RequestCommand::ReplacePin { old: pin, new: other });
+    fixture.ask(Lifetime(Keep { name: www(), versions: 0 }));
+    fixture.ask(Lifetime(StopServing { name: www(), node }));
+    assert_eq!(fixture.0.reader().gradual_pin(&pin).unwrap().value.unwrap().phase, PinPhase::Complete);
+    assert_eq!(basic(&mut fixture.0, &mut fixture.1, delete(1)), Outcome::HeldByPin);
+    fixture.ask(Lifetime(Keep { name: www(), versions: 0 }));
+    settle(&mut fixture.0, &mut fixture.1, pin);
+    assert_eq!(basic(&mut fixture.0, &mut fixture.1, delete(1)), Outcome::Deleted);
 }
 
 #[test]
@@ -202,5 +204,8 @@ fn commands_and_records_keep_their_bytes() {
     let golden = b"\x01\0\x03\x09\x01\x02\x04\x05\x06\x07\x01\x03\0\x03\x03www\x02\x04\x03www\x03\x05\x03www\x03";
     assert_eq!(encode(&commands), golden);
     assert_eq!(encode(&ClockReports { round, times: [(node, 9)].into() }), [1, 6, 7, 1, 3, 9]);
-    assert_eq!(encode(&ReferenceRetention { versions: 2, servers: [node].into(), pins: vec![pin] }), [1, 2, 1, 3, 1, 4, 5]);
+    assert_eq!(
+        encode(&ReferenceRetention { versions: 2, servers: [node].into(), pins: vec![pin] }),
+        [1, 2, 1, 3, 1, 4, 5]
+    );
 }

@@ -9,17 +9,17 @@ use blockraft_types::Entry;
 use proptest::collection::vec;
 use proptest::prelude::{ProptestConfig, any, proptest};
 
-use super::gradual::{graph, leaf, open_pin, pin_id};
+use super::gradual::{dag, leaf, open_pin, pin_id};
 use super::gradual_costs::Counted;
 use super::history::{GENESIS, GROUP, Log, open, put};
-use super::snapshot::{sound_digest, take_over};
+use super::snapshot::{intact_digest, take_over};
 use crate::{
-    AnyCommand, CommandAuthor, Catalog, ClusterVersion, Command, DagCommand, Label, ListedPin, NewPin, Notes, Owner,
-    OwnerChange, OwnerUpdate, PinMode, PinListPosition, PinQuery, PinRoot, Request, RequestCommand,
+    AnyCommand, Catalog, ClusterVersion, Command, CommandAuthor, DagCommand, Label, ListedPin, NewPin, Notes, Owner,
+    OwnerChange, OwnerUpdate, PinListPosition, PinMode, PinQuery, PinRoot, Request, RequestCommand,
 };
 
 fn entry(log: &mut Log, commands: impl IntoIterator<Item = AnyCommand>) -> Entry {
-    log.commands(commands.into_iter().map(|command| Request { turn: None, command }))
+    log.commands(commands.into_iter().map(|command| Request { request_id: None, command }))
 }
 
 fn apply<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, commands: impl IntoIterator<Item = AnyCommand>) {
@@ -98,7 +98,7 @@ proptest! {
             entries.chunks(batch).for_each(|entries| drop(catalog.apply(entries, |_| None).unwrap()));
             catalog
         });
-        assert_eq!(sound_digest(&single), sound_digest(&catalog));
+        assert_eq!(intact_digest(&single), intact_digest(&catalog));
         agreed(&catalog, None, &PinQuery::default(), 1);
         for [bits, first, second, third] in choices {
             let has = |bit: u8| bits >> bit & 1 == 1;
@@ -107,7 +107,7 @@ proptest! {
                 is_partial: has(0),
                 ignores_case: has(1),
                 is_complete: has(2).then_some(has(3)),
-                only_orders: has(4),
+                only_pin_requests: has(4),
                 before: has(5).then(|| pin_id(first.into(), 0).moment(Some(time(third)))),
                 after: (has(6) && has(7)).then(|| time(second) * 1_000_000),
             };
@@ -138,7 +138,7 @@ fn older_pins_are_indexed_in_steps_amid_changes_and_listed_meanwhile() {
         assert_eq!(agreed(&catalog, None, &all, 700), 1_101 - steps.len());
         let mut copy = open(&MemoryTable::new());
         take_over(&mut copy, &catalog);
-        assert_eq!(sound_digest(&copy), sound_digest(&catalog));
+        assert_eq!(intact_digest(&copy), intact_digest(&catalog));
     }
     assert_eq!((steps.len(), catalog.reader().count_pins(None, &all).unwrap().value), (3, Some(1_098)));
 }
@@ -215,7 +215,7 @@ fn the_recount_finds_each_lost_or_wrong_record_and_the_last_pin_leaves_none() {
         assert!(!is_reported(Change::Set { key, value }));
     }
     let pin = pin_id(log.position.index.0, 0);
-    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+    dag(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
     assert_eq!(index(), []);
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::session::UNANSWERED_MAX;
+use blockraft_types::session::PENDING_COMMANDS_MAX;
 use blockraft_types::{Entry, EntryKind, ImportId, LogIndex, Position, Sequence, SessionId};
 
 use crate::callers::imports::ImportLimits;
@@ -79,32 +79,34 @@ impl Model {
     }
 
     fn one(&mut self, position: Position, number: u32, request: Request, limits: Limits) -> RecordedOutcome {
-        let Request { turn, command: AnyCommand::Basic(command) } = request else { panic!("{request:?} has no model") };
+        let Request { request_id, command: AnyCommand::Basic(command) } = request else {
+            panic!("{request:?} has no model")
+        };
         let refused = |outcome| RecordedOutcome { outcome, position };
-        let Some(turn) = turn else {
+        let Some(request_id) = request_id else {
             let outcome = self.carry_out(position, number, command, limits);
             self.expire(limits.sessions);
             return refused(outcome);
         };
-        let Some(session) = self.sessions.iter_mut().find(|session| session.id == turn.session) else {
+        let Some(session) = self.sessions.iter_mut().find(|session| session.id == request_id.session) else {
             return refused(Outcome::SessionExpired);
         };
         session.last_used = position.index;
-        session.needed = session.needed.max(turn.first_unanswered.min(turn.sequence));
+        session.needed = session.needed.max(request_id.first_unanswered.min(request_id.sequence));
         session.done.retain(|(sequence, _)| session.needed <= *sequence);
-        if turn.sequence < session.needed {
+        if request_id.sequence < session.needed {
             return refused(Outcome::Overtaken);
         }
-        if let Some((_, settled)) = session.done.iter().find(|(sequence, _)| *sequence == turn.sequence) {
+        if let Some((_, settled)) = session.done.iter().find(|(sequence, _)| *sequence == request_id.sequence) {
             return *settled;
         }
-        if UNANSWERED_MAX as usize <= session.done.len() {
+        if PENDING_COMMANDS_MAX as usize <= session.done.len() {
             return refused(Outcome::SessionFull);
         }
         let settled = refused(self.carry_out(position, number, command, limits));
         self.expire(limits.sessions);
-        if let Some(session) = self.sessions.iter_mut().find(|session| session.id == turn.session) {
-            session.done.push((turn.sequence, settled));
+        if let Some(session) = self.sessions.iter_mut().find(|session| session.id == request_id.session) {
+            session.done.push((request_id.sequence, settled));
         }
         self.expire(limits.sessions);
         settled

@@ -58,7 +58,7 @@ impl ModelDag {
         if parent.codec == Codec::RAW || self.links.contains_key(&parent) {
             return Outcome::AlreadyPresent;
         }
-        if !self.has_room_for(parent) {
+        if !self.has_capacity_for(parent) {
             return Outcome::TooManyCodecs;
         }
         self.links.insert(parent, links);
@@ -69,17 +69,17 @@ impl ModelDag {
         if self.pins.contains(&(root, mode)) {
             return Outcome::AlreadyPinned;
         }
-        if !self.has_room_for(root) {
+        if !self.has_capacity_for(root) {
             return Outcome::TooManyCodecs;
         }
         let met = self.met(root, mode);
-        let links: usize = met.iter().map(|vertex| self.links_of(vertex).len()).sum();
-        if mode == PinMode::Recursive && (limits.vertices_max < met.len() || limits.links_max < links) {
+        let links: usize = met.iter().map(|dag_node| self.links_of(dag_node).len()).sum();
+        if mode == PinMode::Recursive && (limits.dag_nodes_max < met.len() || limits.links_max < links) {
             return Outcome::TooLarge;
         }
-        let is_whole = |vertex: &DagNodeId| {
-            let is_leaf = vertex.codec == Codec::RAW || mode == PinMode::Direct;
-            rows.contains_key(&vertex.multihash) && (is_leaf || self.links.contains_key(vertex))
+        let is_whole = |dag_node: &DagNodeId| {
+            let is_leaf = dag_node.codec == Codec::RAW || mode == PinMode::Direct;
+            rows.contains_key(&dag_node.multihash) && (is_leaf || self.links.contains_key(dag_node))
         };
         if !met.iter().all(is_whole) {
             return Outcome::Incomplete;
@@ -93,30 +93,30 @@ impl ModelDag {
     }
 
     pub(super) fn holds(&self, name: Multihash) -> bool {
-        self.pins.iter().any(|&(root, mode)| self.met(root, mode).iter().any(|vertex| vertex.multihash == name))
+        self.pins.iter().any(|&(root, mode)| self.met(root, mode).iter().any(|dag_node| dag_node.multihash == name))
     }
 
     /// Removes the links of a deleted block.
     pub(super) fn forget(&mut self, name: Multihash) {
-        self.links.retain(|vertex, _| vertex.multihash != name);
+        self.links.retain(|dag_node, _| dag_node.multihash != name);
     }
 
-    pub(super) fn bonds(&self) -> BTreeMap<Multihash, SnapshotBlockRefs> {
-        let empty = || SnapshotBlockRefs { bond: BlockRefs::default(), links: Vec::new() };
-        let mut bonds: BTreeMap<Multihash, SnapshotBlockRefs> = BTreeMap::new();
-        for (vertex, links) in &self.links {
-            let carried = bonds.entry(vertex.multihash).or_insert_with(empty);
-            carried.bond.linked.insert(vertex.codec);
+    pub(super) fn refs_records(&self) -> BTreeMap<Multihash, SnapshotBlockRefs> {
+        let empty = || SnapshotBlockRefs { block_refs: BlockRefs::default(), links: Vec::new() };
+        let mut refs_records: BTreeMap<Multihash, SnapshotBlockRefs> = BTreeMap::new();
+        for (dag_node, links) in &self.links {
+            let carried = refs_records.entry(dag_node.multihash).or_insert_with(empty);
+            carried.block_refs.linked.insert(dag_node.codec);
             carried.links.push(links.clone());
         }
         for &(root, mode) in &self.pins {
-            bonds.entry(root.multihash).or_insert_with(empty).bond.pins.insert((root.codec, mode));
-            let covered: BTreeSet<Multihash> = self.met(root, mode).iter().map(|vertex| vertex.multihash).collect();
+            refs_records.entry(root.multihash).or_insert_with(empty).block_refs.pins.insert((root.codec, mode));
+            let covered: BTreeSet<Multihash> = self.met(root, mode).iter().map(|dag_node| dag_node.multihash).collect();
             for name in covered {
-                bonds.entry(name).or_insert_with(empty).bond.holders += 1;
+                refs_records.entry(name).or_insert_with(empty).block_refs.holders += 1;
             }
         }
-        bonds
+        refs_records
     }
 
     /// All vertices that a pin of `root` covers, by the recorded links.
@@ -125,7 +125,8 @@ impl ModelDag {
         loop {
             let before = met.len();
             if mode == PinMode::Recursive {
-                met = met.iter().flat_map(|vertex| self.links_of(vertex).iter().chain([vertex])).copied().collect();
+                met =
+                    met.iter().flat_map(|dag_node| self.links_of(dag_node).iter().chain([dag_node])).copied().collect();
             }
             if met.len() == before {
                 return met;
@@ -133,14 +134,14 @@ impl ModelDag {
         }
     }
 
-    fn links_of(&self, vertex: &DagNodeId) -> &[DagNodeId] {
-        self.links.get(vertex).map(DagLinks::as_slice).unwrap_or_default()
+    fn links_of(&self, dag_node: &DagNodeId) -> &[DagNodeId] {
+        self.links.get(dag_node).map(DagLinks::as_slice).unwrap_or_default()
     }
 
-    fn has_room_for(&self, vertex: DagNodeId) -> bool {
+    fn has_capacity_for(&self, dag_node: DagNodeId) -> bool {
         let known = self.links.keys().chain(self.pins.iter().map(|(root, _)| root));
-        let of_block = known.filter(|known| known.multihash == vertex.multihash);
-        let codecs: BTreeSet<Codec> = of_block.map(|known| known.codec).chain([vertex.codec]).collect();
+        let of_block = known.filter(|known| known.multihash == dag_node.multihash);
+        let codecs: BTreeSet<Codec> = of_block.map(|known| known.codec).chain([dag_node.codec]).collect();
         codecs.len() <= CODECS_MAX
     }
 }

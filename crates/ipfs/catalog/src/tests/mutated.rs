@@ -12,10 +12,7 @@ use super::golden::unhex;
 use super::gradual::{leaf, link, node, open_pin, pin_id};
 use super::history::{GENESIS, Log, open, put};
 use crate::callers::clients::Clients;
-use crate::tiering::{DumpMerger, MergeStep, without_place};
 use crate::commands::batch::{self, BATCH_BYTES_MAX, BatchLimits, INLINE_BYTES_MAX};
-use crate::transfer::dump::{PageContent, DumpImporter, DumpPage};
-use crate::transfer::pin_records::{self, PinRecord};
 use crate::dag::block_refs::{BlockRefs, SnapshotBlockRefs};
 use crate::dag::links::DagLinks;
 use crate::lists::query::{PinListPosition, PinQuery};
@@ -30,6 +27,9 @@ use crate::storage::keys::RecordKind;
 use crate::storage::record;
 use crate::storage::row::BlockRecord;
 use crate::storage::state_record::StateRecord;
+use crate::tiering::{DumpMerger, MergeStep, without_location};
+use crate::transfer::dump::{DumpImporter, DumpPage, PageContent};
+use crate::transfer::pin_records::{self, PinRecord};
 
 #[test]
 fn mutated_batches_of_every_version_round_trip() {
@@ -58,20 +58,21 @@ fn mutated_outcome_lists_round_trip() {
     let outcomes = [
         AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::Deleted, position: here }),
         AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::Created, position: Position::ZERO }),
-        AnyOutcome::Graph(DagOutcome::PinOpened { pin: pin_id(7, 0) }),
-        AnyOutcome::Graph(DagOutcome::PinStuck { lacking: 300 }),
+        AnyOutcome::Dag(DagOutcome::PinOpened { pin: pin_id(7, 0) }),
+        AnyOutcome::Dag(DagOutcome::PinStuck { lacking: 300 }),
     ];
     let samples = [1, 2, 4].map(|count| AnyOutcome::encode_list(&outcomes[..count], here));
     round_trips(&samples, |bytes| AnyOutcome::decode_list(bytes, here), |list| AnyOutcome::encode_list(list, here));
 }
 
 #[test]
-fn mutated_sessions_and_bonds_of_snapshots_round_trip() {
-    let mut bonds: Vec<_> = include_str!("golden/snapshot.v1.hex").lines().map(unhex).collect();
-    let clients = [bonds.pop().unwrap(), unhex(include_str!("golden/sessions.v1.hex"))];
+fn mutated_sessions_and_block_refs_of_snapshots_round_trip() {
+    let mut refs_records: Vec<_> = include_str!("golden/snapshot.v1.hex").lines().map(unhex).collect();
+    let clients = [refs_records.pop().unwrap(), unhex(include_str!("golden/sessions.v1.hex"))];
     round_trips(&clients, Clients::decode, Clients::encode);
-    bonds.push([unhex(include_str!("golden/bucket.v6.hex").lines().nth(1).unwrap()), bonds[0].clone()].concat());
-    round_trips(&bonds, |bytes| SnapshotBlockRefs::decode(without_place(bytes)?), SnapshotBlockRefs::encode);
+    refs_records
+        .push([unhex(include_str!("golden/bucket.v6.hex").lines().nth(1).unwrap()), refs_records[0].clone()].concat());
+    round_trips(&refs_records, |bytes| SnapshotBlockRefs::decode(without_location(bytes)?), SnapshotBlockRefs::encode);
 }
 
 #[test]
@@ -80,7 +81,7 @@ fn mutated_table_records_round_trip() {
         records().into_iter().filter(|record| record.name[0] == kind.name()).map(|record| record.value).collect()
     };
     round_trips(&values(RecordKind::Rows), BlockRecord::decode, BlockRecord::encode);
-    round_trips(&values(RecordKind::Bonds), BlockRefs::decode, BlockRefs::encode);
+    round_trips(&values(RecordKind::BlockRefs), BlockRefs::decode, BlockRefs::encode);
     round_trips(&values(RecordKind::Links), DagLinks::decode, DagLinks::encode);
     // The encoders omit fields that mean nothing in some states, such as the number of referrers if nothing is shared.
     let pin = |bytes: &[u8]| GradualPin::decode(bytes).map(|pin| GradualPin::decode(&pin.encode()).unwrap());
@@ -94,7 +95,7 @@ fn mutated_table_records_round_trip() {
 
 #[test]
 fn mutated_snapshot_records_that_are_imported_can_be_listed() {
-    let samples = records().into_iter().filter(|record| pin_records::place(&record.name).is_ok());
+    let samples = records().into_iter().filter(|record| pin_records::split_name(&record.name).is_ok());
     let samples: Vec<_> = samples.map(|record| DumpPage(PageContent::Records(vec![record])).encode()).collect();
     let catalog = open(&MemoryTable::new());
     check_parser(&samples, |bytes| {
@@ -128,7 +129,7 @@ fn mutated_increments_merge_into_a_dump_without_changes() {
     let dump = dump();
     let row = &dump[1].rows()[0];
     let row_name = Bytes::from([&[RecordKind::Rows.name()], row.multihash.as_bytes()].concat());
-    let changes = vec![(row_name, Some(record::encode(&(row.row, &*row.bond)).into())), ("fsite".into(), None)];
+    let changes = vec![(row_name, Some(record::encode(&(row.row, &*row.block_refs)).into())), ("fsite".into(), None)];
     check_parser(&[DumpPage(PageContent::Changes(changes)).encode()], |bytes| {
         let Ok(increment) = DumpPage::decode(&Bytes::copy_from_slice(bytes)) else { return false };
         let mut layers = [dump[..2].to_vec(), vec![increment]].map(Vec::into_iter);
@@ -161,7 +162,8 @@ fn mutated_pin_cursors_round_trip_and_continue_a_search() {
 #[test]
 fn mutated_inline_records_round_trip() {
     let head = KeyRecord { claimed: 300, value: Some(vec![StoredChunk { generation: 7, bytes: 9 }]) };
-    let decode = |bytes: &[u8]| ReferenceTarget::try_from(bytes.to_vec()).ok().and_then(|target| target.record().ok()).ok_or(());
+    let decode =
+        |bytes: &[u8]| ReferenceTarget::try_from(bytes.to_vec()).ok().and_then(|target| target.record().ok()).ok_or(());
     let encode = |head: &KeyRecord| ReferenceTarget::of_record(head).unwrap().0.to_bytes();
     round_trips(&[encode(&head)], decode, encode);
 }

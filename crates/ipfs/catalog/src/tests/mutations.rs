@@ -7,18 +7,18 @@ use blockraft_types::Entry;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
 
-use super::gc;
 use super::dag::{agrees_with_the_model, limits};
+use super::gc;
 use super::history::{apply_all, choices, history, image, open};
 use super::snapshot::install_from;
 use crate::mutations;
 
 /// The number of histories that reveal a mistake. Every call uses the same histories.
-fn found(mistake: Option<&str>) -> usize {
-    mutations::choose(mistake);
-    let (mut chance, mut found) = (TestRunner::deterministic(), 0);
+fn found(mutation: Option<&str>) -> usize {
+    mutations::choose(mutation);
+    let (mut rng, mut found) = (TestRunner::deterministic(), 0);
     for _ in 0..HISTORIES {
-        let (choices, limits) = (choices(), limits()).new_tree(&mut chance).unwrap().current();
+        let (choices, limits) = (choices(), limits()).new_tree(&mut rng).unwrap().current();
         let entries = history(&choices);
         let is_wrong = !agrees_with_the_model(&entries, limits) || !entries.is_empty() && !is_taken_over(&entries);
         found += usize::from(is_wrong);
@@ -36,26 +36,26 @@ fn is_taken_over(entries: &[Entry]) -> bool {
 }
 
 #[test]
-fn mistakes_with_imports_links_and_pins_are_found_and_nothing_else_is() {
+fn mutations_with_imports_links_and_pins_are_found_and_nothing_else_is() {
     assert_eq!(found(None), 0);
-    for mistake in ["ImportsHoldNothing", "PinnedUnchecked", "PinsIgnored", "PinsForgottenBySnapshot"] {
-        let found = found(Some(mistake));
-        println!("{mistake}: {found} of {HISTORIES}");
-        assert!(0 < found, "{mistake}");
+    for mutation in ["ImportsHoldNothing", "PinnedUnchecked", "PinsIgnored", "PinsForgottenBySnapshot"] {
+        let found = found(Some(mutation));
+        println!("{mutation}: {found} of {HISTORIES}");
+        assert!(0 < found, "{mutation}");
     }
 }
 
 #[test]
-fn a_collection_that_takes_what_an_import_needs_is_noticed() {
+fn a_gc_that_takes_what_an_import_needs_is_noticed() {
     let noticed: [(&str, fn()); 2] = [
         ("CollectsWhatImportsNeed", gc::an_import_protects_what_was_put_since_it_began_and_nothing_else),
         ("UnpinnedWhileImporting", gc::an_import_keeps_a_block_whose_last_pin_is_taken_away),
     ];
-    for (mistake, test) in noticed {
-        mutations::choose(Some(mistake));
+    for (mutation, test) in noticed {
+        mutations::choose(Some(mutation));
         let ran = catch_unwind(test);
         mutations::choose(None);
-        assert!(ran.is_err(), "nothing notices {mistake}");
+        assert!(ran.is_err(), "nothing notices {mutation}");
     }
 }
 

@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use super::golden::{STATE_KEY, lines};
 use super::gradual::{leaf, link, node, open_pin, pin_id};
-use super::history::{Log, delete, in_turn, open, put, put_inline};
+use super::history::{Log, delete, in_session, open, put, put_inline};
 use super::sharing::add_pin;
 use crate::commands::batch::{self, BatchLimits};
 use crate::commands::command::Command;
@@ -43,12 +43,16 @@ pub(super) fn with_version(version: u8, body: &[u8]) -> Bytes {
 
 fn oldest_version(request: &Request) -> u8 {
     match request.command {
-        AnyCommand::Basic(Command::Put { .. } | Command::Delete { .. } | Command::Noop) if request.turn.is_none() => 1,
+        AnyCommand::Basic(Command::Put { .. } | Command::Delete { .. } | Command::Noop)
+            if request.request_id.is_none() =>
+        {
+            1
+        }
         AnyCommand::Basic(Command::Put { .. } | Command::Delete { .. } | Command::Noop | Command::OpenSession) => 2,
         AnyCommand::Basic(_) => 3,
-        AnyCommand::Graph(DagCommand::Request(_)) => 5,
-        AnyCommand::Graph(DagCommand::Cold(_)) => 6,
-        AnyCommand::Graph(_) => 4,
+        AnyCommand::Dag(DagCommand::Request(_)) => 5,
+        AnyCommand::Dag(DagCommand::Cold(_)) => 6,
+        AnyCommand::Dag(_) => 4,
     }
 }
 
@@ -56,7 +60,7 @@ fn oldest_version(request: &Request) -> u8 {
 fn the_version_of_a_batch_changes_nothing_but_the_chain_digest() {
     let batches: [Vec<Request>; 5] = [
         vec![put(1).into(), put_inline(b"one").into(), put(2).into(), put(3).into()],
-        vec![Command::OpenSession.into(), in_turn(2, 1, 1, delete(3))],
+        vec![Command::OpenSession.into(), in_session(2, 1, 1, delete(3))],
         vec![link(node(1), [leaf(2)]).into()],
         vec![open_pin(node(1), PinMode::Recursive, "a").into(), DagCommand::AdvancePin { pin: pin_id(4, 0) }.into()],
         vec![add_pin(node(1), "b").into(), delete(2).into()],

@@ -11,7 +11,8 @@ const HERE: Position = Position { term: Term(3), index: LogIndex(7) };
 
 #[test]
 fn lists_of_outcomes_come_back_and_nothing_else_passes_for_one() {
-    let settled = |number| AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::try_from(number).unwrap(), position: HERE });
+    let settled =
+        |number| AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::try_from(number).unwrap(), position: HERE });
     let all: Vec<AnyOutcome> = (1..=25).map(settled).collect();
     let bytes = AnyOutcome::encode_list(&all, HERE);
     assert_eq!(bytes[0], 1);
@@ -28,7 +29,8 @@ fn lists_of_outcomes_come_back_and_nothing_else_passes_for_one() {
 #[test]
 fn an_outcome_of_an_earlier_entry_travels_with_its_position() {
     let earlier = Position { term: Term(2), index: LogIndex(258) };
-    let list = [HERE, earlier, HERE].map(|position| AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::Deleted, position }));
+    let list = [HERE, earlier, HERE]
+        .map(|position| AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::Deleted, position }));
     let bytes = AnyOutcome::encode_list(&list, HERE);
     assert_eq!(&bytes[..], [2, 3, 0x83, 2, 0, 0, 0, 0, 0, 0, 0, 2, 1, 0, 0, 0, 0, 0, 0, 3]);
     assert_eq!(AnyOutcome::decode_list(&bytes, HERE).unwrap(), list);
@@ -39,11 +41,12 @@ fn an_outcome_of_an_earlier_entry_travels_with_its_position() {
 
 #[test]
 fn outcomes_of_gradual_pins_come_back_and_have_golden_bytes() {
-    let repeated = RecordedOutcome { outcome: Outcome::Created, position: Position { term: Term(1), index: LogIndex(2) } };
+    let repeated =
+        RecordedOutcome { outcome: Outcome::Created, position: Position { term: Term(1), index: LogIndex(2) } };
     let outcomes = [
-        AnyOutcome::Graph(DagOutcome::PinOpened { pin: pin_id(7, 0) }),
+        AnyOutcome::Dag(DagOutcome::PinOpened { pin: pin_id(7, 0) }),
         AnyOutcome::Basic(repeated),
-        AnyOutcome::Graph(DagOutcome::PinStuck { lacking: 300 }),
+        AnyOutcome::Dag(DagOutcome::PinStuck { lacking: 300 }),
     ];
     let bytes = AnyOutcome::encode_list(&outcomes, HERE);
     assert_eq!(bytes[..], [3, 3, 1, 0, 7, 0, 0, 1, 1, 2, 1, 5, 0xac, 2]);
@@ -57,7 +60,7 @@ fn outcomes_of_gradual_pins_come_back_and_have_golden_bytes() {
 
 #[test]
 fn more_outcomes_than_a_batch_has_commands_are_refused() {
-    let outcomes = vec![AnyOutcome::Graph(DagOutcome::PinComplete); COMMANDS_MAX + 1];
+    let outcomes = vec![AnyOutcome::Dag(DagOutcome::PinComplete); COMMANDS_MAX + 1];
     let found = AnyOutcome::decode_list(&AnyOutcome::encode_list(&outcomes, HERE), HERE);
     assert_eq!(found, Err(DecodeOutcomesError::TooMany { found: COMMANDS_MAX + 1 }));
 }

@@ -1,13 +1,13 @@
 //! The rules for owners: isolation, rights, quotas and charges.
 
 use blockraft_table::{Change, MemoryTable, Table, WriteBatch};
-use blockraft_types::{LogIndex, Sequence, SessionId, RequestId};
+use blockraft_types::{LogIndex, RequestId, Sequence, SessionId};
 
 use super::golden::hex;
-use super::gradual::{basic, graph, leaf, link, node, pin_id, settle};
+use super::gradual::{basic, dag, leaf, link, node, pin_id, settle};
 use super::history::{Log, delete, name, open, pin_records, put};
 use super::old_batches::with_version;
-use super::snapshot::sound_digest;
+use super::snapshot::intact_digest;
 use crate::DagOutcome::{
     Done, NotAllowed, OverQuota, OwnerAbsent, PinAbsent, PinComplete, PinIncomplete, PinReleasing,
 };
@@ -15,12 +15,13 @@ use crate::RequestCommand::{
     AbandonPin, AddPin, ChangeReference, FinishReplacement, PinLeaf, Publish, RaiseVersion, Refund, ReleasePin,
     RemoveOwnPins, RemovePins, ReplacePin,
 };
-use crate::owners::charges::{CHARGED_BLOCKS, BlockCharges, PAYERS_MAX};
+use crate::owners::charges::{BlockCharges, CHARGED_BLOCKS, PAYERS_MAX};
 use crate::storage::record::encode;
 use crate::{
-    CommandAuthor, Catalog, ClusterVersion, Command, GRANTS_MAX, GradualPin, DagCommand, DagOutcome, ImportHolder, Label,
-    Names, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinId, PinMode, PinModes, PinNames,
-    PinPhase, PinRoot, PinSelection, ReferenceChange, Request, RequestCommand, ReferenceTarget, Uploads, DagNodeId,
+    Catalog, ClusterVersion, Command, CommandAuthor, DagCommand, DagNodeId, DagOutcome, GRANTS_MAX, GradualPin,
+    ImportHolder, Label, Names, NewPin, Notes, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PIN_REQUEST_NOTE, PinId,
+    PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, ReferenceTarget, Request,
+    RequestCommand, Uploads,
 };
 
 /// The owners `a` and `b`, and the root 1 with its leaves 2 and 3, which have 306 bytes in all.
@@ -36,24 +37,24 @@ impl Fixture {
         let mut catalog = open(&table);
         let first = [Command::OpenSession, put(1), put(2), put(3), link(node(1), [leaf(2), leaf(3)])];
         catalog.apply_one(&log.commands(first)).unwrap();
-        let mut scene = Self { table, catalog, log };
-        assert_eq!(scene.ask(quota("a", None)), NotAllowed, "the cluster version is too low");
-        scene.ask(RaiseVersion(ClusterVersion::Upkeep));
-        assert_eq!(["a", "b"].map(|who| scene.ask(quota(who, None))), [Done; 2]);
-        scene
+        let mut fixture = Self { table, catalog, log };
+        assert_eq!(fixture.ask(quota("a", None)), NotAllowed, "the cluster version is too low");
+        fixture.ask(RaiseVersion(ClusterVersion::Upkeep));
+        assert_eq!(["a", "b"].map(|who| fixture.ask(quota(who, None))), [Done; 2]);
+        fixture
     }
 
     /// Applies a command twice in one turn. The repetition must tell the first outcome, and a recount must pass.
     pub(super) fn ask(&mut self, command: RequestCommand) -> DagOutcome {
         let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
-        let turn = Some(RequestId { session, sequence, first_unanswered: sequence });
-        let request = Request { turn, command: command.into() };
-        let first = match graph(&mut self.catalog, &mut self.log, request.clone()) {
+        let request_id = Some(RequestId { session, sequence, first_unanswered: sequence });
+        let request = Request { request_id, command: command.into() };
+        let first = match dag(&mut self.catalog, &mut self.log, request.clone()) {
             DagOutcome::PinOpened { pin } => DagOutcome::PinExists { pin },
             other => other,
         };
-        assert_eq!(graph(&mut self.catalog, &mut self.log, request), first);
-        sound_digest(&self.catalog);
+        assert_eq!(dag(&mut self.catalog, &mut self.log, request), first);
+        intact_digest(&self.catalog);
         first
     }
 
@@ -63,8 +64,7 @@ impl Fixture {
 
     /// Adds a pin, and takes all possible steps.
     fn add(&mut self, who: &str, request: NewPin) -> PinId {
-        let (DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin }) = self.by(who, AddPin(request))
-        else {
+        let (DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin }) = self.by(who, AddPin(request)) else {
             panic!("refused");
         };
         self.settle(pin);
@@ -77,15 +77,15 @@ impl Fixture {
 
     pub(super) fn put_announced(&mut self, block: u64) {
         let sequence = Sequence(self.log.position.index.0);
-        let turn = Some(RequestId { session: SESSION, sequence, first_unanswered: sequence });
-        self.catalog.apply_one(&self.log.commands([Request { turn, command: put(block).into() }])).unwrap();
+        let request_id = Some(RequestId { session: SESSION, sequence, first_unanswered: sequence });
+        self.catalog.apply_one(&self.log.commands([Request { request_id, command: put(block).into() }])).unwrap();
     }
 
     /// The bytes of garbage and of incomplete pin requests.
-    fn waste(&self, who: &str) -> (u64, u64) {
-        sound_digest(&self.catalog);
-        let waste = self.catalog.reader().waste(&owner(who)).unwrap().value;
-        (waste.garbage_bytes, waste.requested_bytes)
+    fn uncharged(&self, who: &str) -> (u64, u64) {
+        intact_digest(&self.catalog);
+        let uncharged = self.catalog.reader().uncharged(&owner(who)).unwrap().value;
+        (uncharged.garbage_bytes, uncharged.requested_bytes)
     }
 
     pub(super) fn basic(&mut self, command: Command) {
@@ -110,8 +110,8 @@ impl Fixture {
         (usage.pinned_bytes, usage.uploaded_bytes)
     }
 
-    fn lacks_room(&self, id: PinId) -> bool {
-        self.catalog.reader().lacks_room(&self.pin(id)).unwrap()
+    fn exceeds_quota(&self, id: PinId) -> bool {
+        self.catalog.reader().exceeds_quota(&self.pin(id)).unwrap()
     }
 }
 
@@ -159,7 +159,7 @@ pub(super) fn request(root: DagNodeId, name: &str) -> NewPin {
 }
 
 pub(super) fn successor(root: DagNodeId, old: PinId) -> NewPin {
-    let notes = Notes::new([(label(ORDER_NOTE), label(&format!("0 cid {old}")))].into()).unwrap();
+    let notes = Notes::new([(label(PIN_REQUEST_NOTE), label(&format!("0 cid {old}")))].into()).unwrap();
     NewPin { notes, waits: true, ..request(root, "next") }
 }
 
@@ -177,14 +177,14 @@ fn each_owner_has_its_own_pin_of_a_root_and_only_a_removal_of_all_names_takes_fo
         ("", RemoveOwnPins(all_of(node(1))), [false, true, true]),
         ("", RemovePins(all_of(node(1))), [false; 3]),
     ] {
-        let mut scene = Fixture::new();
-        scene.ask(quota("ab", None));
-        let pins = ["", "a", "ab"].map(|who| scene.add(who, request(node(1), "x")));
-        assert_eq!(scene.add("a", request(node(1), "x")), pins[1]);
-        let own = scene.catalog.reader().owned_pins(&owner("a"), &node(1), None, 9).unwrap().value;
-        assert_eq!(own, [(pins[1], scene.pin(pins[1]))]);
-        scene.by(who, removal);
-        assert_eq!(pins.map(|pin| scene.stays(pin)), left);
+        let mut fixture = Fixture::new();
+        fixture.ask(quota("ab", None));
+        let pins = ["", "a", "ab"].map(|who| fixture.add(who, request(node(1), "x")));
+        assert_eq!(fixture.add("a", request(node(1), "x")), pins[1]);
+        let own = fixture.catalog.reader().owned_pins(&owner("a"), &node(1), None, 9).unwrap().value;
+        assert_eq!(own, [(pins[1], fixture.pin(pins[1]))]);
+        fixture.by(who, removal);
+        assert_eq!(pins.map(|pin| fixture.stays(pin)), left);
     }
 }
 
@@ -200,294 +200,297 @@ fn a_foreign_id_is_absent() {
     ];
     for command in commands {
         for (who, outcome) in [("a", PinReleasing), ("b", PinAbsent), ("", PinAbsent)] {
-            let mut scene = Fixture::new();
-            let old = scene.add(who, request(leaf(9), "x"));
-            let new = scene.add("a", successor(node(1), old));
-            assert_eq!((scene.ask(command(old, new)), scene.stays(old)), (outcome, who != "a"));
+            let mut fixture = Fixture::new();
+            let old = fixture.add(who, request(leaf(9), "x"));
+            let new = fixture.add("a", successor(node(1), old));
+            assert_eq!((fixture.ask(command(old, new)), fixture.stays(old)), (outcome, who != "a"));
         }
     }
 }
 
 #[test]
 fn no_request_relies_on_a_foreign_pin_or_replaces_it() {
-    let mut scene = Fixture::new();
+    let mut fixture = Fixture::new();
     let exclusive = |mode| NewPin { mode, is_exclusive: true, ..request(node(1), "") };
-    scene.basic(Command::Pin { root: node(1), mode: PinMode::Recursive });
-    scene.basic(Command::Pin { root: node(1), mode: PinMode::Direct });
-    let direct = ["a", "b"].map(|who| scene.add(who, exclusive(PinMode::Direct)));
-    scene.add("b", exclusive(PinMode::Recursive));
-    assert_eq!(direct.map(|pin| scene.stays(pin)), [true, false]);
+    fixture.basic(Command::Pin { root: node(1), mode: PinMode::Recursive });
+    fixture.basic(Command::Pin { root: node(1), mode: PinMode::Direct });
+    let direct = ["a", "b"].map(|who| fixture.add(who, exclusive(PinMode::Direct)));
+    fixture.add("b", exclusive(PinMode::Recursive));
+    assert_eq!(direct.map(|pin| fixture.stays(pin)), [true, false]);
     let update = RemovePins(PinSelection { successor: Some(PinRoot::any(node(1))), ..all_of(leaf(2)) });
-    assert_eq!(scene.by("a", update.clone()), PinIncomplete);
-    assert_eq!(scene.by("b", update), DagOutcome::PinsRemoved { widest: None });
-    scene.by("b", RemovePins(all_of(node(1))));
-    assert_eq!(scene.catalog.reader().bond(&name(1)).unwrap().value.unwrap().pins.len(), 2);
+    assert_eq!(fixture.by("a", update.clone()), PinIncomplete);
+    assert_eq!(fixture.by("b", update), DagOutcome::PinsRemoved { widest: None });
+    fixture.by("b", RemovePins(all_of(node(1))));
+    assert_eq!(fixture.catalog.reader().block_refs(&name(1)).unwrap().value.unwrap().pins.len(), 2);
 }
 
 #[test]
 fn a_request_never_shortens_the_life_of_a_pin() {
-    let mut scene = Fixture::new();
-    let direct = scene.add("a", NewPin { mode: PinMode::Direct, ..request(node(1), "") });
-    let id = pin_id(scene.log.position.index.0 + 1, 0);
+    let mut fixture = Fixture::new();
+    let direct = fixture.add("a", NewPin { mode: PinMode::Direct, ..request(node(1), "") });
+    let id = pin_id(fixture.log.position.index.0 + 1, 0);
     let steps = [(Some(50), Some(50)), (Some(40), Some(50)), (Some(60), Some(60)), (None, None), (Some(70), None)];
     for (time, (expires, kept)) in (1..).zip(steps) {
         let command = AddPin(NewPin { is_exclusive: time == 1, ..request(node(1), "") });
-        scene.ask(command.by(CommandAuthor { time, expires, ..author("a") }));
-        scene.settle(id);
-        assert_eq!((scene.pin(id).created, scene.pin(id).expires, scene.stays(direct)), (Some(1), kept, true));
+        fixture.ask(command.by(CommandAuthor { time, expires, ..author("a") }));
+        fixture.settle(id);
+        assert_eq!((fixture.pin(id).created, fixture.pin(id).expires, fixture.stays(direct)), (Some(1), kept, true));
     }
 }
 
 #[test]
 fn an_owner_moves_a_granted_reference_to_its_own_pin() {
-    let mut scene = Fixture::new();
+    let mut fixture = Fixture::new();
     let grant = |grant| set("a", OwnerUpdate { grant, ..OwnerUpdate::default() });
     let target = Some(ReferenceTarget(PinRoot::any(node(1)).cid()));
     let change = ReferenceChange { name: label("site"), expected: None, target: target.clone() };
-    let DagOutcome::ImportOpened { import } = scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
+    let DagOutcome::ImportOpened { import } = fixture.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
         panic!("no import");
     };
-    let moves = |scene: &mut Fixture| {
-        [ChangeReference(change.clone()), Publish { import, change: change.clone() }].map(|each| scene.by("a", each))
+    let moves = |fixture: &mut Fixture| {
+        [ChangeReference(change.clone()), Publish { import, change: change.clone() }].map(|each| fixture.by("a", each))
     };
-    scene.add("b", request(node(1), ""));
-    assert_eq!(moves(&mut scene), [NotAllowed; 2]);
-    assert_eq!(scene.ask(grant(vec![label("site")])), Done);
-    assert_eq!(scene.ask(grant(vec![label("blockraft/token/x")])), NotAllowed);
-    assert_eq!(scene.ask(grant((0..GRANTS_MAX).map(|number| label(&number.to_string())).collect())), NotAllowed);
-    assert_eq!(moves(&mut scene), [PinIncomplete; 2]);
-    scene.add("a", request(node(1), ""));
-    assert_eq!(moves(&mut scene), [DagOutcome::ReferenceMoved, DagOutcome::ReferenceDiffers]);
-    scene.ask(set("a", OwnerUpdate { revoke: vec![label("site")], ..OwnerUpdate::default() }));
+    fixture.add("b", request(node(1), ""));
+    assert_eq!(moves(&mut fixture), [NotAllowed; 2]);
+    assert_eq!(fixture.ask(grant(vec![label("site")])), Done);
+    assert_eq!(fixture.ask(grant(vec![label("blockraft/token/x")])), NotAllowed);
+    assert_eq!(fixture.ask(grant((0..GRANTS_MAX).map(|number| label(&number.to_string())).collect())), NotAllowed);
+    assert_eq!(moves(&mut fixture), [PinIncomplete; 2]);
+    fixture.add("a", request(node(1), ""));
+    assert_eq!(moves(&mut fixture), [DagOutcome::ReferenceMoved, DagOutcome::ReferenceDiffers]);
+    fixture.ask(set("a", OwnerUpdate { revoke: vec![label("site")], ..OwnerUpdate::default() }));
     assert_eq!(
-        scene.by("a", ChangeReference(ReferenceChange { expected: target, target: None, ..change })),
+        fixture.by("a", ChangeReference(ReferenceChange { expected: target, target: None, ..change })),
         NotAllowed
     );
 }
 
 #[test]
 fn sharing_needs_the_right_which_stays_while_it_is_used() {
-    let mut scene = Fixture::new();
+    let mut fixture = Fixture::new();
     let share = |may_share| set("a", OwnerUpdate { may_share: Some(may_share), ..OwnerUpdate::default() });
-    for name in ["public/x", crate::FOLDERS_PIN] {
-        assert_eq!([AddPin, PinLeaf].map(|add| scene.by("a", add(request(leaf(2), name)))), [NotAllowed; 2]);
+    for name in ["public/x", crate::MFS_PIN] {
+        assert_eq!([AddPin, PinLeaf].map(|add| fixture.by("a", add(request(leaf(2), name)))), [NotAllowed; 2]);
     }
-    scene.ask(share(true));
-    let pin = scene.add("a", request(leaf(2), "public/x"));
-    assert_eq!(scene.ask(share(false)), NotAllowed);
-    scene.by("a", ReleasePin(pin));
-    assert_eq!(scene.ask(share(false)), Done);
+    fixture.ask(share(true));
+    let pin = fixture.add("a", request(leaf(2), "public/x"));
+    assert_eq!(fixture.ask(share(false)), NotAllowed);
+    fixture.by("a", ReleasePin(pin));
+    assert_eq!(fixture.ask(share(false)), Done);
 }
 
 #[test]
 fn owners_are_listed_and_go_only_without_usage() {
     assert!(["", "a b", "a\0", "ä", &"a".repeat(65)].iter().all(|name| Owner::new(*name).is_err()));
-    let mut scene = Fixture::new();
-    let pin = scene.add("a", request(leaf(2), ""));
-    scene.ask(charge("b", &[3]));
-    let first = scene.catalog.reader().owners(None, 1).unwrap().value;
-    let rest = scene.catalog.reader().owners(first.next.as_ref(), 2).unwrap().value;
-    assert_eq!([first.items, rest.items].concat(), ["a", "b"].map(|who| (owner(who), scene.record(who))));
+    let mut fixture = Fixture::new();
+    let pin = fixture.add("a", request(leaf(2), ""));
+    fixture.ask(charge("b", &[3]));
+    let first = fixture.catalog.reader().owners(None, 1).unwrap().value;
+    let rest = fixture.catalog.reader().owners(first.next.as_ref(), 2).unwrap().value;
+    assert_eq!([first.items, rest.items].concat(), ["a", "b"].map(|who| (owner(who), fixture.record(who))));
     assert_eq!(rest.next, None);
-    let remove =
-        |scene: &mut Fixture| ["a", "b"].map(|who| scene.ask(RequestCommand::Owner(owner(who), OwnerChange::Remove)));
-    assert_eq!(remove(&mut scene), [NotAllowed; 2]);
-    scene.ask(ReleasePin(pin));
-    scene.basic(delete(3));
-    assert_eq!([remove(&mut scene), remove(&mut scene)], [[Done; 2], [OwnerAbsent; 2]]);
-    assert_eq!(scene.settle(pin), DagOutcome::PinReleased);
-    assert_eq!([scene.by("a", AddPin(request(leaf(2), ""))), scene.ask(charge("a", &[2]))], [OwnerAbsent; 2]);
+    let remove = |fixture: &mut Fixture| {
+        ["a", "b"].map(|who| fixture.ask(RequestCommand::Owner(owner(who), OwnerChange::Remove)))
+    };
+    assert_eq!(remove(&mut fixture), [NotAllowed; 2]);
+    fixture.ask(ReleasePin(pin));
+    fixture.basic(delete(3));
+    assert_eq!([remove(&mut fixture), remove(&mut fixture)], [[Done; 2], [OwnerAbsent; 2]]);
+    assert_eq!(fixture.settle(pin), DagOutcome::PinReleased);
+    assert_eq!([fixture.by("a", AddPin(request(leaf(2), ""))), fixture.ask(charge("a", &[2]))], [OwnerAbsent; 2]);
 }
 
 #[test]
-fn a_pin_stops_at_the_quota_and_goes_on_when_there_is_room() {
-    let mut scene = Fixture::new();
-    scene.add("b", request(node(1), "a subgraph to skip"));
-    scene.ask(quota("a", Some(407)));
-    let small = scene.add("a", request(leaf(2), ""));
-    let pin = scene.add("a", request(node(1), ""));
-    assert_eq!((scene.settle(pin), scene.usage("a"), scene.lacks_room(pin)), (OverQuota, (305, 0), true));
-    assert!(!scene.pin(pin).waits_for_blocks());
-    assert_eq!((scene.by("a", PinLeaf(request(leaf(3), ""))), scene.record("a").usage.pins), (OverQuota, 2));
-    scene.ask(quota("a", Some(408)));
-    assert!(scene.pin(pin).is_over_quota() && !scene.lacks_room(pin));
-    assert_eq!((scene.settle(pin), scene.pin(pin).is_over_quota()), (PinComplete, false));
-    scene.by("a", ReleasePin(small));
-    assert_eq!((scene.ask(RequestCommand::ConvertPin(pin)), scene.usage("a")), (PinComplete, (306, 0)));
+fn a_pin_stops_at_the_quota_and_goes_on_when_there_is_space() {
+    let mut fixture = Fixture::new();
+    fixture.add("b", request(node(1), "a subgraph to skip"));
+    fixture.ask(quota("a", Some(407)));
+    let small = fixture.add("a", request(leaf(2), ""));
+    let pin = fixture.add("a", request(node(1), ""));
+    assert_eq!((fixture.settle(pin), fixture.usage("a"), fixture.exceeds_quota(pin)), (OverQuota, (305, 0), true));
+    assert!(!fixture.pin(pin).waits_for_blocks());
+    assert_eq!((fixture.by("a", PinLeaf(request(leaf(3), ""))), fixture.record("a").usage.pins), (OverQuota, 2));
+    fixture.ask(quota("a", Some(408)));
+    assert!(fixture.pin(pin).is_over_quota() && !fixture.exceeds_quota(pin));
+    assert_eq!((fixture.settle(pin), fixture.pin(pin).is_over_quota()), (PinComplete, false));
+    fixture.by("a", ReleasePin(small));
+    assert_eq!((fixture.ask(RequestCommand::ConvertPin(pin)), fixture.usage("a")), (PinComplete, (306, 0)));
 }
 
 #[test]
 fn a_pin_from_before_the_quota_stops_once_the_quota_is_exceeded() {
-    let mut scene = Fixture::new();
-    scene.basic(delete(3));
-    let pin = scene.add("a", request(node(1), ""));
-    scene.basic(put(3));
-    scene.ask(quota("a", Some(200)));
-    assert_eq!((scene.settle(pin), scene.lacks_room(pin)), (OverQuota, true));
-    scene.ask(quota("a", None));
-    assert_eq!((scene.lacks_room(pin), scene.settle(pin)), (false, PinComplete));
+    let mut fixture = Fixture::new();
+    fixture.basic(delete(3));
+    let pin = fixture.add("a", request(node(1), ""));
+    fixture.basic(put(3));
+    fixture.ask(quota("a", Some(200)));
+    assert_eq!((fixture.settle(pin), fixture.exceeds_quota(pin)), (OverQuota, true));
+    fixture.ask(quota("a", None));
+    assert_eq!((fixture.exceeds_quota(pin), fixture.settle(pin)), (false, PinComplete));
 }
 
 #[test]
 fn a_quota_bounds_the_pins_without_bytes() {
-    let mut scene = Fixture::new();
-    scene.ask(quota("a", Some(2_048)));
-    let order = |block| AddPin(request(leaf(block), "")).by(author("a"));
-    scene.catalog.apply_one(&scene.log.commands((10..1_020).map(order).map(DagCommand::Request))).unwrap();
-    assert_eq!((scene.record("a").usage.pins, scene.ask(order(9))), (1_002, OverQuota));
-    assert!(matches!(scene.ask(order(10)), DagOutcome::PinExists { .. }));
+    let mut fixture = Fixture::new();
+    fixture.ask(quota("a", Some(2_048)));
+    let pin_request = |block| AddPin(request(leaf(block), "")).by(author("a"));
+    fixture.catalog.apply_one(&fixture.log.commands((10..1_020).map(pin_request).map(DagCommand::Request))).unwrap();
+    assert_eq!((fixture.record("a").usage.pins, fixture.ask(pin_request(9))), (1_002, OverQuota));
+    assert!(matches!(fixture.ask(pin_request(10)), DagOutcome::PinExists { .. }));
 }
 
 #[test]
 fn an_upload_counts_once_until_it_is_pinned_or_removed() {
-    let mut scene = Fixture::new();
-    scene.ask(quota("a", Some(306)));
-    assert_eq!((scene.ask(charge("a", &[1, 2, 4])), scene.usage("a")), (OverQuota, (0, 0)));
+    let mut fixture = Fixture::new();
+    fixture.ask(quota("a", Some(306)));
+    assert_eq!((fixture.ask(charge("a", &[1, 2, 4])), fixture.usage("a")), (OverQuota, (0, 0)));
     for (who, blocks) in [("a", [1, 2, 2]), ("a", [1, 2, 3]), ("b", [3, 4, 5])] {
-        assert_eq!(scene.ask(charge(who, &blocks)), Done);
+        assert_eq!(fixture.ask(charge(who, &blocks)), Done);
     }
-    assert_eq!([scene.usage("a"), scene.usage("b")], [(0, 306), (0, 312)]);
-    scene.add("a", request(node(1), ""));
-    assert_eq!(scene.ask(charge("a", &[1])), Done);
-    assert_eq!([scene.usage("a"), scene.usage("b")], [(306, 0), (0, 209)]);
+    assert_eq!([fixture.usage("a"), fixture.usage("b")], [(0, 306), (0, 312)]);
+    fixture.add("a", request(node(1), ""));
+    assert_eq!(fixture.ask(charge("a", &[1])), Done);
+    assert_eq!([fixture.usage("a"), fixture.usage("b")], [(306, 0), (0, 209)]);
     for command in [put(4), put(5), delete(4), Command::Pin { root: leaf(5), mode: PinMode::Direct }] {
-        scene.basic(command);
+        fixture.basic(command);
     }
-    assert_eq!(scene.usage("b"), (0, 0));
+    assert_eq!(fixture.usage("b"), (0, 0));
     for number in 0..=PAYERS_MAX {
         let who = number.to_string();
-        assert_eq!([quota(&who, None), charge(&who, &[6])].map(|command| scene.ask(command)), [Done; 2]);
-        assert_eq!(scene.record(&who).usage.uploaded_blocks, u64::from(number < PAYERS_MAX));
+        assert_eq!([quota(&who, None), charge(&who, &[6])].map(|command| fixture.ask(command)), [Done; 2]);
+        assert_eq!(fixture.record(&who).usage.uploaded_blocks, u64::from(number < PAYERS_MAX));
     }
 }
 
 #[test]
 fn refunds_and_collections_spare_the_charges_of_coming_puts() {
-    let mut scene = Fixture::new();
+    let mut fixture = Fixture::new();
     let names = Names::new([2, 3, 4, 5].map(name).into()).unwrap();
     let collect = |before| DagCommand::CollectOlder { names: names.clone(), before };
-    graph(&mut scene.catalog, &mut scene.log, collect(LogIndex(0)));
-    scene.ask(charge("a", &[2, 3, 4, 5]));
-    let through = scene.log.position.index;
-    scene.ask(charge("a", &[3, 5]));
-    assert_eq!(scene.catalog.reader().refundable(None, through).unwrap().value.items, [name(4)]);
-    assert_eq!((scene.ask(Refund { names: names.clone(), through }), scene.usage("a")), (Done, (0, 310)));
-    graph(&mut scene.catalog, &mut scene.log, collect(through));
-    assert_eq!(scene.usage("a"), (0, 208));
+    dag(&mut fixture.catalog, &mut fixture.log, collect(LogIndex(0)));
+    fixture.ask(charge("a", &[2, 3, 4, 5]));
+    let through = fixture.log.position.index;
+    fixture.ask(charge("a", &[3, 5]));
+    assert_eq!(fixture.catalog.reader().refundable(None, through).unwrap().value.items, [name(4)]);
+    assert_eq!((fixture.ask(Refund { names: names.clone(), through }), fixture.usage("a")), (Done, (0, 310)));
+    dag(&mut fixture.catalog, &mut fixture.log, collect(through));
+    assert_eq!(fixture.usage("a"), (0, 208));
 }
 
 #[test]
 fn pins_of_one_root_count_once_also_if_they_predate_the_rule() {
-    let mut scene = Fixture::new();
-    scene.ask(quota("a", Some(713)));
-    let old = ["x", "y"].map(|name| scene.add("a", request(node(1), name)));
-    scene.add("a", NewPin { mode: PinMode::Direct, ..request(node(1), "direct") });
-    assert_eq!(scene.usage("a"), (713, 0));
-    scene.ask(RaiseVersion(ClusterVersion::Hosting));
-    scene.ask(quota("a", Some(306)));
-    let new = [false, true].map(|waits| scene.add("a", NewPin { waits, ..request(node(1), &waits.to_string()) }));
+    let mut fixture = Fixture::new();
+    fixture.ask(quota("a", Some(713)));
+    let old = ["x", "y"].map(|name| fixture.add("a", request(node(1), name)));
+    fixture.add("a", NewPin { mode: PinMode::Direct, ..request(node(1), "direct") });
+    assert_eq!(fixture.usage("a"), (713, 0));
+    fixture.ask(RaiseVersion(ClusterVersion::Hosting));
+    fixture.ask(quota("a", Some(306)));
+    let new = [false, true].map(|waits| fixture.add("a", NewPin { waits, ..request(node(1), &waits.to_string()) }));
     for pin in old.into_iter().chain(new) {
-        assert_eq!((scene.pin(pin).phase, scene.usage("a")), (PinPhase::Complete, (306, 0)));
-        scene.ask(ReleasePin(pin));
+        assert_eq!((fixture.pin(pin).phase, fixture.usage("a")), (PinPhase::Complete, (306, 0)));
+        fixture.ask(ReleasePin(pin));
     }
-    assert_eq!(scene.usage("a"), (101, 0));
+    assert_eq!(fixture.usage("a"), (101, 0));
 }
 
 #[test]
-fn a_failed_pin_request_costs_no_quota_and_needs_room_for_all_its_blocks_to_resume() {
-    let mut scene = Fixture::new();
-    scene.ask(quota("a", Some(306)));
-    scene.basic(delete(3));
-    let pin = scene.add("a", NewPin { waits: true, ..request(node(1), "") });
-    scene.ask(RaiseVersion(ClusterVersion::Hosting));
-    assert_eq!((scene.usage("a"), scene.waste("a")), ((0, 0), (0, 203)));
-    assert_eq!([scene.ask(upload("a", 1, &[4])), scene.ask(upload("a", 2, &[3]))], [Done; 2]);
-    scene.put_announced(3);
-    assert_eq!((scene.settle(pin), scene.lacks_room(pin)), (OverQuota, true));
-    scene.ask(discard("a", 1));
-    assert_eq!((scene.lacks_room(pin), scene.settle(pin)), (false, PinComplete));
-    assert_eq!((scene.usage("a"), scene.waste("a")), ((306, 0), (0, 0)));
+fn a_failed_pin_request_costs_no_quota_and_needs_space_for_all_its_blocks_to_resume() {
+    let mut fixture = Fixture::new();
+    fixture.ask(quota("a", Some(306)));
+    fixture.basic(delete(3));
+    let pin = fixture.add("a", NewPin { waits: true, ..request(node(1), "") });
+    fixture.ask(RaiseVersion(ClusterVersion::Hosting));
+    assert_eq!((fixture.usage("a"), fixture.uncharged("a")), ((0, 0), (0, 203)));
+    assert_eq!([fixture.ask(upload("a", 1, &[4])), fixture.ask(upload("a", 2, &[3]))], [Done; 2]);
+    fixture.put_announced(3);
+    assert_eq!((fixture.settle(pin), fixture.exceeds_quota(pin)), (OverQuota, true));
+    fixture.ask(discard("a", 1));
+    assert_eq!((fixture.exceeds_quota(pin), fixture.settle(pin)), (false, PinComplete));
+    assert_eq!((fixture.usage("a"), fixture.uncharged("a")), ((306, 0), (0, 0)));
 }
 
 #[test]
 fn a_discarded_upload_is_garbage_except_for_the_blocks_that_others_have_stored() {
-    let mut scene = Fixture::new();
-    scene.ask(quota("a", Some(1_000)));
-    assert_eq!(scene.ask(upload("a", 1, &[4])), NotAllowed);
-    scene.ask(RaiseVersion(ClusterVersion::Hosting));
+    let mut fixture = Fixture::new();
+    fixture.ask(quota("a", Some(1_000)));
+    assert_eq!(fixture.ask(upload("a", 1, &[4])), NotAllowed);
+    fixture.ask(RaiseVersion(ClusterVersion::Hosting));
     for command in [upload("a", 1, &[3, 4, 5, 6, 7, 8]), upload("a", 2, &[5]), upload("b", 1, &[6])] {
-        assert_eq!(scene.ask(command), Done);
+        assert_eq!(fixture.ask(command), Done);
     }
-    scene.basic(put(7));
-    (3..8).for_each(|block| scene.put_announced(block));
-    scene.ask(discard("a", 1));
-    assert_eq!([scene.usage("a"), scene.usage("b"), scene.waste("a")], [(0, 105), (0, 106), (104, 0)]);
-    assert_eq!(scene.catalog.reader().need_logged_put(&[3, 4, 8].map(name)).unwrap(), [false, true, true]);
-    let pin = scene.add("b", request(leaf(4), ""));
-    assert_eq!(scene.waste("a"), (0, 0));
-    scene.ask(ReleasePin(pin));
-    scene.settle(pin);
-    scene.ask(discard("a", 2));
-    assert_eq!(scene.waste("a"), (209, 0));
-    scene.basic(put(4));
-    scene.basic(delete(5));
-    assert_eq!(scene.waste("a"), (0, 0));
+    fixture.basic(put(7));
+    (3..8).for_each(|block| fixture.put_announced(block));
+    fixture.ask(discard("a", 1));
+    assert_eq!([fixture.usage("a"), fixture.usage("b"), fixture.uncharged("a")], [(0, 105), (0, 106), (104, 0)]);
+    assert_eq!(fixture.catalog.reader().need_logged_put(&[3, 4, 8].map(name)).unwrap(), [false, true, true]);
+    let pin = fixture.add("b", request(leaf(4), ""));
+    assert_eq!(fixture.uncharged("a"), (0, 0));
+    fixture.ask(ReleasePin(pin));
+    fixture.settle(pin);
+    fixture.ask(discard("a", 2));
+    assert_eq!(fixture.uncharged("a"), (209, 0));
+    fixture.basic(put(4));
+    fixture.basic(delete(5));
+    assert_eq!(fixture.uncharged("a"), (0, 0));
 }
 
 #[test]
 fn an_upload_is_abandoned_once_its_import_has_ended_without_the_expected_pin() {
-    let mut scene = Fixture::new();
-    scene.ask(RaiseVersion(ClusterVersion::Hosting));
-    let DagOutcome::ImportOpened { import } = scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
+    let mut fixture = Fixture::new();
+    fixture.ask(RaiseVersion(ClusterVersion::Hosting));
+    let DagOutcome::ImportOpened { import } = fixture.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
         panic!("no import");
     };
-    assert_eq!([scene.ask(upload("a", 1, &[2])), scene.ask(upload("a", 2, &[3]))], [Done; 2]);
-    let abandoned = |scene: &Fixture| scene.catalog.reader().abandoned_uploads(None, scene.log.position.index).unwrap();
-    assert_eq!(abandoned(&scene), []);
-    scene.basic(Command::EndImport { import });
+    assert_eq!([fixture.ask(upload("a", 1, &[2])), fixture.ask(upload("a", 2, &[3]))], [Done; 2]);
+    let abandoned =
+        |fixture: &Fixture| fixture.catalog.reader().abandoned_uploads(None, fixture.log.position.index).unwrap();
+    assert_eq!(abandoned(&fixture), []);
+    fixture.basic(Command::EndImport { import });
     let names = Names::new(vec![name(2)]).unwrap();
-    assert_eq!(abandoned(&scene), [(owner("a"), OwnerChange::Discard { upload: 1, names })]);
+    assert_eq!(abandoned(&fixture), [(owner("a"), OwnerChange::Discard { upload: 1, names })]);
 }
 
 #[test]
 fn an_upload_is_abandoned_with_its_own_import_except_for_acknowledged_blocks() {
-    let mut scene = Fixture::new();
-    scene.ask(RaiseVersion(ClusterVersion::Hosting));
-    let [_older, import] = [(); 2].map(|()| match scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) {
+    let mut fixture = Fixture::new();
+    fixture.ask(RaiseVersion(ClusterVersion::Hosting));
+    let [_older, import] = [(); 2].map(|()| match fixture.ask(RequestCommand::OpenImport(ImportHolder::Node)) {
         DagOutcome::ImportOpened { import } => import,
         outcome => panic!("{outcome:?}"),
     });
     let number = OwnerChange::upload_of(import);
-    assert_eq!([scene.ask(upload("a", number, &[2, 3])), scene.ask(charge("a", &[3]))], [Done; 2]);
-    let left = |scene: &Fixture| scene.catalog.reader().charges_of_upload(&owner("a"), number, &[name(2), name(3)]);
-    assert_eq!(left(&scene).unwrap().value, [(name(2), 102)]);
-    let abandoned = |scene: &Fixture| scene.catalog.reader().abandoned_uploads(None, scene.log.position.index).unwrap();
-    assert_eq!(abandoned(&scene), []);
-    scene.basic(Command::EndImport { import });
+    assert_eq!([fixture.ask(upload("a", number, &[2, 3])), fixture.ask(charge("a", &[3]))], [Done; 2]);
+    let left = |fixture: &Fixture| fixture.catalog.reader().charges_of_upload(&owner("a"), number, &[name(2), name(3)]);
+    assert_eq!(left(&fixture).unwrap().value, [(name(2), 102)]);
+    let abandoned =
+        |fixture: &Fixture| fixture.catalog.reader().abandoned_uploads(None, fixture.log.position.index).unwrap();
+    assert_eq!(abandoned(&fixture), []);
+    fixture.basic(Command::EndImport { import });
     let names = Names::new(vec![name(2)]).unwrap();
-    assert_eq!(abandoned(&scene), [(owner("a"), OwnerChange::Discard { upload: number, names })]);
-    scene.ask(discard("a", number));
-    assert_eq!(scene.catalog.reader().owner(&owner("a")).unwrap().value.unwrap().usage.uploaded_bytes, 103);
+    assert_eq!(abandoned(&fixture), [(owner("a"), OwnerChange::Discard { upload: number, names })]);
+    fixture.ask(discard("a", number));
+    assert_eq!(fixture.catalog.reader().owner(&owner("a")).unwrap().value.unwrap().usage.uploaded_bytes, 103);
 }
 
 #[test]
 fn commands_and_records_of_uploads_are_written_as_ever() {
-    let mut scene = Fixture::new();
-    scene.ask(RaiseVersion(ClusterVersion::Hosting));
-    scene.ask(quota("a", Some(1_000)));
+    let mut fixture = Fixture::new();
+    fixture.ask(RaiseVersion(ClusterVersion::Hosting));
+    fixture.ask(quota("a", Some(1_000)));
     for command in [upload("a", 7, &[4]), PinLeaf(request(leaf(2), "x")), PinLeaf(request(leaf(2), "y"))] {
-        scene.by("a", command);
+        fixture.by("a", command);
     }
-    scene.put_announced(4);
-    let record = |scene: &Fixture, tag| {
-        let found = pin_records(&scene.catalog).into_iter().find(|record| record.name.starts_with(&[b'x', tag]));
+    fixture.put_announced(4);
+    let record = |fixture: &Fixture, tag| {
+        let found = pin_records(&fixture.catalog).into_iter().find(|record| record.name.starts_with(&[b'x', tag]));
         hex(&found.unwrap().value)
     };
     // The second byte is the entry of the charge.
-    let charge = record(&scene, b'c');
+    let charge = record(&fixture, b'c');
     assert_eq!([&charge[..2], &charge[4..]], ["02", "010161680101610107"]);
-    scene.ask(discard("a", 7));
-    assert_eq!(b"abgsw".map(|tag| record(&scene, tag)), ["01", "0101610101000168", "01", "01016602", "016800"]);
+    fixture.ask(discard("a", 7));
+    assert_eq!(b"abgsw".map(|tag| record(&fixture, tag)), ["01", "0101610101000168", "01", "01016602", "016800"]);
     let changes = [
         OwnerChange::Upload { upload: 7, session: SESSION, blocks: Vec::new().try_into().unwrap() },
         OwnerChange::Discard { upload: 7, names: Names::default() },
@@ -498,10 +501,10 @@ fn commands_and_records_of_uploads_are_written_as_ever() {
 #[test]
 fn a_recount_finds_wrong_usage() {
     for fault in ["the usage of a", "the usage of b", "but is no owner", "the blocks with charges", "as an upload"] {
-        let mut scene = Fixture::new();
-        scene.add("a", request(node(1), ""));
-        scene.ask(charge("b", &[4]));
-        let (reader, sound) = (scene.catalog.reader(), sound_digest(&scene.catalog));
+        let mut fixture = Fixture::new();
+        fixture.add("a", request(node(1), ""));
+        fixture.ask(charge("b", &[4]));
+        let (reader, intact) = (fixture.catalog.reader(), intact_digest(&fixture.catalog));
         let keys = reader.export().unwrap().keys;
         let key = OwnerRecord::key(keys, &owner("a"));
         let unpaid = encode(&BlockCharges { announced: LogIndex(1), payers: [].into(), uploads: [].into() });
@@ -512,16 +515,16 @@ fn a_recount_finds_wrong_usage() {
             "the blocks with charges" => Change::Remove { key: keys.ledger(CHARGED_BLOCKS) },
             _ => Change::Set { key: BlockCharges::key(keys, &name(1)), value: unpaid },
         };
-        scene.table.write(WriteBatch { changes: vec![change] }).unwrap();
+        fixture.table.write(WriteBatch { changes: vec![change] }).unwrap();
         let export = reader.export().unwrap();
         assert!(export.recount(&|| true).unwrap().examples[0].contains(fault), "{fault}");
-        assert_ne!(export.digest(&|| true).unwrap(), sound);
+        assert_ne!(export.digest(&|| true).unwrap(), intact);
     }
 }
 
 #[test]
 fn commands_and_records_of_owners_are_read_and_written_as_ever() {
-    let mut scene = Fixture::new();
+    let mut fixture = Fixture::new();
     let (grant, revoke, old, new) = (vec![label("g")], vec![label("r")], pin_id(1, 2), pin_id(3, 4));
     let change = ReferenceChange { name: label("g"), expected: None, target: None };
     let commands = [
@@ -542,11 +545,11 @@ fn commands_and_records_of_owners_are_read_and_written_as_ever() {
     ];
     let commands = commands.map(|command| command.by(CommandAuthor { expires: Some(10), ..author("a") }));
     let plain = [ReleasePin(old), RemoveOwnPins(all_of(leaf(2)))];
-    let entry = scene.log.commands(commands.into_iter().chain(plain).map(DagCommand::Request));
-    scene.catalog.apply_one(&entry).unwrap();
-    assert_eq!(scene.settle(pin_id(entry.head.position.index.0, 4)), OverQuota);
+    let entry = fixture.log.commands(commands.into_iter().chain(plain).map(DagCommand::Request));
+    fixture.catalog.apply_one(&entry).unwrap();
+    assert_eq!(fixture.settle(pin_id(entry.head.position.index.0, 4)), OverQuota);
     let mut lines = vec![hex(&with_version(7, &entry.body)), hex(&encode(&[Done, OwnerAbsent, OverQuota, NotAllowed]))];
-    for record in pin_records(&scene.catalog) {
+    for record in pin_records(&fixture.catalog) {
         if let [b'p' | b'o', ..] | [b'x', b'a'..=b'z', ..] = *record.name {
             lines.push(format!("{} {}", hex(&record.name), hex(&record.value)));
         }

@@ -6,17 +6,17 @@ use blockraft_table::MemoryTable;
 use blockraft_test_inputs::rounds;
 use proptest::prelude::{ProptestConfig, any, prop, proptest};
 
-use super::gradual::{graph, leaf, link, node, pin_id};
+use super::gradual::{dag, leaf, link, node, pin_id};
 use super::history::{delete, name, open, put};
 use super::owners::{Fixture, all_of, charge, discard, quota, request, successor, upload};
-use super::snapshot::{sound_digest, take_over};
+use super::snapshot::{intact_digest, take_over};
 use crate::RequestCommand::{
     AbandonPin, AddPin, ConvertPin, FinishReplacement, PinLeaf, RaiseVersion, Refund, ReleasePin, RemovePins,
     ReplacePin,
 };
 use crate::dump::{DumpImporter, DumpPage};
 use crate::{
-    ClusterVersion, GradualPin, DagCommand, DagOutcome, ListedPin, Names, NewPin, Notes, Owner, PinId, PinMode,
+    ClusterVersion, DagCommand, DagOutcome, GradualPin, ListedPin, Names, NewPin, Notes, Owner, PinId, PinMode,
     PinPhase, StepLimits,
 };
 
@@ -25,22 +25,22 @@ proptest! {
 
     #[test]
     fn owners_stay_apart_and_within_their_quotas(choices in prop::collection::vec(any::<[u8; 4]>(), 20..80)) {
-        let mut scene = Fixture::new();
-        scene.ask(quota("a", Some(QUOTA)));
-        scene.ask(quota("ab", Some(QUOTA)));
+        let mut fixture = Fixture::new();
+        fixture.ask(quota("a", Some(QUOTA)));
+        fixture.ask(quota("ab", Some(QUOTA)));
         for choice in choices {
-            act(&mut scene, choice);
+            act(&mut fixture, choice);
             for who in ["a", "ab"] {
-                check_usage(&scene, who);
+                check_usage(&fixture, who);
             }
         }
-        restore(scene);
+        restore(fixture);
     }
 }
 
-fn act(scene: &mut Fixture, [kind, who, x, y]: [u8; 4]) {
-    scene.catalog.limit_steps(StepLimits { vertices_max: 2, links_max: 2 });
-    let (mut who, mut before) = (["a", "ab", "b"][usize::from(who) % 3], pins(scene));
+fn act(fixture: &mut Fixture, [kind, who, x, y]: [u8; 4]) {
+    fixture.catalog.limit_steps(StepLimits { dag_nodes_max: 2, links_max: 2 });
+    let (mut who, mut before) = (["a", "ab", "b"][usize::from(who) % 3], pins(fixture));
     let id = |choice| before.keys().cycle().nth(usize::from(choice)).copied().unwrap_or(pin_id(1, 1));
     let (old, pin, block) = (id(x), id(y), u64::from(x % 5) + 1);
     let root = if block == 1 { node(1) } else { leaf(block) };
@@ -55,19 +55,19 @@ fn act(scene: &mut Fixture, [kind, who, x, y]: [u8; 4]) {
         8 => AbandonPin { pin, notes: Notes::default() },
         9 => ReplacePin { old, new: pin },
         10 | 11 => charge(who, &[block]),
-        12 => Refund { names: Names::new(vec![name(block)]).unwrap(), through: scene.log.position.index },
-        13 => return scene.basic(delete(block)),
-        14 => return [put(block), link(node(1), [leaf(2), leaf(3)])].into_iter().for_each(|each| scene.basic(each)),
+        12 => Refund { names: Names::new(vec![name(block)]).unwrap(), through: fixture.log.position.index },
+        13 => return fixture.basic(delete(block)),
+        14 => return [put(block), link(node(1), [leaf(2), leaf(3)])].into_iter().for_each(|each| fixture.basic(each)),
         15 => {
             let mut copy = open(&MemoryTable::new());
-            take_over(&mut copy, &scene.catalog);
-            scene.catalog = copy;
+            take_over(&mut copy, &fixture.catalog);
+            fixture.catalog = copy;
             return;
         }
         20 => RaiseVersion(ClusterVersion::Hosting),
         21..24 => {
-            if scene.ask(upload(who, u64::from(y % 2), &[block])) == DagOutcome::Done && y % 5 != 0 {
-                scene.put_announced(block);
+            if fixture.ask(upload(who, u64::from(y % 2), &[block])) == DagOutcome::Done && y % 5 != 0 {
+                fixture.put_announced(block);
             }
             return;
         }
@@ -75,24 +75,24 @@ fn act(scene: &mut Fixture, [kind, who, x, y]: [u8; 4]) {
         // The keeper's commands have no author, and must stay with the owner of the pin.
         _ => {
             who = owner.as_ref().map_or(who, Owner::as_str);
-            let step = graph(&mut scene.catalog, &mut scene.log, DagCommand::AdvancePin { pin });
+            let step = dag(&mut fixture.catalog, &mut fixture.log, DagCommand::AdvancePin { pin });
             if step == DagOutcome::OverQuota {
-                assert!(scene.catalog.reader().lacks_room(&pins(scene)[&pin]).unwrap());
+                assert!(fixture.catalog.reader().exceeds_quota(&pins(fixture)[&pin]).unwrap());
             }
-            scene.ask(FinishReplacement { old, new: pin });
+            fixture.ask(FinishReplacement { old, new: pin });
             ConvertPin(pin)
         }
     };
-    scene.by(who, command);
-    let mut after = pins(scene);
+    fixture.by(who, command);
+    let mut after = pins(fixture);
     for pins in [&mut before, &mut after] {
         pins.retain(|_, pin| !is_of(pin, who));
     }
     assert_eq!(before, after);
 }
 
-fn check_usage(scene: &Fixture, who: &str) {
-    let knows_hosting = ClusterVersion::Hosting <= scene.catalog.reader().cluster_version().unwrap().value;
+fn check_usage(fixture: &Fixture, who: &str) {
+    let knows_hosting = ClusterVersion::Hosting <= fixture.catalog.reader().cluster_version().unwrap().value;
     let size = |pin: &GradualPin| match pin.phase {
         PinPhase::Releasing => 0,
         PinPhase::Filling if knows_hosting && pin.waits_for_blocks() => 0,
@@ -100,9 +100,9 @@ fn check_usage(scene: &Fixture, who: &str) {
         PinPhase::Complete if pin.root == node(1) && pin.mode == PinMode::Recursive => 306,
         PinPhase::Complete => 100 + (1..=5).find(|&block| name(block) == pin.root.multihash).unwrap(),
     };
-    let usage = scene.record(who).usage;
+    let usage = fixture.record(who).usage;
     let mut roots = BTreeMap::<_, u64>::new();
-    for pin in pins(scene).values().filter(|pin| is_of(pin, who)) {
+    for pin in pins(fixture).values().filter(|pin| is_of(pin, who)) {
         let bytes = roots.entry(pin.root).or_default();
         *bytes = if knows_hosting { size(pin).max(*bytes) } else { size(pin) + *bytes };
     }
@@ -110,25 +110,25 @@ fn check_usage(scene: &Fixture, who: &str) {
     assert!(usage.bytes() <= QUOTA);
 }
 
-fn restore(mut scene: Fixture) {
-    let content = |scene: &Fixture| (pins(scene), scene.catalog.reader().owners(None, 9).unwrap().value);
-    let (before, reader) = (content(&scene), scene.catalog.reader());
-    scene.catalog = open(&MemoryTable::new());
-    let mut importer = DumpImporter::new(scene.catalog.importer());
+fn restore(mut fixture: Fixture) {
+    let content = |fixture: &Fixture| (pins(fixture), fixture.catalog.reader().owners(None, 9).unwrap().value);
+    let (before, reader) = (content(&fixture), fixture.catalog.reader());
+    fixture.catalog = open(&MemoryTable::new());
+    let mut importer = DumpImporter::new(fixture.catalog.importer());
     for page in reader.export().unwrap().dump() {
         let page = DumpPage::decode(&page.unwrap().encode()).unwrap();
         assert!(page.pins().unwrap().iter().all(|pin| pin.owner.is_some() && pin.created.is_some()));
         importer.put(&page).unwrap();
     }
-    let state = importer.seal(scene.log.chain, &[]).unwrap();
-    scene.catalog.install(state.position, state.chain).unwrap();
-    sound_digest(&scene.catalog);
-    assert_eq!(content(&scene), before);
+    let state = importer.seal(fixture.log.chain, &[]).unwrap();
+    fixture.catalog.install(state.position, state.chain).unwrap();
+    intact_digest(&fixture.catalog);
+    assert_eq!(content(&fixture), before);
 }
 
-fn pins(scene: &Fixture) -> BTreeMap<PinId, GradualPin> {
+fn pins(fixture: &Fixture) -> BTreeMap<PinId, GradualPin> {
     let gradual = |listed| if let ListedPin::Gradual { id, pin } = listed { Some((id, *pin)) } else { None };
-    scene.catalog.reader().pins(None, 1_000).unwrap().value.items.into_iter().filter_map(gradual).collect()
+    fixture.catalog.reader().pins(None, 1_000).unwrap().value.items.into_iter().filter_map(gradual).collect()
 }
 
 fn is_of(pin: &GradualPin, who: &str) -> bool {

@@ -3,7 +3,7 @@
 use blockraft_blocks::{Cid, Codec};
 use blockraft_types::{ImportId, LogIndex};
 
-use super::gradual::{basic, graph, leaf, open_pin, pin_id, settle};
+use super::gradual::{basic, dag, leaf, open_pin, pin_id, settle};
 use super::history::{Log, image, name, open, pin_records, put};
 use super::snapshot::take_over;
 use crate::commands::command::Command;
@@ -43,7 +43,7 @@ fn a_reference_moves_only_from_where_it_is_expected() {
         (None, Some(3), moved),
     ];
     for (expected, to, outcome) in steps {
-        assert_eq!(graph(&mut catalog, &mut log, move_it(change("a", expected, to))), outcome, "{expected:?} {to:?}");
+        assert_eq!(dag(&mut catalog, &mut log, move_it(change("a", expected, to))), outcome, "{expected:?} {to:?}");
     }
     let reference = catalog.reader().reference(&Label::new("a").unwrap()).unwrap().value.unwrap();
     assert_eq!((reference.target, reference.set.index, reference.history), (target(3), LogIndex(9), vec![]));
@@ -54,7 +54,7 @@ fn a_reference_remembers_so_many_targets_and_no_more() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let last = HISTORY_MAX as u64 + 3;
     for block in 0..=last {
-        graph(&mut catalog, &mut log, move_it(change("a", block.checked_sub(1), Some(block))));
+        dag(&mut catalog, &mut log, move_it(change("a", block.checked_sub(1), Some(block))));
     }
     let reference = catalog.reader().reference(&Label::new("a").unwrap()).unwrap().value.unwrap();
     let history: Vec<_> = reference.history.into_iter().map(|(target, set)| (target, set.index.0)).collect();
@@ -67,7 +67,7 @@ fn references_are_listed_by_the_start_of_their_names() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let names = ["", "a", "a/b", "a/b/c", "a/\u{10ffff}", "b", "ä"];
     for name in names {
-        graph(&mut catalog, &mut log, move_it(change(name, None, Some(1))));
+        dag(&mut catalog, &mut log, move_it(change(name, None, Some(1))));
     }
     let listed = |prefix: &str, limit| {
         let (mut listed, mut after) = (Vec::new(), None);
@@ -99,14 +99,14 @@ fn all_of_it_is_published_or_nothing() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     catalog.apply_one(&log.commands([Command::OpenImport])).unwrap();
     let (import, pin) = (ImportId { opened: LogIndex(1), number: 0 }, pin_id(2, 0));
-    graph(&mut catalog, &mut log, open_pin(leaf(1), PinMode::Recursive, ""));
+    dag(&mut catalog, &mut log, open_pin(leaf(1), PinMode::Recursive, ""));
     let publish = |expected, import, pin| {
         let reference = Some(change("a", expected, Some(2)));
         DagCommand::Publish { import: Some(import), pin: Some(pin), reference }
     };
     let keep = Command::KeepImport { import };
     let gone = ImportId { opened: LogIndex(9), number: 0 };
-    assert_eq!(graph(&mut catalog, &mut log, publish(None, import, pin)), DagOutcome::PinIncomplete);
+    assert_eq!(dag(&mut catalog, &mut log, publish(None, import, pin)), DagOutcome::PinIncomplete);
     catalog.apply_one(&log.commands([put(1)])).unwrap();
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
     let refused = [
@@ -115,15 +115,15 @@ fn all_of_it_is_published_or_nothing() {
         (publish(Some(1), import, pin), DagOutcome::ReferenceDiffers),
     ];
     for (command, outcome) in refused {
-        assert_eq!(graph(&mut catalog, &mut log, command), outcome);
+        assert_eq!(dag(&mut catalog, &mut log, command), outcome);
         assert_eq!(basic(&mut catalog, &mut log, keep.clone()), Outcome::ImportKept);
         assert_eq!(catalog.reader().reference(&Label::new("a").unwrap()).unwrap().value, None);
     }
-    assert_eq!(graph(&mut catalog, &mut log, publish(None, import, pin)), DagOutcome::Published);
+    assert_eq!(dag(&mut catalog, &mut log, publish(None, import, pin)), DagOutcome::Published);
     assert_eq!(basic(&mut catalog, &mut log, keep), Outcome::ImportExpired);
     let reference = catalog.reader().reference(&Label::new("a").unwrap()).unwrap().value.unwrap();
     assert_eq!(reference.target, target(2));
-    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+    dag(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
     let publish = DagCommand::Publish { import: None, pin: Some(pin), reference: None };
-    assert_eq!(graph(&mut catalog, &mut log, publish), DagOutcome::PinIncomplete);
+    assert_eq!(dag(&mut catalog, &mut log, publish), DagOutcome::PinIncomplete);
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_types::session::UNANSWERED_MAX;
+use blockraft_types::session::PENDING_COMMANDS_MAX;
 use blockraft_types::{LogIndex, Position, Sequence, SessionId, Term};
 use proptest::prelude::*;
 
-use super::history::{Log, apply_all, delete, history, in_turn, name, open, outcomes, put, settled};
+use super::history::{Log, apply_all, delete, history, in_session, name, open, outcomes, put, settled};
 use super::model::{Limits, Model};
 use crate::callers::sessions::{OUTCOMES_MAX, SESSIONS_MAX, SessionLimits};
 use crate::catalog::Catalog;
@@ -36,7 +36,7 @@ fn apply(catalog: &mut Catalog<MemoryTable>, log: &mut Log, request: Request) ->
 #[test]
 fn a_late_attempt_does_not_bring_back_what_was_deleted_since() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
-    let put = || in_turn(1, 1, 1, put(7));
+    let put = || in_session(1, 1, 1, put(7));
     let first = apply(&mut catalog, &mut log, put());
     assert_eq!(outcomes(&first), [Outcome::Created]);
     apply(&mut catalog, &mut log, delete(7).into());
@@ -45,7 +45,7 @@ fn a_late_attempt_does_not_bring_back_what_was_deleted_since() {
     assert_eq!(catalog.reader().visible(&name(7)).unwrap().value, None);
 
     // The client knows the outcome by the time that another attempt arrives.
-    apply(&mut catalog, &mut log, in_turn(1, 2, 2, delete(8)));
+    apply(&mut catalog, &mut log, in_session(1, 2, 2, delete(8)));
     let overtaken = apply(&mut catalog, &mut log, put());
     assert_eq!(settled(&overtaken), [RecordedOutcome { outcome: Outcome::Overtaken, position: at(6) }]);
     assert_eq!(catalog.reader().visible(&name(7)).unwrap().value, None);
@@ -54,8 +54,8 @@ fn a_late_attempt_does_not_bring_back_what_was_deleted_since() {
 #[test]
 fn what_was_given_up_before_it_was_carried_out_never_is() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
-    apply(&mut catalog, &mut log, in_turn(1, 2, 2, put(2)));
-    let late = apply(&mut catalog, &mut log, in_turn(1, 1, 1, put(1)));
+    apply(&mut catalog, &mut log, in_session(1, 2, 2, put(2)));
+    let late = apply(&mut catalog, &mut log, in_session(1, 1, 1, put(1)));
     assert_eq!((outcomes(&late), late.effects.len()), (vec![Outcome::Overtaken], 0));
     assert_eq!(catalog.reader().visible(&name(1)).unwrap().value, None);
 }
@@ -63,7 +63,7 @@ fn what_was_given_up_before_it_was_carried_out_never_is() {
 #[test]
 fn a_repeated_command_of_the_same_entry_is_carried_out_once() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
-    let requests = [in_turn(1, 1, 0, put(1)), in_turn(1, 2, 0, delete(1)), in_turn(1, 1, 0, put(1))];
+    let requests = [in_session(1, 1, 0, put(1)), in_session(1, 2, 0, delete(1)), in_session(1, 1, 0, put(1))];
     let applied = catalog.apply_one(&log.commands(requests)).unwrap();
     assert_eq!(outcomes(&applied), [Outcome::Created, Outcome::Deleted, Outcome::Created]);
     assert_eq!(catalog.state().blocks, 0);
@@ -73,12 +73,12 @@ fn a_repeated_command_of_the_same_entry_is_carried_out_once() {
 fn what_was_carried_out_is_known_after_a_restart_and_a_power_cut() {
     let table = MemoryTable::new();
     let (mut catalog, mut log) = with_session(&table);
-    let first = apply(&mut catalog, &mut log, in_turn(1, 1, 1, put(1)));
+    let first = apply(&mut catalog, &mut log, in_session(1, 1, 1, put(1)));
     let deleted = log.commands([delete(1)]);
     catalog.apply_one(&deleted).unwrap();
     drop(catalog);
     let mut reopened = open(&table);
-    let retry = log.commands([in_turn(1, 1, 1, put(1))]);
+    let retry = log.commands([in_session(1, 1, 1, put(1))]);
     assert_eq!(reopened.apply_one(&retry).unwrap().outcomes, first.outcomes);
     table.cut_power(2);
     let mut cut = open(&table);
@@ -92,28 +92,30 @@ fn what_was_carried_out_is_known_after_a_restart_and_a_power_cut() {
 fn a_session_that_never_was_or_expired_is_refused_by_name() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
     catalog.limit_sessions(SessionLimits { sessions_max: 2, ..SessionLimits::FORMAT });
-    let refused = apply(&mut catalog, &mut log, in_turn(9, 1, 1, put(1)));
+    let refused = apply(&mut catalog, &mut log, in_session(9, 1, 1, put(1)));
     assert_eq!(outcomes(&refused), [Outcome::SessionExpired]);
     catalog.apply_one(&log.commands([Command::OpenSession])).unwrap(); // entry 3
     // Session 1 was opened first, and used last.
-    assert_eq!(outcomes(&apply(&mut catalog, &mut log, in_turn(1, 1, 1, put(1)))), [Outcome::Created]);
+    assert_eq!(outcomes(&apply(&mut catalog, &mut log, in_session(1, 1, 1, put(1)))), [Outcome::Created]);
     catalog.apply_one(&log.commands([Command::OpenSession])).unwrap(); // entry 5
-    let refused = apply(&mut catalog, &mut log, in_turn(3, 1, 1, put(2)));
+    let refused = apply(&mut catalog, &mut log, in_session(3, 1, 1, put(2)));
     assert_eq!((outcomes(&refused), refused.effects.len()), (vec![Outcome::SessionExpired], 0));
-    assert_eq!(outcomes(&apply(&mut catalog, &mut log, in_turn(1, 2, 1, put(1)))), [Outcome::AlreadyPresent]);
+    assert_eq!(outcomes(&apply(&mut catalog, &mut log, in_session(1, 2, 1, put(1)))), [Outcome::AlreadyPresent]);
     assert_eq!(catalog.state().blocks, 1);
 }
 
 #[test]
 fn a_session_keeps_so_many_outcomes_and_refuses_more() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
-    catalog.apply_one(&log.commands((1..=UNANSWERED_MAX).map(|number| in_turn(1, number, 1, delete(1))))).unwrap();
-    let full = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX + 1, 1, put(1)));
+    catalog
+        .apply_one(&log.commands((1..=PENDING_COMMANDS_MAX).map(|number| in_session(1, number, 1, delete(1)))))
+        .unwrap();
+    let full = apply(&mut catalog, &mut log, in_session(1, PENDING_COMMANDS_MAX + 1, 1, put(1)));
     assert_eq!((outcomes(&full), full.effects.len()), (vec![Outcome::SessionFull], 0));
-    let known = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX, 1, delete(1)));
+    let known = apply(&mut catalog, &mut log, in_session(1, PENDING_COMMANDS_MAX, 1, delete(1)));
     assert_eq!(settled(&known), [RecordedOutcome { outcome: Outcome::Absent, position: at(2) }]);
-    let room = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX + 1, 2, put(1)));
-    assert_eq!(outcomes(&room), [Outcome::Created], "it wasn't carried out before");
+    let accepted = apply(&mut catalog, &mut log, in_session(1, PENDING_COMMANDS_MAX + 1, 2, put(1)));
+    assert_eq!(outcomes(&accepted), [Outcome::Created], "it wasn't carried out before");
 }
 
 #[test]
@@ -127,19 +129,19 @@ fn the_session_that_was_used_least_recently_gives_way_at_each_bound() {
     assert!(catalog.sessions().get(&session(0)).is_none() && catalog.sessions().get(&session(1)).is_some());
 
     // 32 sessions full of outcomes reach the limit for all sessions.
-    let sessions = OUTCOMES_MAX as u64 / UNANSWERED_MAX;
+    let sessions = OUTCOMES_MAX as u64 / PENDING_COMMANDS_MAX;
     let full = |session: u64, outcomes: u64| {
         let deletes = (1..=outcomes).map(move |number| {
-            let mut request = in_turn(1, number, 1, delete(1));
-            if let Some(turn) = &mut request.turn {
-                turn.session.number = session as u32;
+            let mut request = in_session(1, number, 1, delete(1));
+            if let Some(request_id) = &mut request.request_id {
+                request_id.session.number = session as u32;
             }
             request
         });
         deletes.collect::<Vec<_>>()
     };
     for session in 1..=sessions {
-        catalog.apply_one(&log.commands(full(session, UNANSWERED_MAX))).unwrap();
+        catalog.apply_one(&log.commands(full(session, PENDING_COMMANDS_MAX))).unwrap();
     }
     assert!(catalog.sessions().get(&session(1)).is_some(), "at the bound");
     catalog.apply_one(&log.commands(full(sessions + 1, 1))).unwrap();
@@ -154,7 +156,7 @@ fn a_failed_entry_leaves_sessions_as_they_were() {
     let table = MemoryTable::new();
     let (mut catalog, mut log) = with_session(&table);
     let before = catalog.sessions().clone();
-    let good = log.commands([in_turn(1, 1, 1, put(1))]);
+    let good = log.commands([in_session(1, 1, 1, put(1))]);
     table.inject(blockraft_table::memory::Fault::Read);
     assert!(catalog.apply_one(&good).is_err());
     assert_eq!(catalog.sessions(), &before);
@@ -162,13 +164,13 @@ fn a_failed_entry_leaves_sessions_as_they_were() {
 }
 
 #[test]
-fn a_turn_that_contradicts_itself_is_carried_out_once() {
+fn a_request_id_that_contradicts_itself_is_carried_out_once() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
     for _ in 0..2 {
-        let applied = apply(&mut catalog, &mut log, in_turn(1, 3, u64::MAX, put(1)));
+        let applied = apply(&mut catalog, &mut log, in_session(1, 3, u64::MAX, put(1)));
         assert_eq!(settled(&applied), [RecordedOutcome { outcome: Outcome::Created, position: at(2) }]);
     }
-    let last = apply(&mut catalog, &mut log, in_turn(1, u64::MAX, u64::MAX, put(2)));
+    let last = apply(&mut catalog, &mut log, in_session(1, u64::MAX, u64::MAX, put(2)));
     assert_eq!(outcomes(&last), [Outcome::Created]);
     let sessions = catalog.sessions();
     assert_eq!(&crate::Sessions::decode(&sessions.encode()).unwrap(), sessions);
@@ -207,9 +209,9 @@ proptest! {
         let mut catalog = open(&MemoryTable::new());
         catalog.apply(&history(&choices), |_| None).unwrap();
         let mut bytes = catalog.sessions().encode();
-        for (place, byte) in mutations {
-            let place = place.index(bytes.len());
-            bytes[place] = byte;
+        for (at_index, byte) in mutations {
+            let at_index = at_index.index(bytes.len());
+            bytes[at_index] = byte;
         }
         if let Ok(read) = crate::Sessions::decode(&bytes) {
             prop_assert_eq!(crate::Sessions::decode(&read.encode()).unwrap(), read);

@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use blockraft_table::memory::MemoryTable;
 
 use super::golden::{hex, lines, with_newest_state};
-use super::gradual::{basic, graph, leaf, link, node, open_pin, pin_id, settle};
-use super::gradual_costs::{Counted, two_floors};
+use super::gradual::{basic, dag, leaf, link, node, open_pin, pin_id, settle};
+use super::gradual_costs::{Counted, two_levels};
 use super::history::{GENESIS, GROUP, Log, delete, image, name, open, put};
 use crate::RequestCommand::{AddPin, ConvertPin, SetPinSize};
 use crate::{
-    Catalog, GradualPin, DagCommand, DagOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode, PinRoot, PinSize,
-    PublicBlocks, StepLimits, DagNodeId,
+    Catalog, DagCommand, DagNodeId, DagOutcome, GradualPin, Label, NewPin, Notes, Outcome, PinId, PinMode, PinRoot,
+    PinSize, PublicBlocks, StepLimits,
 };
 
 pub(super) fn add_pin(root: DagNodeId, name: &str) -> DagCommand {
@@ -32,12 +32,12 @@ impl Fixture {
         let table = Counted::default();
         let rows = Arc::clone(&table.rows);
         let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
-        two_floors(&mut catalog, &mut log, 10, leaves);
+        two_levels(&mut catalog, &mut log, 10, leaves);
         Self { catalog, log, rows }
     }
 
     fn ask(&mut self, command: DagCommand) -> DagOutcome {
-        graph(&mut self.catalog, &mut self.log, command)
+        dag(&mut self.catalog, &mut self.log, command)
     }
 
     /// Stores a root above the nodes 1 to 10 and a leaf of its own.
@@ -75,39 +75,39 @@ impl Fixture {
 
 /// The costs of the second version's pin, and of the first version's release.
 fn update_costs(leaves: u64, first_pin: impl Fn(&mut Fixture, DagNodeId) -> PinId) -> (usize, usize) {
-    let mut scene = Fixture::with_tree(leaves);
-    let (first, second) = (scene.version(0), scene.version(1));
-    let old = first_pin(&mut scene, first);
-    let before = scene.record(old);
-    scene.cost();
-    let new = scene.pin(add_pin(second, ""));
-    let pinning = scene.cost();
-    scene.release(old);
-    let releasing = scene.cost();
+    let mut fixture = Fixture::with_tree(leaves);
+    let (first, second) = (fixture.version(0), fixture.version(1));
+    let old = first_pin(&mut fixture, first);
+    let before = fixture.record(old);
+    fixture.cost();
+    let new = fixture.pin(add_pin(second, ""));
+    let pinning = fixture.cost();
+    fixture.release(old);
+    let releasing = fixture.cost();
     // Root and leaf are each two bytes longer.
-    assert_eq!(scene.record(new).size(), PinSize::new(12 + 10 * leaves, 12 + 10 * leaves, before.bytes + 4));
-    let deleted = [VERSIONS + 1, 11 + leaves].map(|block| basic(&mut scene.catalog, &mut scene.log, delete(block)));
+    assert_eq!(fixture.record(new).size(), PinSize::new(12 + 10 * leaves, 12 + 10 * leaves, before.bytes + 4));
+    let deleted = [VERSIONS + 1, 11 + leaves].map(|block| basic(&mut fixture.catalog, &mut fixture.log, delete(block)));
     assert_eq!(deleted, [Outcome::Deleted, Outcome::HeldByPin]);
     (pinning, releasing)
 }
 
-fn private_pin(scene: &mut Fixture, root: DagNodeId) -> PinId {
-    scene.pin(open_pin(root, PinMode::Recursive, ""))
+fn private_pin(fixture: &mut Fixture, root: DagNodeId) -> PinId {
+    fixture.pin(open_pin(root, PinMode::Recursive, ""))
 }
 
 #[test]
 fn a_new_version_and_the_release_of_the_old_one_cost_the_same_in_any_tree() {
-    let shared_pin = |scene: &mut Fixture, root| scene.pin(add_pin(root, ""));
+    let shared_pin = |fixture: &mut Fixture, root| fixture.pin(add_pin(root, ""));
     assert_eq!(update_costs(5, shared_pin), update_costs(500, shared_pin));
     // The control: private holds share nothing.
     assert!(10 * update_costs(5, private_pin).0 < update_costs(500, private_pin).0);
 }
 
 #[test]
-fn a_converted_pin_shares_its_graph() {
-    let converted_pin = |scene: &mut Fixture, root| {
-        let pin = private_pin(scene, root);
-        while scene.ask(DagCommand::Request(ConvertPin(pin))) != DagOutcome::PinComplete {}
+fn a_converted_pin_shares_its_dag() {
+    let converted_pin = |fixture: &mut Fixture, root| {
+        let pin = private_pin(fixture, root);
+        while fixture.ask(DagCommand::Request(ConvertPin(pin))) != DagOutcome::PinComplete {}
         pin
     };
     assert_eq!(update_costs(5, converted_pin), update_costs(500, converted_pin));
@@ -116,15 +116,15 @@ fn a_converted_pin_shares_its_graph() {
 #[test]
 fn a_subgraph_is_measured_without_a_walk_of_the_pin_above() {
     let cost = |leaves| {
-        let mut scene = Fixture::with_tree(leaves);
+        let mut fixture = Fixture::with_tree(leaves);
         let (small, root) = (node(VERSIONS), node(VERSIONS + 1));
         let commands = [put(VERSIONS), put(VERSIONS + 1), link(small, [leaf(0)]), link(root, [small, node(0)])];
-        scene.catalog.apply_one(&scene.log.commands(commands)).unwrap();
-        scene.pin(add_pin(root, ""));
-        scene.cost();
-        let pin = scene.pin(add_pin(small, ""));
-        assert_eq!(scene.record(pin).blocks, 2);
-        scene.cost()
+        fixture.catalog.apply_one(&fixture.log.commands(commands)).unwrap();
+        fixture.pin(add_pin(root, ""));
+        fixture.cost();
+        let pin = fixture.pin(add_pin(small, ""));
+        assert_eq!(fixture.record(pin).blocks, 2);
+        fixture.cost()
     };
     assert!(cost(1_000) < 2 * cost(100));
 }
@@ -132,19 +132,19 @@ fn a_subgraph_is_measured_without_a_walk_of_the_pin_above() {
 #[test]
 fn a_page_of_the_pins_above_a_popular_block_costs_the_same_with_more_pins() {
     let cost = |versions| {
-        let mut scene = Fixture::with_tree(1);
+        let mut fixture = Fixture::with_tree(1);
         let pin = |number| {
-            let root = scene.version(number);
-            let DagOutcome::PinOpened { pin } = scene.ask(add_pin(root, "")) else { panic!("refused") };
-            assert_eq!(scene.ask(DagCommand::AdvancePin { pin }), DagOutcome::PinComplete);
-            scene.catalog.flusher().flush().unwrap();
+            let root = fixture.version(number);
+            let DagOutcome::PinOpened { pin } = fixture.ask(add_pin(root, "")) else { panic!("refused") };
+            assert_eq!(fixture.ask(DagCommand::AdvancePin { pin }), DagOutcome::PinComplete);
+            fixture.catalog.flusher().flush().unwrap();
             pin
         };
         let pins: Vec<PinId> = (0..versions).map(pin).collect();
-        scene.cost();
-        let cover = scene.catalog.reader().cover(&name(12), Some(pins[99]), 10).unwrap().value;
+        fixture.cost();
+        let cover = fixture.catalog.reader().cover(&name(12), Some(pins[99]), 10).unwrap().value;
         assert_eq!((cover.gradual.len(), cover.next), (10, Some(pins[109])));
-        scene.cost()
+        fixture.cost()
     };
     assert!(cost(1_500) <= cost(600) + 2);
 }
@@ -152,22 +152,22 @@ fn a_page_of_the_pins_above_a_popular_block_costs_the_same_with_more_pins() {
 #[test]
 fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
     let cost = |versions| {
-        let (mut scene, marked) = (Fixture::with_tree(1), PublicBlocks::marked());
+        let (mut fixture, marked) = (Fixture::with_tree(1), PublicBlocks::marked());
         let mut pins = Vec::new();
         for number in 0..versions {
-            let root = scene.version(number);
-            pins.push(scene.pin(add_pin(root, if number == 1 { "public/x" } else { "" })));
+            let root = fixture.version(number);
+            pins.push(fixture.pin(add_pin(root, if number == 1 { "public/x" } else { "" })));
         }
-        let reader = scene.catalog.reader();
+        let reader = fixture.catalog.reader();
         let has = |blocks: &PublicBlocks, block| blocks.contains(&reader, &name(block), usize::MAX).unwrap().value;
         assert_eq!([12, VERSIONS + 1].map(|block| has(&PublicBlocks::marked(), block)), [Some(true), Some(false)]);
-        scene.catalog.flusher().flush().unwrap();
-        scene.cost();
-        let graph = || [VERSIONS + 2].into_iter().chain(1..=10).chain(12..=21);
-        assert!(graph().all(|block| has(&marked, block) == Some(true)));
-        let cost = scene.cost();
-        scene.ask(DagCommand::ReleasePin { pin: pins[1] });
-        assert!(graph().all(|block| has(&marked, block) == Some(false)));
+        fixture.catalog.flusher().flush().unwrap();
+        fixture.cost();
+        let dag = || [VERSIONS + 2].into_iter().chain(1..=10).chain(12..=21);
+        assert!(dag().all(|block| has(&marked, block) == Some(true)));
+        let cost = fixture.cost();
+        fixture.ask(DagCommand::ReleasePin { pin: pins[1] });
+        assert!(dag().all(|block| has(&marked, block) == Some(false)));
         cost
     };
     assert_eq!(cost(2), cost(80));
@@ -175,13 +175,13 @@ fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
 
 #[test]
 fn a_long_chain_is_walked_once() {
-    let (mut scene, marked, end) = (Fixture::with_tree(1), PublicBlocks::marked(), VERSIONS + 100);
+    let (mut fixture, marked, end) = (Fixture::with_tree(1), PublicBlocks::marked(), VERSIONS + 100);
     let chain = (VERSIONS..=end).flat_map(|at| [put(at), link(node(at), (at < end).then(|| node(at + 1)))]);
-    scene.catalog.apply_one(&scene.log.commands(chain)).unwrap();
-    let reader = scene.catalog.reader();
+    fixture.catalog.apply_one(&fixture.log.commands(chain)).unwrap();
+    let reader = fixture.catalog.reader();
     let has = |block, reads_max| marked.contains(&reader, &name(block), reads_max).unwrap().value;
     for (pin_name, is_marked) in [("x", false), ("public/x", true)] {
-        scene.pin(add_pin(node(VERSIONS), pin_name));
+        fixture.pin(add_pin(node(VERSIONS), pin_name));
         assert_eq!((has(end, 10), has(end, usize::MAX)), (None, Some(is_marked)));
         assert!((VERSIONS..=end).rev().all(|block| has(block, 10) == Some(is_marked)));
     }
@@ -189,16 +189,16 @@ fn a_long_chain_is_walked_once() {
 
 #[test]
 fn each_step_is_bounded() {
-    let mut scene = Fixture::with_tree(30);
-    scene.catalog.limit_steps(StepLimits { vertices_max: 4, links_max: 10 });
-    let DagOutcome::PinOpened { pin } = scene.ask(add_pin(node(0), "")) else { panic!("refused") };
+    let mut fixture = Fixture::with_tree(30);
+    fixture.catalog.limit_steps(StepLimits { dag_nodes_max: 4, links_max: 10 });
+    let DagOutcome::PinOpened { pin } = fixture.ask(add_pin(node(0), "")) else { panic!("refused") };
     for end in [DagOutcome::PinComplete, DagOutcome::PinReleased] {
-        scene.cost();
-        while scene.ask(DagCommand::AdvancePin { pin }) != end {
+        fixture.cost();
+        while fixture.ask(DagCommand::AdvancePin { pin }) != end {
             // For each vertex 13 rows and for each link 5.
-            assert!(scene.cost() <= 20 + 4 * 13 + 30 * 5);
+            assert!(fixture.cost() <= 20 + 4 * 13 + 30 * 5);
         }
-        scene.ask(DagCommand::ReleasePin { pin });
+        fixture.ask(DagCommand::ReleasePin { pin });
     }
 }
 
@@ -210,8 +210,8 @@ fn shared_holds_are_written_as_ever() {
     catalog.apply_one(&log.commands([1, 2, 3].map(put).into_iter().chain(links))).unwrap();
     let commands = ["a", "b", "c"].map(|name| add_pin(node(2), name)).into_iter().chain([add_pin(node(1), "")]);
     let steps = (0..4).map(|number| DagCommand::AdvancePin { pin: pin_id(2, number) });
-    let chores = [SetPinSize { pin: pin_id(2, 1), size: PinSize::new(2, 2, 205) }, ConvertPin(pin_id(2, 0))];
-    let entry = log.commands(commands.chain(steps).chain(chores.map(DagCommand::Request)));
+    let upkeep = [SetPinSize { pin: pin_id(2, 1), size: PinSize::new(2, 2, 205) }, ConvertPin(pin_id(2, 0))];
+    let entry = log.commands(commands.chain(steps).chain(upkeep.map(DagCommand::Request)));
     catalog.apply_one(&entry).unwrap();
     let golden: Vec<&str> = include_str!("golden/sharing.hex").lines().collect();
     assert_eq!(hex(&entry.body), golden[0]);

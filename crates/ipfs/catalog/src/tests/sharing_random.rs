@@ -8,17 +8,17 @@ use blockraft_test_inputs::rounds;
 use proptest::prelude::*;
 
 use super::gradual::{carry_out, link, open_pin, pin_id, settle};
-use super::history::{Log, delete, image, name, open, pin_records, put, vertex};
+use super::history::{Log, dag_node, delete, image, name, open, pin_records, put};
 use super::sharing::add_pin;
-use super::snapshot::{sound_digest, take_over};
+use super::snapshot::{intact_digest, take_over};
 use crate::RequestCommand::{ConvertPin, SetPinSize};
 use crate::pins::gradual_pin::HoldMode;
 use crate::sharing::ancestry::CoveringPinQuery;
 use crate::sharing::measure::{DagDifference, MeasureProgress};
 use crate::sharing::view::SharesView;
 use crate::{
-    Catalog, Command, GradualPin, DagCommand, DagOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
-    PublicBlocks, Request, StepLimits, DagNodeId,
+    Catalog, Command, DagCommand, DagNodeId, DagOutcome, GradualPin, ListedPin, PinId, PinMode, PinPhase, PinSize,
+    PublicBlocks, Request, StepLimits,
 };
 
 const BLOCKS: u64 = 10;
@@ -32,9 +32,9 @@ fn store(block: u64, shape: &[u32]) -> [Command; 2] {
             3 if 6 < below => &[Codec::RAW],
             _ => &[],
         };
-        codecs.iter().map(move |codec| vertex(below, *codec))
+        codecs.iter().map(move |codec| dag_node(below, *codec))
     });
-    [put(block), link(vertex(block, Codec::DAG_PB), below)]
+    [put(block), link(dag_node(block, Codec::DAG_PB), below)]
 }
 
 fn pins(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, GradualPin> {
@@ -44,7 +44,7 @@ fn pins(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, GradualPin> {
 
 fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<MemoryTable>) -> Vec<Request> {
     let (block, pins) = (u64::from(first) % BLOCKS, pins(catalog));
-    let (root, name) = (vertex(block / 2, Codec::DAG_PB), ["public/0", "1", "2", "3"][usize::from(second % 4)]);
+    let (root, name) = (dag_node(block / 2, Codec::DAG_PB), ["public/0", "1", "2", "3"][usize::from(second % 4)]);
     let command = match (kind % 32, pins.keys().nth(usize::from(first) % pins.len().max(1)).copied()) {
         (0..2, _) => return store(block, shape).map(Into::into).into(),
         (2, _) => return vec![delete(block).into()],
@@ -63,19 +63,19 @@ fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<Mem
 /// The present vertices that a pin should hold, and the absent ones.
 fn reach(catalog: &Catalog<MemoryTable>, pin: &GradualPin) -> (BTreeSet<DagNodeId>, BTreeSet<DagNodeId>) {
     let (mut found, mut absent, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![pin.root]);
-    while let Some(vertex) = ahead.pop() {
-        if catalog.reader().visible(&vertex.multihash).unwrap().value.is_none() {
-            absent.insert(vertex);
-        } else if found.insert(vertex) && pin.mode == PinMode::Recursive {
-            ahead.extend(catalog.reader().links(&vertex).unwrap().value.unwrap_or_default().as_slice());
+    while let Some(dag_node) = ahead.pop() {
+        if catalog.reader().visible(&dag_node.multihash).unwrap().value.is_none() {
+            absent.insert(dag_node);
+        } else if found.insert(dag_node) && pin.mode == PinMode::Recursive {
+            ahead.extend(catalog.reader().links(&dag_node).unwrap().value.unwrap_or_default().as_slice());
         }
     }
     (found, absent)
 }
 
-fn size_of(vertices: &BTreeSet<DagNodeId>) -> PinSize {
-    let blocks = (0..BLOCKS).filter(|block| vertices.iter().any(|vertex| vertex.multihash == name(*block)));
-    PinSize::new(vertices.len() as u64, blocks.clone().count() as u64, blocks.map(|block| 100 + block).sum())
+fn size_of(dag_nodes: &BTreeSet<DagNodeId>) -> PinSize {
+    let blocks = (0..BLOCKS).filter(|block| dag_nodes.iter().any(|dag_node| dag_node.multihash == name(*block)));
+    PinSize::new(dag_nodes.len() as u64, blocks.clone().count() as u64, blocks.map(|block| 100 + block).sum())
 }
 
 /// What each pin holds, read in small pages.
@@ -87,8 +87,8 @@ fn holds(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, BTreeSet<DagNodeId>>
         loop {
             let page = reader.holders(&name(block), after, 3).unwrap().value;
             for (id, codec) in page.items {
-                assert!(holds.entry(id).or_default().insert(vertex(block, codec)));
-                assert!(reader.bond(&name(block)).unwrap().value.unwrap().is_held());
+                assert!(holds.entry(id).or_default().insert(dag_node(block, codec)));
+                assert!(reader.block_refs(&name(block)).unwrap().value.unwrap().is_held());
             }
             after = page.next;
             if after.is_none() {
@@ -117,9 +117,11 @@ fn check(catalog: &Catalog<MemoryTable>) {
         }
     }
     assert_eq!(holds, BTreeMap::new());
-    sound_digest(catalog);
-    for vertex in (0..BLOCKS).flat_map(|block| shares.held(name(block), &shares.bond(&name(block)).unwrap()).unwrap()) {
-        let ancestry = CoveringPinQuery { vertex, first: pin_id(9, 0), limit: 3 };
+    intact_digest(catalog);
+    for dag_node in
+        (0..BLOCKS).flat_map(|block| shares.held(name(block), &shares.block_refs(&name(block)).unwrap()).unwrap())
+    {
+        let ancestry = CoveringPinQuery { dag_node, first: pin_id(9, 0), limit: 3 };
         assert_eq!(ancestry.walk_up(&shares, usize::MAX).unwrap(), ancestry.walk_down(&shares, usize::MAX).unwrap());
     }
 }
@@ -145,10 +147,11 @@ fn check_at_rest(catalog: &mut Catalog<MemoryTable>, log: &mut Log) {
             let lacking = absent.len() as u64;
             let expected = if lacking == 0 { DagOutcome::PinComplete } else { DagOutcome::PinStuck { lacking } };
             assert_eq!(settle(catalog, log, id), Some(expected));
-            covered.extend(found.iter().map(|vertex| vertex.multihash));
+            covered.extend(found.iter().map(|dag_node| dag_node.multihash));
         }
     }
-    let is_held = |name: &_| catalog.reader().bond(name).unwrap().value.is_some_and(|bond| bond.is_held());
+    let is_held =
+        |name: &_| catalog.reader().block_refs(name).unwrap().value.is_some_and(|block_refs| block_refs.is_held());
     assert_eq!((0..BLOCKS).map(name).filter(is_held).collect::<BTreeSet<_>>(), covered);
     check(catalog);
 }
@@ -157,15 +160,15 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(rounds(6, 256)))]
 
     #[test]
-    fn pins_hold_and_count_exactly_their_graphs(
+    fn pins_hold_and_count_exactly_their_dags(
         shape in prop::collection::vec(any::<u32>(), BLOCKS as usize),
         choices in prop::collection::vec(any::<[u8; 3]>(), 1..240),
-        vertices_max in 1..8_usize,
+        dag_nodes_max in 1..8_usize,
         links_max in 1..12_usize,
     ) {
         let limited = || {
             let mut catalog = open(&MemoryTable::new());
-            catalog.limit_steps(StepLimits { vertices_max, links_max });
+            catalog.limit_steps(StepLimits { dag_nodes_max, links_max });
             catalog
         };
         let (mut catalog, mut behind, mut log) = (limited(), limited(), Log::new());
@@ -185,7 +188,7 @@ proptest! {
         }
         let mut at_once = limited();
         at_once.apply(&entries, |_| None).unwrap();
-        assert_eq!(sound_digest(&at_once), sound_digest(&catalog));
+        assert_eq!(intact_digest(&at_once), intact_digest(&catalog));
         assert_eq!((image(&at_once), pin_records(&at_once)), (image(&catalog), pin_records(&catalog)));
         check_at_rest(&mut catalog, &mut log);
         for pin in pins(&catalog).into_keys() {

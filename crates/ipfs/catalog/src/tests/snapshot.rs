@@ -5,18 +5,20 @@ use blockraft_types::{EntryKind, ImportId, Incarnation, LogIndex, Membership, No
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use super::history::{Log, apply_all, choices, delete, history, image, name, open, outcomes, pin_records, put, vertex};
+use super::history::{
+    Log, apply_all, choices, dag_node, delete, history, image, name, open, outcomes, pin_records, put,
+};
 use crate::callers::clients::Clients;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::transfer::snapshot::{
-    ExportRow, InstallError, SnapshotManifest, PAGE_BOND_BYTES_MAX, SnapshotImportError, SnapshotImporter,
-};
 use crate::dag::block_refs::SnapshotBlockRefs;
-use crate::dag::links::{LINKS_MAX, DagLinks};
+use crate::dag::links::{DagLinks, LINKS_MAX};
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::PinMode;
 use crate::storage::consistent_view::RowError;
+use crate::transfer::snapshot::{
+    ExportRow, InstallError, PAGE_BLOCK_REFS_BYTES_MAX, SnapshotImportError, SnapshotImporter, SnapshotManifest,
+};
 use blockraft_table::memory::{Fault, MemoryTable};
 
 pub(super) type Rows = Vec<ExportRow>;
@@ -53,7 +55,7 @@ fn installed(catalog: &mut Catalog<MemoryTable>, manifest: &SnapshotManifest, ch
 /// [`install_from`], after which both catalogs must be equal and pass a recount.
 pub(super) fn take_over(target: &mut Catalog<MemoryTable>, source: &Catalog<MemoryTable>) {
     install_from(target, source);
-    assert_eq!(sound_digest(source), sound_digest(target));
+    assert_eq!(intact_digest(source), intact_digest(target));
 }
 
 /// Installs the state of `source` in `target`, including sessions and imports.
@@ -73,7 +75,7 @@ pub(super) fn install_from(target: &mut Catalog<MemoryTable>, source: &Catalog<M
 }
 
 /// The digest of a catalog that passes a recount.
-pub(super) fn sound_digest(catalog: &Catalog<MemoryTable>) -> [u8; 16] {
+pub(super) fn intact_digest(catalog: &Catalog<MemoryTable>) -> [u8; 16] {
     let reader = catalog.reader();
     let export = reader.export().unwrap();
     assert_eq!((export.recount_in_windows(3, &|| true).unwrap().examples, reader.underflows()), (Vec::new(), 0));
@@ -130,12 +132,13 @@ fn an_export_shows_one_moment_while_entries_are_applied() {
 #[test]
 fn a_crash_at_any_step_leaves_either_state_whole() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    let leaf = |block| vertex(block, Codec::RAW);
-    let link = |block| Command::Link { parent: vertex(block, Codec::DAG_PB), links: DagLinks::new([leaf(3)]).unwrap() };
+    let leaf = |block| dag_node(block, Codec::RAW);
+    let link =
+        |block| Command::Link { parent: dag_node(block, Codec::DAG_PB), links: DagLinks::new([leaf(3)]).unwrap() };
     let pin = |root| Command::Pin { root, mode: PinMode::Recursive };
-    let first = log.commands([put(1), put(2), put(3), link(1), link(2), pin(vertex(1, Codec::DAG_PB))]);
+    let first = log.commands([put(1), put(2), put(3), link(1), link(2), pin(dag_node(1, Codec::DAG_PB))]);
     source.apply_one(&first).unwrap();
-    let pins = [pin(leaf(1)), link(4), pin(vertex(4, Codec::DAG_PB))];
+    let pins = [pin(leaf(1)), link(4), pin(dag_node(4, Codec::DAG_PB))];
     source.apply(&[log.commands([delete(2), put(4), put(5)].into_iter().chain(pins)), log.blank()], |_| None).unwrap();
     let (manifest, chunks) = exported(&source);
     let (mut before, mut after) = (0, 0);
@@ -343,8 +346,8 @@ fn sessions_of_an_import_that_broke_off_are_in_no_later_one() {
 #[test]
 fn what_is_pinned_and_imported_is_held_by_whoever_took_a_snapshot() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    let root = vertex(1, Codec::DAG_PB);
-    let link = Command::Link { parent: root, links: DagLinks::new([vertex(2, Codec::RAW)]).unwrap() };
+    let root = dag_node(1, Codec::DAG_PB);
+    let link = Command::Link { parent: root, links: DagLinks::new([dag_node(2, Codec::RAW)]).unwrap() };
     let pin = |mode| Command::Pin { root, mode };
     let both = [pin(PinMode::Recursive), pin(PinMode::Direct)];
     source
@@ -384,9 +387,9 @@ fn what_is_pinned_and_imported_is_held_by_whoever_took_a_snapshot() {
 }
 
 #[test]
-fn bonds_of_an_import_that_broke_off_are_in_no_later_one() {
+fn block_refs_of_an_import_that_broke_off_are_in_no_later_one() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    let root = vertex(1, Codec::DAG_PB);
+    let root = dag_node(1, Codec::DAG_PB);
     let pin = Command::Pin { root, mode: PinMode::Recursive };
     let link = Command::Link { parent: root, links: DagLinks::default() };
     source.apply_one(&log.commands([put(1), link, pin, Command::OpenImport])).unwrap();
@@ -404,11 +407,11 @@ fn bonds_of_an_import_that_broke_off_are_in_no_later_one() {
 }
 
 #[test]
-fn a_page_ends_early_where_bonds_are_large_and_a_large_one_goes_alone() {
+fn a_page_ends_early_where_refs_records_are_large_and_a_large_one_goes_alone() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let many = |block: u64, codec| Command::Link {
-        parent: vertex(block, codec),
-        links: DagLinks::new((0..LINKS_MAX as u64).map(|link| vertex(link, codec))).unwrap(),
+        parent: dag_node(block, codec),
+        links: DagLinks::new((0..LINKS_MAX as u64).map(|link| dag_node(link, codec))).unwrap(),
     };
     source.apply_one(&log.commands((0..30).map(put))).unwrap();
     for codec in [Codec::DAG_PB, Codec::DAG_CBOR] {
@@ -419,15 +422,15 @@ fn a_page_ends_early_where_bonds_are_large_and_a_large_one_goes_alone() {
     let (mut pages, mut after) = (Vec::new(), None);
     loop {
         let page = export.rows(after, 9).unwrap();
-        let bond_bytes: usize = page.rows.iter().map(|row| row.bond.len()).sum();
-        assert!(page.rows.len() == 1 || bond_bytes <= PAGE_BOND_BYTES_MAX && page.rows.len() <= 9);
+        let block_refs_bytes: usize = page.rows.iter().map(|row| row.block_refs.len()).sum();
+        assert!(page.rows.len() == 1 || block_refs_bytes <= PAGE_BLOCK_REFS_BYTES_MAX && page.rows.len() <= 9);
         pages.push(page.rows);
         after = page.next;
         if after.is_none() {
             break;
         }
     }
-    assert!(pages.iter().any(|rows| PAGE_BOND_BYTES_MAX < rows[0].bond.len()));
+    assert!(pages.iter().any(|rows| PAGE_BLOCK_REFS_BYTES_MAX < rows[0].block_refs.len()));
     assert_eq!(pages.iter().map(Vec::len).sum::<usize>(), 30);
     let table = MemoryTable::new();
     let mut target = open(&table);
@@ -436,22 +439,25 @@ fn a_page_ends_early_where_bonds_are_large_and_a_large_one_goes_alone() {
 }
 
 #[test]
-fn bytes_that_are_no_bond_and_no_tables_of_clients_are_refused() {
+fn bytes_that_are_no_block_refs_and_no_tables_of_clients_are_refused() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    let root = vertex(1, Codec::DAG_PB);
-    let link = Command::Link { parent: root, links: DagLinks::new([vertex(2, Codec::RAW)]).unwrap() };
+    let root = dag_node(1, Codec::DAG_PB);
+    let link = Command::Link { parent: root, links: DagLinks::new([dag_node(2, Codec::RAW)]).unwrap() };
     source.apply_one(&log.commands([put(1), link, Command::OpenImport, Command::OpenSession])).unwrap();
     let (_, mut chunks) = exported(&source);
     let clients = source.reader().export().unwrap().clients().unwrap().encode();
-    let bond = chunks[0][0].bond.clone();
-    for cut in 0..bond.len() {
-        SnapshotBlockRefs::decode(&bond[..cut]).unwrap_err();
+    let block_refs = chunks[0][0].block_refs.clone();
+    for cut in 0..block_refs.len() {
+        SnapshotBlockRefs::decode(&block_refs[..cut]).unwrap_err();
     }
     for cut in 0..clients.len() {
         Clients::decode(&clients[..cut]).unwrap_err();
     }
-    chunks[0][0].bond = bond.slice(1..);
+    chunks[0][0].block_refs = block_refs.slice(1..);
     let target = open(&MemoryTable::new());
     let refused = target.importer().put(&chunks[0], true);
-    assert!(matches!(refused, Err(SnapshotImportError::Bond { multihash, .. }) if multihash == name(1)), "{refused:?}");
+    assert!(
+        matches!(refused, Err(SnapshotImportError::BlockRefs { multihash, .. }) if multihash == name(1)),
+        "{refused:?}"
+    );
 }

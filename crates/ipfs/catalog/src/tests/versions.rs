@@ -4,18 +4,20 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_table::memory::MemoryTable;
 
 use super::golden::hex;
-use super::gradual::{basic, carry_out, graph, leaf, link, node, pin_id};
-use super::history::{Log, image, name, open, pin_records, put, vertex};
+use super::gradual::{basic, carry_out, dag, leaf, link, node, pin_id};
+use super::history::{Log, dag_node, image, name, open, pin_records, put};
 use super::old_batches::with_version;
 use super::snapshot::take_over;
 use crate::ClusterVersion::{Hosting, Initial, Requests, Upkeep};
 use crate::RequestCommand::{AddPin, CommitFolders, Enable, FinishReplacement, RaiseVersion};
 use crate::pins::totals::TotalsRecord;
 use crate::record::DecodeRecordError;
-use crate::{AnyCommand, AnyOutcome, MfsCommit, Label, NewPin, Notes, Outcome, PinMode, PinRoot, Request, ReferenceTarget};
+use crate::{
+    AnyCommand, AnyOutcome, Label, MfsCommit, NewPin, Notes, Outcome, PinMode, PinRoot, ReferenceTarget, Request,
+};
 
 fn alone(command: impl Into<AnyCommand>) -> Request {
-    Request { turn: None, command: command.into() }
+    Request { request_id: None, command: command.into() }
 }
 
 #[test]
@@ -25,7 +27,7 @@ fn the_version_only_rises_and_travels_in_the_record_of_the_totals() {
     let steps =
         [(Enable, Requests), (RaiseVersion(Upkeep), Upkeep), (Enable, Upkeep), (RaiseVersion(Requests), Upkeep)];
     for (command, version) in steps {
-        graph(&mut catalog, &mut log, alone(command));
+        dag(&mut catalog, &mut log, alone(command));
         let mut copy = open(&MemoryTable::new());
         take_over(&mut copy, &catalog);
         assert_eq!(copy.reader().cluster_version().unwrap().value, version);
@@ -66,21 +68,21 @@ fn commands_and_records_of_version_7_are_read_and_written_as_ever() {
 }
 
 #[test]
-fn codecs_without_links_take_no_place_from_the_raise_on() {
+fn codecs_without_links_take_no_slot_from_the_raise_on() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let marked = |codec: Codec| Codec(codec.0 | 1 << 63);
     let plain = [Codec::JSON, Codec::CBOR, marked(Codec::RAW), marked(Codec::CBOR)];
     catalog
-        .apply_one(&log.commands([put(1)].into_iter().chain(plain.map(|codec| link(vertex(1, codec), [])))))
+        .apply_one(&log.commands([put(1)].into_iter().chain(plain.map(|codec| link(dag_node(1, codec), [])))))
         .unwrap();
     assert_eq!(basic(&mut catalog, &mut log, link(node(1), [])), Outcome::TooManyCodecs);
     let outcomes = carry_out(&mut catalog, log.commands([alone(RaiseVersion(Upkeep)), alone(link(node(1), []))]));
     assert!(matches!(outcomes[1], AnyOutcome::Basic(settled) if settled.outcome == Outcome::Linked));
 
     for codec in [Codec::DAG_CBOR, Codec::DAG_JSON, marked(Codec::JSON)] {
-        assert_eq!(basic(&mut catalog, &mut log, link(vertex(1, codec), [leaf(2)])), Outcome::Linked);
+        assert_eq!(basic(&mut catalog, &mut log, link(dag_node(1, codec), [leaf(2)])), Outcome::Linked);
     }
-    assert_eq!(basic(&mut catalog, &mut log, link(vertex(1, Codec(0x78)), [])), Outcome::TooManyCodecs);
+    assert_eq!(basic(&mut catalog, &mut log, link(dag_node(1, Codec(0x78)), [])), Outcome::TooManyCodecs);
     let mut copy = open(&MemoryTable::new());
     take_over(&mut copy, &catalog);
     assert_eq!(image(&copy), image(&catalog));

@@ -4,18 +4,20 @@ use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_table::memory::MemoryTable;
 use bytes::Bytes;
 
-use super::gradual::{basic, graph, leaf, node, settle};
+use super::gradual::{basic, dag, leaf, node, settle};
 use super::history::{Log, delete, image, open, put};
 use super::sharing::add_pin;
 use super::snapshot::take_over;
 use crate::commands::batch::{BATCH_BYTES_MAX, BatchBuilder, BatchLimits, decode};
 use crate::dag::links::{LINKS_MAX, WIDE_LINKS_BYTES_MAX};
-use crate::{Command, DagCommand, DagOutcome, DagLinks, LinksError, Outcome, Request, DagNodeId};
+use crate::{Command, DagCommand, DagLinks, DagNodeId, DagOutcome, LinksError, Outcome, Request};
 
 /// Links of 36 bytes each.
 fn links(count: usize) -> impl Iterator<Item = DagNodeId> {
-    (0..count as u64)
-        .map(|number| DagNodeId { multihash: Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()), codec: Codec::RAW })
+    (0..count as u64).map(|number| DagNodeId {
+        multihash: Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()),
+        codec: Codec::RAW,
+    })
 }
 
 fn batch_of(count: usize) -> (Request, Bytes) {
@@ -44,7 +46,7 @@ fn a_pin_of_a_wide_block_comes_with_a_snapshot_and_is_released() {
     }
     let link = Command::Link { parent: node(0), links: DagLinks::wide((1..=last).map(leaf)).unwrap() };
     assert_eq!(basic(&mut source, &mut log, link), Outcome::Linked);
-    let DagOutcome::PinOpened { pin } = graph(&mut source, &mut log, add_pin(node(0), "")) else { panic!("refused") };
+    let DagOutcome::PinOpened { pin } = dag(&mut source, &mut log, add_pin(node(0), "")) else { panic!("refused") };
     assert_eq!(settle(&mut source, &mut log, pin), Some(DagOutcome::PinComplete));
     assert_eq!(source.reader().gradual_pin(&pin).unwrap().value.unwrap().blocks, last + 1);
 
@@ -52,7 +54,7 @@ fn a_pin_of_a_wide_block_comes_with_a_snapshot_and_is_released() {
     take_over(&mut target, &source);
     assert!(image(&target) == image(&source));
     assert_eq!(basic(&mut target, &mut log, delete(last)), Outcome::HeldByPin);
-    graph(&mut target, &mut log, DagCommand::ReleasePin { pin });
+    dag(&mut target, &mut log, DagCommand::ReleasePin { pin });
     assert_eq!(settle(&mut target, &mut log, pin), Some(DagOutcome::PinReleased));
     assert_eq!(basic(&mut target, &mut log, delete(last)), Outcome::Deleted);
 }

@@ -3,12 +3,12 @@
 use blockraft_blocks::Multihash;
 use serde::{Deserialize, Serialize};
 
-use crate::tiering::history::HistoryChange;
-use crate::tiering::pack::{BlockTotals, Epoch};
-use crate::tiering::command_position::CommandPosition;
-use crate::tiering::tier::{BackfillProgress, Report};
 use crate::commands::names::{NAMES_MAX, Names, TooManyNames};
 use crate::pins::label::Label;
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::history::HistoryChange;
+use crate::tiering::pack::{BlockTotals, Epoch};
+use crate::tiering::tier::{BackfillProgress, Report};
 
 /// A command for a bucket, in version 6 of batches. A repetition does no harm.
 ///

@@ -3,8 +3,8 @@
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::tiering::pack::PackRecord;
 use crate::tiering::command_position::CommandPosition;
+use crate::tiering::pack::PackRecord;
 
 /// The record of all restore points. Only the bucket lists the single points.
 ///

@@ -7,9 +7,9 @@ use blockraft_table::table::Pair;
 use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
-use crate::tiering::command_position::CommandPosition;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, decode};
+use crate::tiering::command_position::CommandPosition;
 
 /// Where a visible block is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

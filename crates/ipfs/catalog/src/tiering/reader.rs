@@ -6,17 +6,17 @@ use blockraft_table::table::{Table, View};
 use blockraft_types::LogIndex;
 use serde::de::DeserializeOwned;
 
-use crate::tiering::snapshot_location;
-use crate::tiering::pack::PackRecord;
-use crate::tiering::location::{TierLocation, TieredBlock};
-use crate::tiering::command_position::CommandPosition;
-use crate::tiering::tier::BucketTier;
-use crate::transfer::snapshot::{CatalogExport, ExportRow};
 use crate::reader::{AsOf, CatalogReader};
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::{RowError, cold_record_in, row_in, scan};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::decode;
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::location::{TierLocation, TieredBlock};
+use crate::tiering::pack::PackRecord;
+use crate::tiering::snapshot_location;
+use crate::tiering::tier::BucketTier;
+use crate::transfer::snapshot::{CatalogExport, ExportRow};
 
 /// A block in a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,26 +42,26 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The place of a block.
-    pub fn place(&self, name: &Multihash) -> Result<AsOf<Option<TierLocation>>, RowError> {
-        self.record(|keys| keys.place(name))
+    pub fn location(&self, name: &Multihash) -> Result<AsOf<Option<TierLocation>>, RowError> {
+        self.record(|keys| keys.location(name))
     }
 
     /// The places of many blocks at one moment, in the order of `names`.
-    pub fn places(&self, names: &[Multihash]) -> Result<Vec<Option<TierLocation>>, RowError> {
+    pub fn locations(&self, names: &[Multihash]) -> Result<Vec<Option<TierLocation>>, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let keys: Vec<Vec<u8>> = names.iter().map(|name| keys.place(name)).collect();
+        let keys: Vec<Vec<u8>> = names.iter().map(|name| keys.location(name)).collect();
         let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
         let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
-        let place = |record: Vec<u8>| decode(&record).map_err(|source| RowError::Bucket { source });
-        records.into_iter().map(|record| record.map(place).transpose()).collect()
+        let location = |record: Vec<u8>| decode(&record).map_err(|source| RowError::Bucket { source });
+        records.into_iter().map(|record| record.map(location).transpose()).collect()
     }
 
     /// The pack and the range of a block, if it is in a pack.
     pub fn located(&self, name: &Multihash) -> Result<Option<PackedBlock>, RowError> {
         let view = self.view();
         let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
-        let Some(TierLocation::Packed { pack, offset, .. }) = cold_record_in(view, &keys.place(name))? else {
+        let Some(TierLocation::Packed { pack, offset, .. }) = cold_record_in(view, &keys.location(name))? else {
             return Ok(None);
         };
         let found = cold_record_in(view, &keys.pack(pack))?.zip(row_in(view, keys, name)?);
@@ -72,12 +72,17 @@ impl<T: Table> CatalogReader<T> {
     pub fn packs(&self, after: CommandPosition, limit: usize) -> Result<Vec<PackRecord>, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let pairs = scan(view.as_ref(), &behind(keys.pack(after)), &keys.end(RecordKind::Packs), limit.min(LIST_LIMIT_MAX))?;
+        let pairs =
+            scan(view.as_ref(), &behind(keys.pack(after)), &keys.end(RecordKind::Packs), limit.min(LIST_LIMIT_MAX))?;
         pairs.iter().map(|(_, pack)| decode(pack).map_err(|source| RowError::Bucket { source })).collect()
     }
 
     /// The next blocks of a pack, or of the queue for `None`: at most [`LIST_LIMIT_MAX`], and none at the end.
-    pub fn contents(&self, pack: Option<CommandPosition>, after: Option<&TieredBlock>) -> Result<AsOf<Vec<TieredBlock>>, RowError> {
+    pub fn contents(
+        &self,
+        pack: Option<CommandPosition>,
+        after: Option<&TieredBlock>,
+    ) -> Result<AsOf<Vec<TieredBlock>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: contents_in(view.as_ref(), keys, pack, after)? })
@@ -92,7 +97,7 @@ impl<T: Table> CatalogReader<T> {
         let tier: Option<BucketTier> = cold_record_in(view, &keys.first(RecordKind::Tier))?;
         let Some(tier) = tier else { return Ok(vec![None; names.len()]) };
         let needed = |name| {
-            let Some(TierLocation::Packed { pack, needed, .. }) = cold_record_in(view, &keys.place(name))? else {
+            let Some(TierLocation::Packed { pack, needed, .. }) = cold_record_in(view, &keys.location(name))? else {
                 return Ok(None);
             };
             let is_trusted = is_trusted(view, keys, &tier, pack)?;
@@ -110,12 +115,12 @@ impl<T: Table> CatalogReader<T> {
 
 impl CatalogExport<'_> {
     /// Puts the place of a block, if it has one, in front of its bond.
-    pub(crate) fn add_place(&self, tier: &BucketTier, row: &mut ExportRow) -> Result<(), RowError> {
+    pub(crate) fn add_location(&self, tier: &BucketTier, row: &mut ExportRow) -> Result<(), RowError> {
         let (view, keys) = (self.view.as_ref(), self.keys);
-        let Some(place) = cold_record_in(view, &keys.place(&row.multihash))? else { return Ok(()) };
+        let Some(location) = cold_record_in(view, &keys.location(&row.multihash))? else { return Ok(()) };
         let is_trusted =
-            if let TierLocation::Packed { pack, .. } = place { is_trusted(view, keys, tier, pack)? } else { false };
-        row.bond = snapshot_location::join(place, is_trusted, &row.bond);
+            if let TierLocation::Packed { pack, .. } = location { is_trusted(view, keys, tier, pack)? } else { false };
+        row.block_refs = snapshot_location::join(location, is_trusted, &row.block_refs);
         Ok(())
     }
 
@@ -137,7 +142,7 @@ fn snapshot_needs(view: &dyn View, keys: KeySpace, name: &Multihash) -> Result<b
     if row_in(view, keys, name)?.is_none() {
         return Ok(false);
     }
-    Ok(!matches!(cold_record_in(view, &keys.place(name))?, Some(TierLocation::Packed { .. })))
+    Ok(!matches!(cold_record_in(view, &keys.location(name))?, Some(TierLocation::Packed { .. })))
 }
 
 fn contents_in(

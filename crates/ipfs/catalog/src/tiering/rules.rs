@@ -2,18 +2,18 @@
 
 use blockraft_types::ChainDigest;
 
-use crate::tiering::command::{ColdChange, ColdCommand, BlockOffsets};
-use crate::tiering::history::{RestorePointHistory, HistoryChange, RestorePoint};
-use crate::tiering::pack::{BlockTotals, Epoch, PackRecord, PackState};
-use crate::tiering::location::TierLocation;
-use crate::tiering::run::ColdRun;
-use crate::tiering::command_position::CommandPosition;
-use crate::tiering::prefix_claim::PrefixClaim;
-use crate::tiering::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, TierPhase, REPORTS_MAX, BucketTier};
 use crate::commands::names::Names;
 use crate::dag::dag_run::DagRun;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::storage::consistent_view::RowError;
+use crate::tiering::command::{BlockOffsets, ColdChange, ColdCommand};
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::history::{HistoryChange, RestorePoint, RestorePointHistory};
+use crate::tiering::location::TierLocation;
+use crate::tiering::pack::{BlockTotals, Epoch, PackRecord, PackState};
+use crate::tiering::prefix_claim::PrefixClaim;
+use crate::tiering::run::ColdRun;
+use crate::tiering::tier::{BucketTier, CHECKPOINTS_MAX, Checkpoint, CheckpointState, REPORTS_MAX, TierPhase};
 
 impl ColdRun {
     pub(crate) fn obey(&mut self, dag: &mut DagRun<'_>, command: ColdCommand) -> Result<DagOutcome, RowError> {
@@ -57,10 +57,11 @@ impl ColdRun {
                 tier.reports.push(report);
                 tier.reports.drain(..tier.reports.len().saturating_sub(REPORTS_MAX));
             }
-            (ColdChange::BeginMove { folder, id, address }, TierPhase::Attached) if id != tier.id => {
+            (ColdChange::BeginMove { folder: dir, id, address }, TierPhase::Attached) if id != tier.id => {
                 tier.ask_anew(TierPhase::Attached, now);
                 tier.change_history(HistoryChange::Keep, now);
-                tier.tenure.get_or_insert(PrefixClaim { folder, ..PrefixClaim::default() }).destination = Some((id, address));
+                tier.tenure.get_or_insert(PrefixClaim { folder: dir, ..PrefixClaim::default() }).destination =
+                    Some((id, address));
             }
             (ColdChange::EndMove(since), TierPhase::Attached) if since == tier.since => {
                 // The new id refuses the commands of chores that still write to the old folder.
@@ -74,10 +75,14 @@ impl ColdRun {
             (ColdChange::Attach(since), TierPhase::Probing | TierPhase::Attached) if since == tier.since => {
                 tier.phase = TierPhase::Attached;
             }
-            (ColdChange::Attach(since), TierPhase::Detaching) if since == tier.since => tier.ask_anew(TierPhase::Attached, now),
+            (ColdChange::Attach(since), TierPhase::Detaching) if since == tier.since => {
+                tier.ask_anew(TierPhase::Attached, now)
+            }
             (ColdChange::BeginDetach, TierPhase::Attached) => tier.ask_anew(TierPhase::Detaching, now),
             (ColdChange::BeginDetach, TierPhase::Detaching) => {}
-            (ColdChange::Detach(since), TierPhase::Probing | TierPhase::Detaching | TierPhase::Detached) if since == tier.since => {
+            (ColdChange::Detach(since), TierPhase::Probing | TierPhase::Detaching | TierPhase::Detached)
+                if since == tier.since =>
+            {
                 let address = core::mem::take(&mut tier.address);
                 self.wipe(BucketTier { id, address, since, phase: TierPhase::Detached, ..BucketTier::default() });
             }
@@ -103,15 +108,17 @@ impl ColdRun {
                 let pack = PackRecord::open((tier.epoch, now, nonce), length, written, time);
                 self.replace_pack(None, Some(pack));
             }
-            ColdChange::TakeOver { folder, holder, epoch, former, time }
+            ColdChange::TakeOver { folder: dir, holder, epoch, former, time }
                 if tier.packs == 0 && !former.contains(&epoch) =>
             {
                 tier.checkpoint_time = time;
                 tier.change_history(HistoryChange::Keep, now);
-                tier.tenure = Some(PrefixClaim { folder, holder: Some(holder), destination: None });
+                tier.tenure = Some(PrefixClaim { folder: dir, holder: Some(holder), destination: None });
                 (tier.epoch, tier.former, tier.checkpoint_wanted) = (epoch, former, now);
             }
-            ColdChange::Inherit { id, epoch, nonce, length, written, time } if CommandPosition::ZERO < id && id < now => {
+            ColdChange::Inherit { id, epoch, nonce, length, written, time }
+                if CommandPosition::ZERO < id && id < now =>
+            {
                 if self.pack(dag.view(), id)?.is_some() {
                     return Ok(false);
                 }
@@ -125,7 +132,8 @@ impl ColdRun {
             ColdChange::Condemn(pack, time) => {
                 return self.change_pack(dag, pack, |pack, tier| {
                     let is_unused = pack.state == PackState::Sealed && pack.live.blocks == 0;
-                    (is_unused && !tier.holds(&pack)).then_some(PackRecord { state: PackState::Condemned { time }, ..pack })
+                    (is_unused && !tier.holds(&pack))
+                        .then_some(PackRecord { state: PackState::Condemned { time }, ..pack })
                 });
             }
             ColdChange::Forget(pack) => match self.pack(dag.view(), pack)? {
@@ -145,7 +153,7 @@ impl ColdRun {
     fn backfill(&mut self, dag: &DagRun<'_>, names: &Names) -> Result<(), RowError> {
         for name in names.as_slice() {
             if let Some(row) = dag.row(name)?
-                && self.place(dag.view(), name)?.is_none()
+                && self.location(dag.view(), name)?.is_none()
             {
                 self.enqueue(*name, row.length, CommandPosition::of(row.created.index, 0));
             }
@@ -154,14 +162,19 @@ impl ColdRun {
     }
 
     /// Moves the blocks that are still visible into an open pack.
-    fn locate(&mut self, dag: &DagRun<'_>, id: CommandPosition, BlockOffsets(blocks): BlockOffsets) -> Result<bool, RowError> {
+    fn locate(
+        &mut self,
+        dag: &DagRun<'_>,
+        id: CommandPosition,
+        BlockOffsets(blocks): BlockOffsets,
+    ) -> Result<bool, RowError> {
         let view = dag.view();
         let Some(before) = self.pack(view, id)?.filter(|pack| pack.state == PackState::Open) else { return Ok(false) };
         let mut after = PackRecord { is_verified: true, ..before };
         for (name, offset) in blocks {
             let Some(row) = dag.row(&name)? else { continue };
-            let place = self.place(view, &name)?;
-            let needed = match place {
+            let location = self.location(view, &name)?;
+            let needed = match location {
                 Some(TierLocation::Packed { pack, .. }) if pack == id => continue,
                 Some(TierLocation::Packed { needed, .. }) => {
                     // Only a newer checkpoint lets the old pack go.
@@ -170,10 +183,10 @@ impl ColdRun {
                 }
                 Some(TierLocation::Queued { .. }) | None => self.now.index(),
             };
-            if let Some(place) = place {
-                self.vacate(view, name, row.length, place)?;
+            if let Some(location) = location {
+                self.vacate(view, name, row.length, location)?;
             }
-            self.set_place(name, row.length, TierLocation::Packed { pack: id, offset, needed });
+            self.set_location(name, row.length, TierLocation::Packed { pack: id, offset, needed });
             self.count(|tier| tier.packed.add(row.length));
             after.live.add(row.length);
         }
@@ -198,7 +211,12 @@ impl ColdRun {
 }
 
 impl PackRecord {
-    fn open((epoch, id, nonce): (Epoch, CommandPosition, u32), length: u32, written: BlockTotals, checked: u64) -> Self {
+    fn open(
+        (epoch, id, nonce): (Epoch, CommandPosition, u32),
+        length: u32,
+        written: BlockTotals,
+        checked: u64,
+    ) -> Self {
         Self {
             id,
             epoch,
@@ -239,7 +257,13 @@ impl BucketTier {
             ColdChange::BeginCheckpoint(time) if self.checkpoints.len() < CHECKPOINTS_MAX => {
                 self.checkpoint_time = time.max(self.checkpoint_time.saturating_add(1));
                 let (time, epoch) = (self.checkpoint_time, self.epoch);
-                self.checkpoints.push(Checkpoint { begun: now, through: CommandPosition(u64::MAX), time, epoch, state: Open });
+                self.checkpoints.push(Checkpoint {
+                    begun: now,
+                    through: CommandPosition(u64::MAX),
+                    time,
+                    epoch,
+                    state: Open,
+                });
             }
             ColdChange::CompleteCheckpoint(begun, through) => {
                 let Some(checkpoint) = self.checkpoint(begun, &[Open, Complete]) else { return false };
@@ -270,7 +294,11 @@ impl BucketTier {
         let latest = self.published().find(|it| it.time == self.checkpoint_time).map(|it| it.begun);
         if change == HistoryChange::Keep {
             let start = RestorePoint::new(now, next_time, next_time);
-            self.history.get_or_insert_with(|| RestorePointHistory { oldest: start, begun: start, ..RestorePointHistory::default() });
+            self.history.get_or_insert_with(|| RestorePointHistory {
+                oldest: start,
+                begun: start,
+                ..RestorePointHistory::default()
+            });
         }
         let Some(history) = &mut self.history else { return false };
         match change {

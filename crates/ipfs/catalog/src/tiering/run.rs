@@ -5,14 +5,14 @@ use blockraft_table::table::{Change, View};
 use serde::de::DeserializeOwned;
 
 use crate::audit::underflows::UnderflowCount;
-use crate::tiering::pack::PackRecord;
-use crate::tiering::location::TierLocation;
-use crate::tiering::command_position::CommandPosition;
-use crate::tiering::tier::BucketTier;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::RecordOverlay;
 use crate::storage::record::{decode, encode};
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::location::TierLocation;
+use crate::tiering::pack::PackRecord;
+use crate::tiering::tier::BucketTier;
 
 /// The records of a bucket on top of a view of the table. Every method keeps the totals right.
 pub(crate) struct ColdRun {
@@ -59,29 +59,32 @@ impl ColdRun {
 
     /// An entry has put a visible block: the members need their copies for that entry.
     pub(crate) fn put_again(&mut self, view: &dyn View, name: &Multihash) -> Result<(), RowError> {
-        if let Some(TierLocation::Packed { pack, offset, .. }) = self.place(view, name)? {
-            self.records.set(self.keys.place(name), encode(&TierLocation::Packed { pack, offset, needed: self.now.index() }));
+        if let Some(TierLocation::Packed { pack, offset, .. }) = self.location(view, name)? {
+            self.records.set(
+                self.keys.location(name),
+                encode(&TierLocation::Packed { pack, offset, needed: self.now.index() }),
+            );
         }
         Ok(())
     }
 
     /// Takes a block from its place, if it has one.
     pub(crate) fn unplace(&mut self, view: &dyn View, name: Multihash, length: u32) -> Result<(), RowError> {
-        let Some(place) = self.place(view, &name)? else { return Ok(()) };
-        self.vacate(view, name, length, place)
+        let Some(location) = self.location(view, &name)? else { return Ok(()) };
+        self.vacate(view, name, length, location)
     }
 
-    /// Takes a block from `place`, which must be its current place.
+    /// Takes a block from `location`, which must be its current place.
     pub(super) fn vacate(
         &mut self,
         view: &dyn View,
         name: Multihash,
         length: u32,
-        place: TierLocation,
+        location: TierLocation,
     ) -> Result<(), RowError> {
-        self.records.remove(self.keys.place(&name));
-        self.records.remove(place.of(name, length).key(self.keys));
-        match place {
+        self.records.remove(self.keys.location(&name));
+        self.records.remove(location.of(name, length).key(self.keys));
+        match location {
             TierLocation::Queued { .. } => self.count_down(|tier, underflows| tier.queued.take(length, underflows)),
             TierLocation::Packed { pack, .. } => {
                 self.count_down(|tier, underflows| tier.packed.take(length, underflows));
@@ -99,17 +102,17 @@ impl ColdRun {
     /// Queues a block without a place.
     pub(super) fn enqueue(&mut self, name: Multihash, length: u32, order: CommandPosition) {
         self.count(|tier| tier.queued.add(length));
-        self.set_place(name, length, TierLocation::Queued { order });
+        self.set_location(name, length, TierLocation::Queued { order });
     }
 
     /// Writes both records of a place. The caller counts the block.
-    pub(super) fn set_place(&mut self, name: Multihash, length: u32, place: TierLocation) {
-        self.records.set(self.keys.place(&name), encode(&place));
-        self.records.set(place.of(name, length).key(self.keys), encode(&length));
+    pub(super) fn set_location(&mut self, name: Multihash, length: u32, location: TierLocation) {
+        self.records.set(self.keys.location(&name), encode(&location));
+        self.records.set(location.of(name, length).key(self.keys), encode(&length));
     }
 
-    pub(super) fn place(&self, view: &dyn View, name: &Multihash) -> Result<Option<TierLocation>, RowError> {
-        if self.is_in_use() { self.record(view, &self.keys.place(name)) } else { Ok(None) }
+    pub(super) fn location(&self, view: &dyn View, name: &Multihash) -> Result<Option<TierLocation>, RowError> {
+        if self.is_in_use() { self.record(view, &self.keys.location(name)) } else { Ok(None) }
     }
 
     pub(super) fn pack(&self, view: &dyn View, id: CommandPosition) -> Result<Option<PackRecord>, RowError> {
@@ -154,7 +157,7 @@ impl ColdRun {
     /// The tier after the last entry, and the changes to write.
     pub(crate) fn finish(self) -> (Option<BucketTier>, Vec<Change>) {
         let Self { keys, tier, records, is_wiped, .. } = self;
-        let wiped = [RecordKind::Packs, RecordKind::Places, RecordKind::Contents].into_iter().filter(|_| is_wiped);
+        let wiped = [RecordKind::Packs, RecordKind::Locations, RecordKind::Contents].into_iter().filter(|_| is_wiped);
         let wiped = wiped.map(|kind| Change::RemoveRange { first: keys.first(kind), end: keys.end(kind) });
         let record = tier.as_ref().map(|tier| Change::Set { key: keys.first(RecordKind::Tier), value: encode(tier) });
         (tier, wiped.chain(records.finish()).chain(record).collect())

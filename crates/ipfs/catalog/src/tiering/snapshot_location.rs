@@ -8,43 +8,44 @@
 
 use bytes::Bytes;
 
-use crate::tiering::location::TierLocation;
 use crate::storage::record::{DecodeRecordError, encode_as};
+use crate::tiering::location::TierLocation;
 
-/// Whether the receiver of a row with this [bond](crate::ExportRow::bond) may do without the block's bytes.
+/// Whether the receiver of a row with this [bond](crate::ExportRow::block_refs) may do without the block's bytes.
 #[must_use]
-pub fn is_left_in_bucket(bond: &[u8]) -> bool {
-    matches!(bond.first(), Some(&(LEFT_VERSION | KEPT_VERSION)))
+pub fn is_left_in_bucket(block_refs: &[u8]) -> bool {
+    matches!(block_refs.first(), Some(&(LEFT_VERSION | KEPT_VERSION)))
 }
 
 /// Whether the receiver may even drop a copy that it has.
 #[must_use]
-pub fn is_safe_in_bucket(bond: &[u8]) -> bool {
-    bond.first() == Some(&LEFT_VERSION)
+pub fn is_safe_in_bucket(block_refs: &[u8]) -> bool {
+    block_refs.first() == Some(&LEFT_VERSION)
 }
 
 /// The [bond](crate::SnapshotBlockRefs) behind the place, if the row has one.
 ///
 /// # Errors
 /// The place is malformed.
-pub fn without_place(bond: &[u8]) -> Result<&[u8], DecodeRecordError> {
-    split(bond).map(|(_, bond)| bond)
+pub fn without_location(block_refs: &[u8]) -> Result<&[u8], DecodeRecordError> {
+    split(block_refs).map(|(_, block_refs)| block_refs)
 }
 
 /// `is_trusted` tells whether the pack of the place [replaces](crate::tiering::BucketTier::trusts) local copies.
-pub(crate) fn join(place: TierLocation, is_trusted: bool, bond: &[u8]) -> Bytes {
-    let version = match place {
+pub(crate) fn join(location: TierLocation, is_trusted: bool, block_refs: &[u8]) -> Bytes {
+    let version = match location {
         TierLocation::Queued { .. } => FETCHED_VERSION,
         TierLocation::Packed { .. } if is_trusted => LEFT_VERSION,
         TierLocation::Packed { .. } => KEPT_VERSION,
     };
-    [&encode_as(version, &place)[..], bond].concat().into()
+    [&encode_as(version, &location)[..], block_refs].concat().into()
 }
 
-pub(crate) fn split(bond: &[u8]) -> Result<(Option<TierLocation>, &[u8]), DecodeRecordError> {
-    let [FETCHED_VERSION..=KEPT_VERSION, rest @ ..] = bond else { return Ok((None, bond)) };
-    let (place, bond) = postcard::take_from_bytes(rest).map_err(|source| DecodeRecordError::Malformed { source })?;
-    Ok((Some(place), bond))
+pub(crate) fn split(block_refs: &[u8]) -> Result<(Option<TierLocation>, &[u8]), DecodeRecordError> {
+    let [FETCHED_VERSION..=KEPT_VERSION, rest @ ..] = block_refs else { return Ok((None, block_refs)) };
+    let (location, block_refs) =
+        postcard::take_from_bytes(rest).map_err(|source| DecodeRecordError::Malformed { source })?;
+    Ok((Some(location), block_refs))
 }
 
 /// The receiver needs the block's bytes.

@@ -4,11 +4,11 @@ use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::pins::label::Label;
+use crate::tiering::command_position::CommandPosition;
 use crate::tiering::history::RestorePointHistory;
 use crate::tiering::pack::{BlockTotals, Epoch, PackRecord};
-use crate::tiering::command_position::CommandPosition;
 use crate::tiering::prefix_claim::PrefixClaim;
-use crate::pins::label::Label;
 
 /// The bucket of a cluster, with its totals and checkpoints.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,8 +10,6 @@ use blockraft_types::ChainDigest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::transfer::pin_records::PinRecord;
-use crate::transfer::snapshot::{CatalogExport, ExportRow, SnapshotManifest, SnapshotImportError, SnapshotImporter};
 use crate::dag::block_refs::SnapshotBlockRefs;
 use crate::dag::node_id::DagNodeId;
 use crate::lifetimes::records::CLOCKS;
@@ -23,10 +21,12 @@ use crate::pins::pin::PinMode;
 use crate::pins::pin_root::PinRoot;
 use crate::references::reference::Reference;
 use crate::references::reserved::{OnRestore, Reserved};
-use crate::storage::keys::RecordKind;
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::RecordKind;
 use crate::storage::record::{DecodeRecordError, decode, encode};
-use crate::storage::row::{CatalogState, BlockRecord};
+use crate::storage::row::{BlockRecord, CatalogState};
+use crate::transfer::pin_records::PinRecord;
+use crate::transfer::snapshot::{CatalogExport, ExportRow, SnapshotImportError, SnapshotImporter, SnapshotManifest};
 
 /// A page of a dump.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,8 +84,9 @@ impl CatalogExport<'_> {
         core::iter::from_fn(move || {
             let read = match cursor.take()? {
                 DumpCursor::State => Ok((PageContent::State(self.manifest().state), Some(DumpCursor::Rows(None)))),
-                DumpCursor::Rows(after) => self.rows_without_places(after, LIST_LIMIT_MAX).map(|page| {
-                    let next = if page.next.is_some() { DumpCursor::Rows(page.next) } else { DumpCursor::Records(None) };
+                DumpCursor::Rows(after) => self.rows_without_locations(after, LIST_LIMIT_MAX).map(|page| {
+                    let next =
+                        if page.next.is_some() { DumpCursor::Rows(page.next) } else { DumpCursor::Records(None) };
                     (PageContent::Rows(page.rows), Some(next))
                 }),
                 DumpCursor::Records(after) => self.pins(after.as_deref(), LIST_LIMIT_MAX).map(|mut page| {
@@ -110,8 +111,12 @@ impl DumpPage {
     pub fn encode(&self) -> Bytes {
         let stored = match &self.0 {
             PageContent::State(state) => StoredPageContent::State(*state),
-            PageContent::Changes(all) => StoredPageContent::Changes(all.iter().map(|(name, new)| (&**name, new.as_deref())).collect()),
-            PageContent::Rows(rows) => StoredPageContent::Rows(rows.iter().map(|row| (row.multihash, row.row, &*row.bond)).collect()),
+            PageContent::Changes(all) => {
+                StoredPageContent::Changes(all.iter().map(|(name, new)| (&**name, new.as_deref())).collect())
+            }
+            PageContent::Rows(rows) => {
+                StoredPageContent::Rows(rows.iter().map(|row| (row.multihash, row.row, &*row.block_refs)).collect())
+            }
             PageContent::Records(all) => {
                 StoredPageContent::Records(all.iter().map(|record| (&*record.name, &*record.value)).collect())
             }
@@ -124,7 +129,7 @@ impl DumpPage {
     /// # Errors
     /// The bytes are no page, or a page of a newer release.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeRecordError> {
-        let row = |(multihash, row, bond)| ExportRow { multihash, row, bond: bytes.slice_ref(bond) };
+        let row = |(multihash, row, block_refs)| ExportRow { multihash, row, block_refs: bytes.slice_ref(block_refs) };
         let record = |(name, value)| PinRecord { name: bytes.slice_ref(name), value: bytes.slice_ref(value) };
         Ok(Self(match decode(bytes)? {
             StoredPageContent::State(state) => PageContent::State(state),
@@ -155,16 +160,18 @@ impl DumpPage {
     /// A record is malformed, or of a newer release.
     pub fn pins(&self) -> Result<Vec<DumpedPin>, DecodeRecordError> {
         let mut pins = Vec::new();
-        for row in self.rows().iter().filter(|row| !row.bond.is_empty()) {
-            pins.extend(SnapshotBlockRefs::decode(&row.bond)?.bond.pins.into_iter().map(|(codec, mode)| DumpedPin {
-                root: PinRoot::any(DagNodeId { multihash: row.multihash, codec }),
-                mode,
-                name: Label::default(),
-                notes: Notes::default(),
-                owner: None,
-                created: None,
-                expires: None,
-            }));
+        for row in self.rows().iter().filter(|row| !row.block_refs.is_empty()) {
+            pins.extend(SnapshotBlockRefs::decode(&row.block_refs)?.block_refs.pins.into_iter().map(
+                |(codec, mode)| DumpedPin {
+                    root: PinRoot::any(DagNodeId { multihash: row.multihash, codec }),
+                    mode,
+                    name: Label::default(),
+                    notes: Notes::default(),
+                    owner: None,
+                    created: None,
+                    expires: None,
+                },
+            ));
         }
         for (_, value) in self.records(RecordKind::Pins) {
             let pin = GradualPin::decode(value)?;

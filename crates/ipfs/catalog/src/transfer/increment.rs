@@ -8,14 +8,14 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_types::LogIndex;
 use bytes::Bytes;
 
-use crate::transfer::dump::{PageContent, DumpPage};
+use crate::storage::consistent_view::{RowError, block_refs_in, row_in};
+use crate::storage::keys::RecordKind;
+use crate::storage::record::{DecodeRecordError, decode, encode};
+use crate::storage::row::{BlockRecord, CatalogState};
+use crate::transfer::dump::{DumpPage, PageContent};
 use crate::transfer::journal::{self, rank};
 use crate::transfer::pin_records::{PAGE_BYTES_MAX, PinRecord};
 use crate::transfer::snapshot::{CatalogExport, ExportRow};
-use crate::storage::keys::RecordKind;
-use crate::storage::consistent_view::{RowError, bond_in, row_in};
-use crate::storage::record::{DecodeRecordError, decode, encode};
-use crate::storage::row::{CatalogState, BlockRecord};
 
 /// Makes the pages of a whole dump from *layers*: a dump, and the increments over it. Holds a page of each layer.
 #[derive(Debug)]
@@ -93,8 +93,9 @@ impl CatalogExport<'_> {
         }
         let multihash = block_of(name).map_err(|source| RowError::Key { source })?;
         let Some(row) = row_in(view, keys, &multihash)? else { return Ok(None) };
-        let bond = bond_in(view, keys, &multihash)?.map(|bond| self.carried(multihash, bond)).transpose()?;
-        Ok(Some(encode(&(row, &*bond.unwrap_or_default()))))
+        let block_refs =
+            block_refs_in(view, keys, &multihash)?.map(|block_refs| self.carried(multihash, block_refs)).transpose()?;
+        Ok(Some(encode(&(row, &*block_refs.unwrap_or_default()))))
     }
 }
 
@@ -122,8 +123,11 @@ impl DumpMerger {
     pub fn feed(&mut self, page: Option<DumpPage>) -> Result<(), DecodeRecordError> {
         let Some((layer, DumpPage(content))) = self.headless.pop().zip(page) else { return Ok(()) };
         self.headless.push(layer);
-        let of_row = |ExportRow { multihash, row, bond }| {
-            ([&[RecordKind::Rows.name()], multihash.as_bytes()].concat().into(), Some(encode(&(row, &*bond)).into()))
+        let of_row = |ExportRow { multihash, row, block_refs }| {
+            (
+                [&[RecordKind::Rows.name()], multihash.as_bytes()].concat().into(),
+                Some(encode(&(row, &*block_refs)).into()),
+            )
         };
         let changes = match content {
             PageContent::State(state) => {
@@ -132,7 +136,9 @@ impl DumpMerger {
                 Vec::new()
             }
             PageContent::Rows(rows) => rows.into_iter().map(of_row).collect(),
-            PageContent::Records(records) => records.into_iter().map(|record| (record.name, Some(record.value))).collect(),
+            PageContent::Records(records) => {
+                records.into_iter().map(|record| (record.name, Some(record.value))).collect()
+            }
             PageContent::Changes(changes) => changes,
         };
         for (name, value) in changes {
@@ -162,8 +168,8 @@ impl DumpMerger {
             let ((rank, name), Some(value)) = (name, value.filter(|_| is_newest)) else { continue };
             self.page_bytes += name.len() + value.len();
             if rank == 0 {
-                let (row, bond): (BlockRecord, &[u8]) = decode(&value)?;
-                self.rows.push(ExportRow { multihash: block_of(&name)?, row, bond: value.slice_ref(bond) });
+                let (row, block_refs): (BlockRecord, &[u8]) = decode(&value)?;
+                self.rows.push(ExportRow { multihash: block_of(&name)?, row, block_refs: value.slice_ref(block_refs) });
             } else {
                 self.records.push(PinRecord { name, value });
             }

@@ -7,12 +7,12 @@ use blockraft_table::table::{Change, Table, View};
 use blockraft_types::LogIndex;
 
 use crate::audit::names::AUDIT_ALARM;
-use crate::tiering::tier::BucketTier;
-use crate::transfer::pin_records::place;
 use crate::reader::CatalogReader;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::{RowError, scan};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{decode, encode};
+use crate::tiering::tier::BucketTier;
+use crate::transfer::pin_records::split_name;
 
 impl<T: Table> CatalogReader<T> {
     /// Whether this member can make an [increment](crate::CatalogExport::increment) over the state at `since`, at little cost.
@@ -73,7 +73,7 @@ pub(crate) fn rank(name: &[u8]) -> Option<usize> {
     if name.first() == Some(&RecordKind::Rows.name()) {
         return Some(0);
     }
-    let (kind, tier) = (place(name).ok()?.0, place(&[RecordKind::Tier.name()]).ok()?.0);
+    let (kind, tier) = (split_name(name).ok()?.0, split_name(&[RecordKind::Tier.name()]).ok()?.0);
     (kind < tier).then_some(kind + 1)
 }
 
@@ -98,7 +98,7 @@ fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8
         let rest = key.get(letter_at + 1..)?;
         // A dump has bonds and links within their rows.
         let (kind, rest) = match kind {
-            RecordKind::Bonds => (RecordKind::Rows, rest),
+            RecordKind::BlockRefs => (RecordKind::Rows, rest),
             RecordKind::Links => (RecordKind::Rows, rest.split_last_chunk::<8>()?.0),
             kind => (*kind, rest),
         };

@@ -3,20 +3,20 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use bytes::Bytes;
 
-use crate::tiering::pack::PackRecord;
-use crate::tiering::tier::BucketTier;
-use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, BlockCharges};
+use crate::owners::charges::{BlockCharges, CHARGED_BLOCKS, CHARGES};
 use crate::owners::pin_usage::{ROOT_SIZES, RootSizes};
 use crate::owners::record::{OWNERS, OwnerRecord};
-use crate::owners::uncharged_bytes::{GARBAGE, HAS_ORIGINS, ORIGINS, BlockOrigin, WASTE, UnchargedBytes};
+use crate::owners::uncharged_bytes::{BlockOrigin, GARBAGE, HAS_ORIGINS, ORIGINS, UNCHARGED, UnchargedBytes};
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::pins::totals::{RecordCounts, TotalsRecord};
 use crate::references::reference::Reference;
 use crate::sharing::share::SharedHold;
-use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::consistent_view::RowError;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, decode};
+use crate::tiering::pack::PackRecord;
+use crate::tiering::tier::BucketTier;
 use blockraft_table::table::{Change, KeyRange, View};
 
 /// A record of gradual pins.
@@ -54,7 +54,7 @@ impl PinRecordPage {
         let (from, mut behind) = match after {
             None => (0, None),
             Some(after) => {
-                let (kind, key) = place(after).map_err(|source| RowError::Pin { source })?;
+                let (kind, key) = split_name(after).map_err(|source| RowError::Pin { source })?;
                 (kind, Some([&keys.first(KINDS[kind])[..], key, &[0]].concat()))
             }
         };
@@ -83,7 +83,7 @@ impl ReceivedRecords {
     pub(crate) fn take(&mut self, keys: KeySpace, records: &[PinRecord]) -> Result<Vec<Change>, DecodeRecordError> {
         let mut changes = Vec::with_capacity(records.len());
         for PinRecord { name, value } in records {
-            let (number, rest) = place(name)?;
+            let (number, rest) = split_name(name)?;
             let (kind, here) = (KINDS[number], Some((number, name.slice_ref(rest))));
             if here <= self.after {
                 return Err(DecodeRecordError::Pin);
@@ -108,7 +108,7 @@ impl ReceivedRecords {
                     [CHARGED_BLOCKS] => drop(decode::<u64>(value)?),
                     [ROOT_SIZES, ..] => drop(decode::<RootSizes>(value)?),
                     [ORIGINS, ..] => drop(decode::<BlockOrigin>(value)?),
-                    [WASTE, ..] => drop(decode::<UnchargedBytes>(value)?),
+                    [UNCHARGED, ..] => drop(decode::<UnchargedBytes>(value)?),
                     [GARBAGE, ..] | [HAS_ORIGINS] => decode::<()>(value)?,
                     [b'0'..=b'9' | b'A'..=b'Z', ..] => {}
                     _ => return Err(DecodeRecordError::Pin),
@@ -132,7 +132,7 @@ impl ReceivedRecords {
     }
 
     /// The number of rows that must have a place.
-    pub(crate) fn places(&self) -> u64 {
+    pub(crate) fn locations(&self) -> u64 {
         self.tier.as_ref().map_or(0, |tier| tier.queued.blocks.saturating_add(tier.packed.blocks))
     }
 
@@ -143,7 +143,7 @@ impl ReceivedRecords {
 }
 
 /// The kind of the record named `name`, as an index of [`KINDS`], and the key.
-pub(crate) fn place(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
+pub(crate) fn split_name(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
     let (letter, key) = name.split_first().ok_or(DecodeRecordError::Pin)?;
     let kind = KINDS.iter().position(|kind| kind.name() == *letter).ok_or(DecodeRecordError::Pin)?;
     Ok((kind, key))

@@ -19,19 +19,19 @@ use crate::callers::clients::Clients;
 use crate::callers::imports::OpenImports;
 use crate::callers::session::Session;
 use crate::callers::sessions::Sessions;
-use crate::tiering::snapshot_location;
-use crate::tiering::tier::BucketTier;
-use crate::transfer::pin_records::{PinRecord, PinRecordPage, ReceivedRecords};
 use crate::dag::block_refs::{BlockRefs, SnapshotBlockRefs};
 use crate::dag::node_id::DagNodeId;
 use crate::pins::totals::TotalsRecord;
+use crate::storage::consistent_view::{RowError, cold_record_in, links_in, moment_of, rows_in, scan_block_refs};
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::consistent_view::{RowError, bonds_in, cold_record_in, links_in, moment_of, rows_in};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
-use crate::storage::row::{CatalogState, BlockRecord};
+use crate::storage::row::{BlockRecord, CatalogState};
 use crate::storage::shared::SharedCatalog;
 use crate::storage::state_record::StateRecord;
+use crate::tiering::snapshot_location;
+use crate::tiering::tier::BucketTier;
+use crate::transfer::pin_records::{PinRecord, PinRecordPage, ReceivedRecords};
 use blockraft_table::table::{Change, FlushError, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
 /// The metadata of a snapshot: the full content without rows and [`Clients`].
@@ -52,8 +52,8 @@ pub struct ExportRow {
     /// The row of the block.
     pub row: BlockRecord,
     /// The encoded [bond](SnapshotBlockRefs) of the block; empty without a bond. In a cluster with a bucket,
-    /// the block's [place](crate::tiering::without_place) comes first.
-    pub bond: Bytes,
+    /// the block's [place](crate::tiering::without_location) comes first.
+    pub block_refs: Bytes,
 }
 
 /// A page of a snapshot.
@@ -97,34 +97,39 @@ impl<'a> CatalogExport<'a> {
 
     /// Rows in the order of their multihashes, from the first row after `after`.
     ///
-    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. A page ends early once its bonds take [`PAGE_BOND_BYTES_MAX`],
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. A page ends early once its bonds take [`PAGE_BLOCK_REFS_BYTES_MAX`],
     /// but has at least one row.
     ///
     /// # Errors
     /// The table is damaged or can't be read. A page is never short unless [`ExportPage::next`] says so.
     pub fn rows(&self, after: Option<Multihash>, limit: usize) -> Result<ExportPage, RowError> {
-        let mut page = self.rows_without_places(after, limit)?;
+        let mut page = self.rows_without_locations(after, limit)?;
         let Some(tier) = self.tier.as_ref().filter(|tier| tier.is_in_use()) else { return Ok(page) };
-        page.rows.iter_mut().try_for_each(|row| self.add_place(tier, row))?;
+        page.rows.iter_mut().try_for_each(|row| self.add_location(tier, row))?;
         Ok(page)
     }
 
-    pub(crate) fn rows_without_places(&self, after: Option<Multihash>, limit: usize) -> Result<ExportPage, RowError> {
+    pub(crate) fn rows_without_locations(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<ExportPage, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let found = rows_in(self.view.as_ref(), self.keys, after, limit)?;
-        let mut bonds = match found.last() {
-            Some((last, _)) => BTreeMap::from_iter(bonds_in(self.view.as_ref(), self.keys, after, last, limit)?),
+        let mut refs_records = match found.last() {
+            Some((last, _)) => BTreeMap::from_iter(scan_block_refs(self.view.as_ref(), self.keys, after, last, limit)?),
             None => BTreeMap::new(),
         };
-        let (mut rows, mut bond_bytes) = (Vec::with_capacity(found.len()), 0);
+        let (mut rows, mut block_refs_bytes) = (Vec::with_capacity(found.len()), 0);
         for &(multihash, row) in &found {
-            let bond = bonds.remove(&multihash).map(|bond| self.carried(multihash, bond)).transpose()?;
-            let bond = bond.unwrap_or_default();
-            bond_bytes += bond.len();
-            if !rows.is_empty() && PAGE_BOND_BYTES_MAX < bond_bytes {
+            let block_refs =
+                refs_records.remove(&multihash).map(|block_refs| self.carried(multihash, block_refs)).transpose()?;
+            let block_refs = block_refs.unwrap_or_default();
+            block_refs_bytes += block_refs.len();
+            if !rows.is_empty() && PAGE_BLOCK_REFS_BYTES_MAX < block_refs_bytes {
                 break;
             }
-            rows.push(ExportRow { multihash, row, bond });
+            rows.push(ExportRow { multihash, row, block_refs });
         }
         // A page that isn't full is the last.
         let is_last = rows.len() == found.len() && found.len() < limit;
@@ -172,13 +177,13 @@ impl<'a> CatalogExport<'a> {
         Ok(record.map_or(0, |record| record.totals.sum().saturating_add(1)).saturating_add(of_bucket))
     }
 
-    pub(crate) fn carried(&self, multihash: Multihash, bond: BlockRefs) -> Result<Bytes, RowError> {
+    pub(crate) fn carried(&self, multihash: Multihash, block_refs: BlockRefs) -> Result<Bytes, RowError> {
         let links = |&codec| {
             let links = links_in(self.view.as_ref(), self.keys, &DagNodeId { multihash, codec })?;
-            links.ok_or(RowError::Bond { multihash, source: DecodeRecordError::Bond })
+            links.ok_or(RowError::BlockRefs { multihash, source: DecodeRecordError::BlockRefs })
         };
-        let links = bond.linked.iter().map(links).collect::<Result<_, _>>()?;
-        let carried = SnapshotBlockRefs { bond, links };
+        let links = block_refs.linked.iter().map(links).collect::<Result<_, _>>()?;
+        let carried = SnapshotBlockRefs { block_refs, links };
         Ok(if self.has_totals { carried.encode_with_gradual_pins() } else { carried.encode() })
     }
 }
@@ -199,7 +204,7 @@ pub struct SnapshotImporter<T: Table> {
     blocks: u64,
     bytes: u64,
     /// The number of rows with a place.
-    places: u64,
+    locations: u64,
     state: SnapshotImportState,
     pins: PinExpectation,
     /// The records of gradual pins, for the import with this number.
@@ -258,7 +263,7 @@ pub enum SnapshotImportError {
     PinTotals,
     /// A bond can't be decoded.
     #[error("reading what a snapshot says of the links and pins of block {multihash}")]
-    Bond {
+    BlockRefs {
         /// The block.
         multihash: Multihash,
         /// The reason.
@@ -292,7 +297,7 @@ impl<T: Table> SnapshotImporter<T> {
     pub(crate) fn new(shared: Arc<SharedCatalog<T>>, group: KeySpace) -> Self {
         let received = (0, ReceivedRecords::default());
         let (state, pins) = (SnapshotImportState::Open, PinExpectation::Unknown);
-        Self { shared, group, after: None, blocks: 0, bytes: 0, places: 0, state, pins, received, import: 0 }
+        Self { shared, group, after: None, blocks: 0, bytes: 0, locations: 0, state, pins, received, import: 0 }
     }
 
     /// Writes the next rows, and removes the rows of an earlier import in their range.
@@ -309,7 +314,8 @@ impl<T: Table> SnapshotImporter<T> {
             return Err(SnapshotImportError::OutOfOrder);
         }
         let keys = self.keys();
-        let first = self.after.map_or_else(|| keys.first(RecordKind::Rows), |after| keys.behind(RecordKind::Rows, &after));
+        let first =
+            self.after.map_or_else(|| keys.first(RecordKind::Rows), |after| keys.behind(RecordKind::Rows, &after));
         let newest = rows.last().map(|row| row.multihash).or(self.after);
         let end = match newest {
             Some(newest) if !last => keys.behind(RecordKind::Rows, &newest),
@@ -323,26 +329,26 @@ impl<T: Table> SnapshotImporter<T> {
             let others = RecordKind::ALL.into_iter().filter(|&kind| kind != RecordKind::Rows);
             changes.extend(others.map(|kind| Change::RemoveRange { first: keys.first(kind), end: keys.end(kind) }));
         }
-        let mut places = 0;
+        let mut locations = 0;
         for row in rows {
             changes.push(Change::Set { key: keys.row(&row.multihash), value: row.row.encode() });
             let multihash = row.multihash;
-            let (place, bond) =
-                snapshot_location::split(&row.bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
-            if let Some(place) = place {
-                let (length, key) = (row.row.length, keys.place(&multihash));
-                changes.push(Change::Set { key, value: encode(&place) });
-                changes.push(Change::Set { key: place.of(multihash, length).key(keys), value: encode(&length) });
-                places += 1;
+            let (location, block_refs) = snapshot_location::split(&row.block_refs)
+                .map_err(|source| SnapshotImportError::BlockRefs { multihash, source })?;
+            if let Some(location) = location {
+                let (length, key) = (row.row.length, keys.location(&multihash));
+                changes.push(Change::Set { key, value: encode(&location) });
+                changes.push(Change::Set { key: location.of(multihash, length).key(keys), value: encode(&length) });
+                locations += 1;
             }
-            put_bond(multihash, bond, keys, &mut changes)?;
+            put_block_refs(multihash, block_refs, keys, &mut changes)?;
         }
         self.write(changes)?;
-        if rows.iter().any(|row| SnapshotBlockRefs::is_with_gradual_pins(&row.bond)) {
+        if rows.iter().any(|row| SnapshotBlockRefs::is_with_gradual_pins(&row.block_refs)) {
             self.pins = PinExpectation::Expected;
         }
         self.after = newest;
-        self.places += places;
+        self.locations += locations;
         self.blocks += rows.len() as u64;
         self.bytes += rows.iter().map(|row| u64::from(row.row.length)).sum::<u64>();
         if last {
@@ -393,8 +399,8 @@ impl<T: Table> SnapshotImporter<T> {
             return Err(SnapshotImportError::Totals { expected: blocks, found: self.blocks });
         }
         let received = (self.received.0 == self.import).then_some(&self.received.1);
-        let has_places = received.map_or(0, ReceivedRecords::places) == self.places;
-        let is_whole = has_places && received.is_none_or(ReceivedRecords::is_whole);
+        let has_locations = received.map_or(0, ReceivedRecords::locations) == self.locations;
+        let is_whole = has_locations && received.is_none_or(ReceivedRecords::is_whole);
         if !is_whole || self.pins == PinExpectation::Expected && received.is_none_or(ReceivedRecords::is_empty) {
             return Err(SnapshotImportError::PinTotals);
         }
@@ -451,7 +457,7 @@ impl<T: Table> SnapshotImporter<T> {
     /// Begins again from the first name, with another snapshot.
     pub const fn restart(&mut self) {
         (self.after, self.blocks, self.bytes, self.state) = (None, 0, 0, SnapshotImportState::Open);
-        (self.places, self.pins, self.import) = (0, PinExpectation::Unknown, self.import + 1);
+        (self.locations, self.pins, self.import) = (0, PinExpectation::Unknown, self.import + 1);
     }
 
     fn keys(&self) -> KeySpace {
@@ -519,18 +525,19 @@ pub enum InstallError {
 }
 
 /// Adds the changes that write a row's bond and its links.
-fn put_bond(
+fn put_block_refs(
     multihash: Multihash,
-    bond: &[u8],
+    block_refs: &[u8],
     keys: KeySpace,
     changes: &mut Vec<Change>,
 ) -> Result<(), SnapshotImportError> {
-    if bond.is_empty() {
+    if block_refs.is_empty() {
         return Ok(());
     }
-    let carried = SnapshotBlockRefs::decode(bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
-    changes.push(Change::Set { key: keys.bond(&multihash), value: carried.bond.encode() });
-    for (&codec, links) in carried.bond.linked.iter().zip(&carried.links) {
+    let carried =
+        SnapshotBlockRefs::decode(block_refs).map_err(|source| SnapshotImportError::BlockRefs { multihash, source })?;
+    changes.push(Change::Set { key: keys.block_refs(&multihash), value: carried.block_refs.encode() });
+    for (&codec, links) in carried.block_refs.linked.iter().zip(&carried.links) {
         changes.push(Change::Set { key: keys.links(&DagNodeId { multihash, codec }), value: links.encode() });
     }
     Ok(())
@@ -539,7 +546,7 @@ fn put_bond(
 /// The limit for the bonds in a page, in bytes.
 ///
 /// A single bond may take up to 16 MiB, and is then alone in its page.
-pub const PAGE_BOND_BYTES_MAX: usize = 512 * 1024;
+pub const PAGE_BLOCK_REFS_BYTES_MAX: usize = 512 * 1024;
 
 impl core::fmt::Debug for CatalogExport<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {

@@ -7,7 +7,7 @@ pub mod verify;
 mod input;
 
 pub use decoder::{
-    CarDecoder, CarError, CarHeader, CarItem, CarOptions, CarPart, CarProblem, CarSection, CarVersion, CarPadding,
+    CarDecoder, CarError, CarHeader, CarItem, CarOptions, CarPadding, CarPart, CarProblem, CarSection, CarVersion,
 };
 pub use encoder::CarEncoder;
 pub use verify::{VerifySectionError, verify_sections};

@@ -4,6 +4,6 @@ mod buzhash;
 mod cutter;
 mod rabin;
 
-pub use cutter::Chunker;
 pub(crate) use cutter::ChunkSplitter;
+pub use cutter::Chunker;
 pub use rabin::RabinParameters;

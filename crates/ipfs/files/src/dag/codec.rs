@@ -22,10 +22,10 @@ pub enum DecodeBlockError {
     #[error("the block is no valid dag-pb")]
     DagPb(#[source] DecodePbError),
     /// A dag-pb link with a name that no text can hold.
-    #[error("the name of link {place} isn't UTF-8; read the block as bytes")]
+    #[error("the name of link {index} isn't UTF-8; read the block as bytes")]
     LinkName {
         /// The place of the link, from 0.
-        place: usize,
+        index: usize,
     },
     /// Not a value of the codec.
     #[error("the block is no valid {codec}")]
@@ -125,10 +125,10 @@ pub fn encode(codec: Codec, value: &Value) -> Result<Vec<u8>, EncodeBlockError> 
 }
 
 fn from_node(node: PbNode) -> Result<Value, DecodeBlockError> {
-    let links = node.links.into_iter().enumerate().map(|(place, PbLink { name, cid, size })| {
+    let links = node.links.into_iter().enumerate().map(|(index, PbLink { name, cid, size })| {
         let mut entries = vec![(HASH, cid.into())];
         if let Some(name) = name {
-            let name = String::from_utf8(name.to_vec()).map_err(|_| DecodeBlockError::LinkName { place })?;
+            let name = String::from_utf8(name.to_vec()).map_err(|_| DecodeBlockError::LinkName { index })?;
             entries.push((NAME, Value::Text(name)));
         }
         entries.extend(size.map(|size| (SIZE, Value::Integer(size.into()))));

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 
 use crate::dag::foreign::ParsedCid;
 use crate::dag::text::InvalidText;
-use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, ValueEvent, EventReader, Map, Value};
+use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, EventReader, Map, Value, ValueEvent};
 
 /// Reads a dag-cbor block.
 ///

@@ -8,7 +8,7 @@ use multibase::Base;
 
 use crate::dag::dag_cbor;
 use crate::dag::foreign::ParsedCid;
-use crate::dag::value::{DecodeValueError, ValueEvent, EventReader, Map, Value};
+use crate::dag::value::{DecodeValueError, EventReader, Map, Value, ValueEvent};
 
 /// The pieces of a block, with a link in place of a payload that is a CID.
 pub(crate) struct LinkReader<'a> {
@@ -94,7 +94,9 @@ fn convert(
     binary: fn(Vec<u8>) -> Value,
 ) -> Result<Vec<(String, Value)>, String> {
     let lacks = |wanted: &str| entries.iter().all(|(name, _)| name != wanted);
-    if let Some((name, _)) = schema.iter().find(|(name, field)| matches!(field, JoseFieldType::RequiredBytes) && lacks(name)) {
+    if let Some((name, _)) =
+        schema.iter().find(|(name, field)| matches!(field, JoseFieldType::RequiredBytes) && lacks(name))
+    {
         return Err((*name).to_owned());
     }
     let entry = |(name, value): &(String, Value)| {
@@ -142,8 +144,13 @@ enum JoseFieldType {
 /// The number of the codec.
 pub const CODEC: Codec = Codec(0x85);
 
-const JWS: JoseSchema = &[(PAYLOAD, JoseFieldType::RequiredBytes), (LINK, JoseFieldType::Any), (SIGNATURES, JoseFieldType::List(SIGNATURE))];
-const SIGNATURE: JoseSchema = &[("signature", JoseFieldType::RequiredBytes), ("protected", JoseFieldType::Bytes), ("header", JoseFieldType::Any)];
+const JWS: JoseSchema = &[
+    (PAYLOAD, JoseFieldType::RequiredBytes),
+    (LINK, JoseFieldType::Any),
+    (SIGNATURES, JoseFieldType::List(SIGNATURE)),
+];
+const SIGNATURE: JoseSchema =
+    &[("signature", JoseFieldType::RequiredBytes), ("protected", JoseFieldType::Bytes), ("header", JoseFieldType::Any)];
 const JWE: JoseSchema = &[
     (CIPHERTEXT, JoseFieldType::RequiredBytes),
     ("aad", JoseFieldType::Bytes),

@@ -11,7 +11,7 @@ use multibase::Base;
 
 use crate::dag::foreign::ParsedCid;
 use crate::dag::text::InvalidText;
-use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, ValueEvent, EventReader, Map, Value};
+use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, EventReader, Map, Value, ValueEvent};
 
 /// Reads a dag-json block.
 ///
@@ -63,18 +63,18 @@ pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
             Value::List(list) => {
                 text.push('[');
                 open.push(OutputPiece::Text("]"));
-                for (place, value) in list.iter().enumerate().rev() {
+                for (index, value) in list.iter().enumerate().rev() {
                     open.push(OutputPiece::Value(value));
-                    open.extend((place != 0).then_some(OutputPiece::Text(",")));
+                    open.extend((index != 0).then_some(OutputPiece::Text(",")));
                 }
             }
             Value::Map(map) if is_reserved(map) => return Err(EncodeValueError::Reserved),
             Value::Map(map) => {
                 text.push('{');
                 open.push(OutputPiece::Text("}"));
-                for (place, (name, value)) in map.entries().iter().enumerate().rev() {
+                for (index, (name, value)) in map.entries().iter().enumerate().rev() {
                     open.extend([OutputPiece::Value(value), OutputPiece::Name(name)]);
-                    open.extend((place != 0).then_some(OutputPiece::Text(",")));
+                    open.extend((index != 0).then_some(OutputPiece::Text(",")));
                 }
             }
         }
@@ -240,7 +240,8 @@ impl<'a> JsonReader<'a> {
                 None => self.begin(OpenJsonContainer::Map, ValueEvent::MapBegins),
             },
             _ => {
-                let words = [("null", ValueEvent::Null), ("true", ValueEvent::Bool(true)), ("false", ValueEvent::Bool(false))];
+                let words =
+                    [("null", ValueEvent::Null), ("true", ValueEvent::Bool(true)), ("false", ValueEvent::Bool(false))];
                 let word = words.into_iter().find(|(word, _)| self.rest().starts_with(word.as_bytes()));
                 let (word, event) = word.ok_or_else(|| self.unexpected("a JSON value"))?;
                 self.at += word.len();
@@ -319,10 +320,14 @@ impl<'a> JsonReader<'a> {
         }
         if digits.contains(['.', 'e', 'E']) {
             let float = digits.parse().ok().filter(|float: &f64| float.is_finite());
-            return float.map(ValueEvent::Float).ok_or(DecodeValueError::Forbidden { at, found: "a float beyond 64 bits" });
+            return float
+                .map(ValueEvent::Float)
+                .ok_or(DecodeValueError::Forbidden { at, found: "a float beyond 64 bits" });
         }
         let integer = digits.parse().ok().filter(|integer| INTEGERS.contains(integer));
-        integer.map(ValueEvent::Integer).ok_or(DecodeValueError::Forbidden { at, found: "a whole number beyond 64 bits" })
+        integer
+            .map(ValueEvent::Integer)
+            .ok_or(DecodeValueError::Forbidden { at, found: "a whole number beyond 64 bits" })
     }
 
     /// Text with its quotes.

@@ -5,7 +5,9 @@ use blockraft_blocks::cid::ParseCidError;
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::dag::protobuf::{ProtobufField, FieldReader, FieldValue, WireError, push_bytes_field, push_bytes_header, push_varint_field};
+use crate::dag::protobuf::{
+    FieldReader, FieldValue, ProtobufField, WireError, push_bytes_field, push_bytes_header, push_varint_field,
+};
 
 /// A dag-pb node: links, and data for the format above (UnixFS).
 ///

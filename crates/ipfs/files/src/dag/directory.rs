@@ -7,4 +7,4 @@ mod reader;
 
 pub use builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder, symlink, symlink_with};
 pub use edit::{DirectoryEdit, EditDirectoryError};
-pub use reader::{Listing, DirectoryLookup, ReadDirectoryError};
+pub use reader::{DirectoryLookup, Listing, ReadDirectoryError};

@@ -9,15 +9,15 @@ use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::entry::Entry;
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::NamedBlock;
-use crate::dag::unixfs_options::{FANOUT_MAX, FANOUT_MIN, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::unixfs_options::{FANOUT_MAX, FANOUT_MIN, UnixFsOptions};
 
 /// The trie over a directory's entries.
 ///
 /// The first bits of a name's hash pick a bucket in the root, the next bits a bucket below, until the name is alone.
 #[derive(Debug)]
 pub(crate) struct HamtBuilder<'a> {
-    recipe: &'a UnixFsOptions,
+    unixfs_options: &'a UnixFsOptions,
     /// Bits of the hash per level.
     bits: u32,
     blocks: &'a mut Vec<NamedBlock>,
@@ -39,7 +39,7 @@ pub(crate) struct TrieRoot {
 impl<'a> HamtBuilder<'a> {
     /// Adds the blocks of the trie to `blocks`, the root last.
     pub(crate) fn build(
-        recipe: &'a UnixFsOptions,
+        unixfs_options: &'a UnixFsOptions,
         metadata: Metadata,
         entries: impl Iterator<Item = Entry>,
         blocks: &'a mut Vec<NamedBlock>,
@@ -47,34 +47,35 @@ impl<'a> HamtBuilder<'a> {
         let mut entries: Vec<(u64, Entry)> = entries.map(|entry| (hash(&entry.name), entry)).collect();
         // A stable sort would need memory for half of the entries again.
         entries.sort_unstable_by(|(a, one), (b, other)| (a, &one.name).cmp(&(b, &other.name)));
-        let bits = (recipe.shard_fanout as u64).clamp(FANOUT_MIN, FANOUT_MAX).next_power_of_two().trailing_zeros();
-        Self { recipe, bits, blocks }.shard(&entries, ShardPosition::ROOT, metadata)
+        let bits =
+            (unixfs_options.shard_fanout as u64).clamp(FANOUT_MIN, FANOUT_MAX).next_power_of_two().trailing_zeros();
+        Self { unixfs_options, bits, blocks }.shard(&entries, ShardPosition::ROOT, metadata)
     }
 
     /// Sets or removes `name` at the end of `way`, and adds the new shards of the way to `blocks`, the root last.
     pub(crate) fn change(
-        recipe: &'a UnixFsOptions,
+        unixfs_options: &'a UnixFsOptions,
         metadata: Metadata,
         way: Vec<Shard>,
         name: &Bytes,
         entry: Option<Entry>,
         blocks: &'a mut Vec<NamedBlock>,
     ) -> Result<TrieRoot, EqualHashes> {
-        let (mut trie, mut slot) = (Self { recipe, bits: 0, blocks }, entry);
+        let (mut trie, mut slot) = (Self { unixfs_options, bits: 0, blocks }, entry);
         let no_bucket = || EqualHashes { name: name.clone() };
-        for Shard { mut slots, place, bits } in way.into_iter().rev() {
+        for Shard { mut slots, position, bits } in way.into_iter().rev() {
             trie.bits = bits;
-            let index = place.index(hash(name), bits).ok_or_else(no_bucket)?;
+            let index = position.index(hash(name), bits).ok_or_else(no_bucket)?;
             let other = slots.remove(&index).filter(|old| !old.name.is_empty() && old.name != name);
             slots.extend(match (slot, other) {
                 (Some(new), Some(other)) => {
                     let mut both = [new, other].map(|entry| (hash(&entry.name), entry));
                     both.sort_by_key(|(hash, _)| *hash);
-                    Some((index, trie.shard(&both, place.below(index, bits), Metadata::NONE)?.into_slot()))
+                    Some((index, trie.shard(&both, position.below(index, bits), Metadata::NONE)?.into_slot()))
                 }
                 (new, other) => new.or(other).map(|entry| (index, entry)),
             });
-            if place == ShardPosition::ROOT {
+            if position == ShardPosition::ROOT {
                 return Ok(trie.encode(slots, metadata));
             }
             // A lone entry moves up.
@@ -88,16 +89,21 @@ impl<'a> HamtBuilder<'a> {
         Err(no_bucket())
     }
 
-    /// Makes the shard of entries at `place`. The recursion ends with the bits of the hash.
-    fn shard(&mut self, entries: &[(u64, Entry)], place: ShardPosition, metadata: Metadata) -> Result<TrieRoot, EqualHashes> {
+    /// Makes the shard of entries at `position`. The recursion ends with the bits of the hash.
+    fn shard(
+        &mut self,
+        entries: &[(u64, Entry)],
+        position: ShardPosition,
+        metadata: Metadata,
+    ) -> Result<TrieRoot, EqualHashes> {
         let (bits, mut slots) = (self.bits, ShardSlots::new());
-        let index = |hash: u64| place.index(hash, bits);
+        let index = |hash: u64| position.index(hash, bits);
         for bucket in entries.chunk_by(|(a, _), (b, _)| index(*a) == index(*b)) {
             let Some((hash, first)) = bucket.first() else { continue };
             let index = index(*hash).ok_or_else(|| EqualHashes { name: first.name.clone() })?;
             let slot = match bucket {
                 [(_, entry)] => entry.clone(),
-                _ => self.shard(bucket, place.below(index, bits), Metadata::NONE)?.into_slot(),
+                _ => self.shard(bucket, position.below(index, bits), Metadata::NONE)?.into_slot(),
             };
             slots.insert(index, slot);
         }
@@ -128,7 +134,7 @@ impl<'a> HamtBuilder<'a> {
         };
         let bytes = PbNode { links, data: Some(metadata.onto(message).encode().into()) }.encode();
         total_size = total_size.saturating_add(bytes.len() as u64);
-        let cid = self.recipe.name_node(bytes).put_into(self.blocks);
+        let cid = self.unixfs_options.name_node(bytes).put_into(self.blocks);
         TrieRoot { cid, total_size }
     }
 }
@@ -176,7 +182,7 @@ impl ShardPosition {
 #[derive(Clone, Debug)]
 pub(crate) struct Shard {
     pub(crate) slots: ShardSlots,
-    place: ShardPosition,
+    position: ShardPosition,
     pub(crate) bits: u32,
 }
 
@@ -189,16 +195,16 @@ pub(crate) enum HamtBucket {
 
 impl Shard {
     /// Reads a shard, or `None` if the node breaks a rule of the trie.
-    pub(crate) fn open(links: Vec<PbLink>, message: &UnixFs, place: ShardPosition) -> Option<Self> {
+    pub(crate) fn open(links: Vec<PbLink>, message: &UnixFs, position: ShardPosition) -> Option<Self> {
         let fanout = message.fanout?;
         let is_usual = fanout.is_power_of_two() && (FANOUT_MIN..=FANOUT_MAX).contains(&fanout);
         // A shard below the root exists for two names or more. Empty shards could have endless paths between them.
-        let is_needless = place != ShardPosition::ROOT && links.is_empty();
+        let is_needless = position != ShardPosition::ROOT && links.is_empty();
         if message.hash_type != Some(MURMUR3) || !is_usual || is_needless {
             return None;
         }
         let bits = fanout.trailing_zeros();
-        if place.bits + bits > u64::BITS {
+        if position.bits + bits > u64::BITS {
             return None;
         }
         let digits = format!("{:X}", fanout - 1).len();
@@ -213,23 +219,23 @@ impl Shard {
             if index as u64 >= fanout || slots.last_key_value().is_some_and(|(last, _)| *last >= index) {
                 return None;
             }
-            if !name.is_empty() && !place.below(index, bits).leads(hash(&name)) {
+            if !name.is_empty() && !position.below(index, bits).leads(hash(&name)) {
                 return None;
             }
             slots.insert(index, Entry { name, cid, total_size: size.unwrap_or(0) });
         }
-        Some(Self { slots, place, bits })
+        Some(Self { slots, position, bits })
     }
 
     /// The bucket of `name`, unless empty.
     pub(crate) fn find(&self, name: &[u8]) -> Option<HamtBucket> {
-        let index = self.place.index(hash(name), self.bits)?;
-        Some(HamtBucket::of(self.slots.get(&index)?.clone(), self.place.below(index, self.bits)))
+        let index = self.position.index(hash(name), self.bits)?;
+        Some(HamtBucket::of(self.slots.get(&index)?.clone(), self.position.below(index, self.bits)))
     }
 
     /// All buckets, in order.
     pub(crate) fn into_buckets(self) -> impl DoubleEndedIterator<Item = HamtBucket> {
-        self.slots.into_iter().map(move |(index, slot)| HamtBucket::of(slot, self.place.below(index, self.bits)))
+        self.slots.into_iter().map(move |(index, slot)| HamtBucket::of(slot, self.position.below(index, self.bits)))
     }
 
     /// The entries, and the shards below as entries without a name.
@@ -239,8 +245,8 @@ impl Shard {
 }
 
 impl HamtBucket {
-    fn of(slot: Entry, place: ShardPosition) -> Self {
-        if slot.name.is_empty() { Self::Shard(slot.cid, place) } else { Self::Entry(slot) }
+    fn of(slot: Entry, position: ShardPosition) -> Self {
+        if slot.name.is_empty() { Self::Shard(slot.cid, position) } else { Self::Entry(slot) }
     }
 }
 

@@ -8,7 +8,7 @@ use thiserror::Error;
 
 use crate::dag::dag_pb::{DecodePbError, PbNode};
 use crate::dag::foreign::{ForeignCid, ParsedCid};
-use crate::dag::value::{DecodeValueError, ValueEvent, EventReader};
+use crate::dag::value::{DecodeValueError, EventReader, ValueEvent};
 use crate::dag::{dag_cbor, dag_jose, dag_json};
 
 /// How much one block may link to. Repeated links count once.

@@ -4,4 +4,4 @@ mod parse;
 mod resolve;
 
 pub use parse::{ContentPath, ParsePathError};
-pub use resolve::{ResolveError, PathResolver};
+pub use resolve::{PathResolver, ResolveError};

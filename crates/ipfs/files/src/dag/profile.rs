@@ -88,7 +88,8 @@ impl Profile {
     };
 
     /// `unixfs-v0-2015` of IPIP-499, the default of `ipfs add` for CIDs with `Qm…`.
-    pub const UNIXFS_V0_2015: Self = Self { cid_version: CidVersion::V0, leaves: LeafFormat::DagPb, ..Self::KUBO_CID_V1 };
+    pub const UNIXFS_V0_2015: Self =
+        Self { cid_version: CidVersion::V0, leaves: LeafFormat::DagPb, ..Self::KUBO_CID_V1 };
 }
 
 impl Default for Profile {

@@ -5,7 +5,8 @@ use thiserror::Error;
 
 use crate::dag::dag_pb::begin_leaf;
 use crate::dag::protobuf::{
-    ProtobufField, FieldReader, FieldValue, WireError, push_bytes_field, push_bytes_header, push_varint, push_varint_field,
+    FieldReader, FieldValue, ProtobufField, WireError, push_bytes_field, push_bytes_header, push_varint,
+    push_varint_field,
 };
 
 /// The message of UnixFS: kind, bytes and sizes of a file, or the parameters of a sharded directory.

@@ -113,7 +113,9 @@ impl UnixFsOptions {
             digits.parse::<usize>().map_err(|_| UnixFsOptionsError::Chunker { text: text.to_owned() })
         };
         let rabin = |min, average, max| {
-            RabinParameters::new(min, average, max).map(Chunker::Rabin).ok_or(UnixFsOptionsError::RabinBytes { text: text.to_owned() })
+            RabinParameters::new(min, average, max)
+                .map(Chunker::Rabin)
+                .ok_or(UnixFsOptionsError::RabinBytes { text: text.to_owned() })
         };
         let around = |average: usize| rabin(average / 3, average, average.saturating_add(average / 2));
         let mut changed = *self;

@@ -234,8 +234,8 @@ impl Map {
     /// The value of `name`.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&Value> {
-        let place = self.entries.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;
-        self.entries.get(place).map(|(_, value)| value)
+        let index = self.entries.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;
+        self.entries.get(index).map(|(_, value)| value)
     }
 
     /// All entries, ordered by the bytes of the names.

@@ -246,18 +246,18 @@ impl DagWalk {
 
     /// Takes a wanted block. Other blocks are dropped.
     pub fn supply(&mut self, block: Block) {
-        if let Some(answer @ RequestState::Awaited) = self.asked.get_mut(block.multihash()) {
+        if let Some(request_state @ RequestState::Awaited) = self.asked.get_mut(block.multihash()) {
             self.in_flight -= 1;
             self.held_bytes += held_bytes(&block);
-            *answer = RequestState::Here(block);
+            *request_state = RequestState::Here(block);
         }
     }
 
     /// Says that a wanted block can't be had.
     pub fn lack(&mut self, multihash: Multihash) {
-        if let Some(answer @ RequestState::Awaited) = self.asked.get_mut(&multihash) {
+        if let Some(request_state @ RequestState::Awaited) = self.asked.get_mut(&multihash) {
             self.in_flight -= 1;
-            *answer = RequestState::Lacking;
+            *request_state = RequestState::Lacking;
         }
     }
 

@@ -11,7 +11,7 @@ use tokio::fs::File;
 use crate::access::{AccessError, BlockAccess};
 use crate::add::{AddedFile, add_file_naming};
 use crate::disk::cache::FileCache;
-use crate::disk::scan::{ScannedEntry, ScannedKind, ReadPathError, DirectoryScan};
+use crate::disk::scan::{DirectoryScan, ReadPathError, ScannedEntry, ScannedKind};
 use crate::offload::offload;
 use crate::tree::{AddedEntry, TreeBuilder, TreeError, TreeOptions};
 use crate::writing::{BlockSink, WriteProgress, write};
@@ -93,7 +93,7 @@ async fn insert(
             let (in_tree, own) = (found.in_tree.clone(), found.own);
             name.get_or_insert_with(|| in_tree.clone());
             match found.kind {
-                ScannedKind::Folder => tree.insert_folder_with(in_tree, own).await?,
+                ScannedKind::Directory => tree.insert_directory_with(in_tree, own).await?,
                 ScannedKind::Link { target } => tree.insert_link(in_tree, target, own).await?,
                 ScannedKind::File { .. } => {
                     let file = add_found(sink, &found, options, cache.as_deref_mut()).await;
@@ -120,7 +120,7 @@ async fn add_found(
     let file = File::options().read(true).custom_flags(flags.bits().cast_signed()).open(&found.on_disk).await?;
     let (mut blocks, is_cached) = (Vec::new(), cached.is_some());
     let note = |name| blocks.extend(is_cached.then_some(name));
-    let file = add_file_naming(sink, file, options.recipe(), options.stored_metadata(found.own), note).await?;
+    let file = add_file_naming(sink, file, options.unixfs_options(), options.stored_metadata(found.own), note).await?;
     if let Some((key, cache)) = cached.filter(|_| file.file_size == found.status.len()) {
         cache.remember(&key, &file, &blocks);
     }

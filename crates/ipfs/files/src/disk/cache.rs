@@ -133,7 +133,9 @@ impl FileCache {
         let key_of = |path: &Bytes| {
             let file = (path, status.ino(), bytes, found.own, changed);
             // If a release prints these values differently, the files are read once more.
-            digest(format!("{file:?} {:?} {:?}", options.recipe(), options.stored_metadata(found.own)).as_bytes())
+            digest(
+                format!("{file:?} {:?} {:?}", options.unixfs_options(), options.stored_metadata(found.own)).as_bytes(),
+            )
         };
         let key = is_settled.then(|| key_of(&below))?;
         // The keys of release 0.3.0 include the top folder's name.

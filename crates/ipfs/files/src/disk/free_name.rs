@@ -39,9 +39,9 @@ mod tests {
     use super::rename_portably;
 
     #[test]
-    fn files_links_and_folders_get_only_a_free_name() {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
+    fn files_links_and_directories_get_only_a_free_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let at = |name: &str| dir.path().join(name);
         fs::write(at("taken"), "kept").unwrap();
         fs::write(at("file"), "new").unwrap();
         fs::create_dir(at("folder")).unwrap();

@@ -33,7 +33,11 @@ pub(super) struct PartialFile {
 
 impl PartialFile {
     /// The outer error is the disk's.
-    pub(super) async fn compare(&self, access: &dyn BlockAccess, root: &Cid) -> io::Result<Result<FileComparison, CatError>> {
+    pub(super) async fn compare(
+        &self,
+        access: &dyn BlockAccess,
+        root: &Cid,
+    ) -> io::Result<Result<FileComparison, CatError>> {
         let (mut offset, is_over) = self.hashed_bytes(access, root).await?;
         // One more byte shows whether the graph goes on.
         let mut pieces = cat(access, root.clone(), offset..self.length.saturating_add(1)).boxed();

@@ -27,7 +27,7 @@ use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::metadata::Metadata;
 use crate::disk::free_name::rename_if_free;
 use crate::disk::partial::{FileComparison, PartialFile};
-use crate::disk::stamp::{DirectoryStamps, early_mode, is_stamped, stamp, stamp_time, unlock_folder};
+use crate::disk::stamp::{DirectoryStamps, early_mode, is_stamped, stamp, stamp_time, unlock_directory};
 use crate::disk::unfinished::UnfinishedPath;
 use crate::list::{ListError, list};
 use crate::offload::{SHORT_BYTES_MAX, offload, offload_if};
@@ -65,7 +65,7 @@ pub enum RestoreError {
     FileExists,
     /// A folder is at the target.
     #[error("something of that name is there already")]
-    FolderExists,
+    DirectoryExists,
     /// The graph has too many entries.
     #[error("more than {ENTRIES_MAX} files and folders")]
     TooManyEntries,
@@ -114,10 +114,10 @@ impl<'a> DownloadTarget<'a> {
     ///
     /// # Errors
     ///
-    /// [`RestoreError::FolderExists`] or [`RestoreError::FileExists`].
+    /// [`RestoreError::DirectoryExists`] or [`RestoreError::FileExists`].
     pub fn begin(target: &'a Path, existing: Existing) -> Result<Self, RestoreError> {
         match fs::symlink_metadata(target) {
-            Ok(found) if found.is_dir() => Err(RestoreError::FolderExists),
+            Ok(found) if found.is_dir() => Err(RestoreError::DirectoryExists),
             Ok(_) if existing == Existing::Kept => Err(RestoreError::FileExists),
             // If the metadata can't be read, writing reports the cause.
             Ok(_) | Err(_) => Ok(Self { copy: UnfinishedPath::beside(target), target, existing }),
@@ -222,7 +222,7 @@ struct RestoreContext<'a> {
 enum RestoredEntry {
     File { bytes: u64, found: u64 },
     Link,
-    Folder(PathBuf, Cid, Metadata),
+    Directory(PathBuf, Cid, Metadata),
 }
 
 impl RestoreContext<'_> {
@@ -234,21 +234,21 @@ impl RestoreContext<'_> {
     ) -> Result<(RestoreSummary, DirectoryStamps), RestoreError> {
         let (mut restored, mut stamps) = (RestoreSummary::default(), DirectoryStamps::default());
         let mut entries = 0_u64;
-        let mut folders = Vec::new();
-        restored.count(self.make(root, path.to_owned()).await?, &mut folders);
-        while let Some((folder, cid, metadata)) = folders.pop() {
-            stamps.push(&folder, metadata);
+        let mut dirs = Vec::new();
+        restored.count(self.make(root, path.to_owned()).await?, &mut dirs);
+        while let Some((dir, cid, metadata)) = dirs.pop() {
+            stamps.push(&dir, metadata);
             let mut names = HashSet::new();
             let made = list(self.access, cid).boxed().map(|entry| {
                 // In a new copy, the file system refuses the second entry of a name.
                 let is_repeated =
                     self.resuming.is_some() && entry.as_ref().is_ok_and(|entry| !names.insert(entry.name.to_vec()));
-                self.make_in(&folder, entry, is_repeated)
+                self.make_in(&dir, entry, is_repeated)
             });
             let mut made = std::pin::pin!(made.buffer_unordered(ENTRIES_AT_ONCE));
             while let Some(made) = made.next().await {
                 match made {
-                    Ok(made) => restored.count(made, &mut folders),
+                    Ok(made) => restored.count(made, &mut dirs),
                     Err(error) => skip(error)?,
                 }
                 entries += 1;
@@ -262,17 +262,17 @@ impl RestoreContext<'_> {
 
     async fn make_in(
         &self,
-        folder: &Path,
+        dir: &Path,
         entry: Result<Entry, ListError>,
         is_repeated: bool,
     ) -> Result<(RestoredEntry, bool), RestoreError> {
         // A store in memory never waits.
         yield_now().await;
-        let entry = entry.map_err(|error| unreadable(folder, error))?;
+        let entry = entry.map_err(|error| unreadable(dir, error))?;
         if !is_safe_name(&entry.name) {
-            return Err(unreadable(folder, UnsafeName { name: entry.name }));
+            return Err(unreadable(dir, UnsafeName { name: entry.name }));
         }
-        let path = folder.join(OsStr::from_bytes(&entry.name));
+        let path = dir.join(OsStr::from_bytes(&entry.name));
         if is_repeated {
             return Err(RestoreError::Write { path, source: io::ErrorKind::AlreadyExists.into() });
         }
@@ -293,7 +293,7 @@ impl RestoreContext<'_> {
         let is_stamped = match made {
             RestoredEntry::File { .. } => stamp(&path, metadata),
             RestoredEntry::Link => stamp_time(&path, metadata),
-            RestoredEntry::Folder(..) => true,
+            RestoredEntry::Directory(..) => true,
         };
         Ok((made, !is_stamped))
     }
@@ -312,7 +312,7 @@ impl RestoreContext<'_> {
         match content {
             Content::Directory => {
                 DirBuilder::new().mode(early_mode(metadata, 0o777)).create(path).map_err(failed)?;
-                Ok(RestoredEntry::Folder(path.to_owned(), cid, metadata))
+                Ok(RestoredEntry::Directory(path.to_owned(), cid, metadata))
             }
             Content::Symlink { target } => {
                 clear()?;
@@ -347,8 +347,8 @@ impl RestoreContext<'_> {
         let may_stamp = !is_shared || is_stamped(found, metadata);
         match &content {
             Content::Directory if found.is_dir() => {
-                unlock_folder(path, found, metadata);
-                return Ok(RestoredEntry::Folder(path.into(), cid, metadata));
+                unlock_directory(path, found, metadata);
+                return Ok(RestoredEntry::Directory(path.into(), cid, metadata));
             }
             Content::Symlink { target } if found.is_symlink() => {
                 if fs::read_link(path).map_err(failed)?.as_os_str().as_bytes() == target {
@@ -362,8 +362,8 @@ impl RestoreContext<'_> {
                 let (mut options, length) = (File::options(), found.len());
                 options.custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed());
                 let partial = PartialFile { file: options.read(true).open(path).map_err(failed)?.into(), length };
-                let likeness = partial.compare(self.access, &cid).await.map_err(failed)?;
-                match likeness.map_err(|error| unreadable(path, error))? {
+                let comparison = partial.compare(self.access, &cid).await.map_err(failed)?;
+                match comparison.map_err(|error| unreadable(path, error))? {
                     FileComparison::Whole => {
                         if !may_stamp {
                             replace_by_copy(partial, path, found).await.map_err(failed)?;
@@ -414,7 +414,7 @@ impl RestoreContext<'_> {
 }
 
 impl RestoreSummary {
-    fn count(&mut self, (made, has_skipped): (RestoredEntry, bool), folders: &mut Vec<(PathBuf, Cid, Metadata)>) {
+    fn count(&mut self, (made, has_skipped): (RestoredEntry, bool), dirs: &mut Vec<(PathBuf, Cid, Metadata)>) {
         self.has_skipped_metadata |= has_skipped;
         match made {
             RestoredEntry::File { bytes, found } => {
@@ -423,7 +423,7 @@ impl RestoreSummary {
                 self.bytes += bytes;
             }
             RestoredEntry::Link => self.files += 1,
-            RestoredEntry::Folder(path, cid, metadata) => folders.push((path, cid, metadata)),
+            RestoredEntry::Directory(path, cid, metadata) => dirs.push((path, cid, metadata)),
         }
     }
 }

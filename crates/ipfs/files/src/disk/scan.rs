@@ -34,7 +34,7 @@ pub async fn measure(path: &Path, options: TreeOptions) -> Result<Option<u64>, R
     let scan = DirectoryScan::new(path, options);
     let bytes = |found: ScannedEntry| match found.kind {
         ScannedKind::File { bytes } => bytes,
-        ScannedKind::Folder | ScannedKind::Link { .. } => Some(0),
+        ScannedKind::Directory | ScannedKind::Link { .. } => Some(0),
     };
     offload(move || scan.map(|found| found.map(bytes)).sum()).await
 }
@@ -57,7 +57,7 @@ pub(super) struct ScannedEntry {
 
 pub(super) enum ScannedKind {
     File { bytes: Option<u64> },
-    Folder,
+    Directory,
     Link { target: Bytes },
 }
 
@@ -66,10 +66,10 @@ impl DirectoryScan {
         Self { pending: vec![(path.to_owned(), None)], options }
     }
 
-    fn visit(&mut self, path: &Path, folder: Option<&[u8]>) -> io::Result<ScannedEntry> {
+    fn visit(&mut self, path: &Path, dir: Option<&[u8]>) -> io::Result<ScannedEntry> {
         let (metadata, name) = (fs::symlink_metadata(path)?, name(path)?);
-        let in_tree = Bytes::from(match folder {
-            Some(folder) => [folder, b"/", &name].concat(),
+        let in_tree = Bytes::from(match dir {
+            Some(dir) => [dir, b"/", &name].concat(),
             None => name,
         });
         let kind = if metadata.is_dir() {
@@ -78,10 +78,10 @@ impl DirectoryScan {
             names.retain(|name| self.options.hidden || !name.as_bytes().starts_with(b"."));
             names.sort_unstable();
             self.pending.extend(names.iter().rev().map(|name| (path.join(name), Some(in_tree.clone()))));
-            ScannedKind::Folder
+            ScannedKind::Directory
         } else if metadata.is_file() {
             ScannedKind::File { bytes: Some(metadata.len()) }
-        } else if folder.is_none() && (metadata.file_type().is_fifo() || is_descriptor(path)) {
+        } else if dir.is_none() && (metadata.file_type().is_fifo() || is_descriptor(path)) {
             ScannedKind::File { bytes: None }
         } else if metadata.is_symlink() {
             ScannedKind::Link { target: fs::read_link(path)?.into_os_string().into_vec().into() }
@@ -92,7 +92,7 @@ impl DirectoryScan {
         let own = match kind {
             // The mode and the time of a pipe say nothing about the data.
             ScannedKind::File { bytes: None } => Metadata::NONE,
-            ScannedKind::File { .. } | ScannedKind::Folder | ScannedKind::Link { .. } => {
+            ScannedKind::File { .. } | ScannedKind::Directory | ScannedKind::Link { .. } => {
                 Metadata::new(Some(metadata.mode() & 0o7777), Some(modified))
             }
         };
@@ -104,8 +104,8 @@ impl Iterator for DirectoryScan {
     type Item = Result<ScannedEntry, ReadPathError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let (path, folder) = self.pending.pop()?;
-        Some(self.visit(&path, folder.as_deref()).map_err(|source| ReadPathError { path, source }))
+        let (path, dir) = self.pending.pop()?;
+        Some(self.visit(&path, dir.as_deref()).map_err(|source| ReadPathError { path, source }))
     }
 }
 
@@ -119,8 +119,8 @@ fn name(path: &Path) -> io::Result<Vec<u8>> {
 
 /// Whether `path` names an open file, as a shell's `<(command)` does. Linux shows such a file as a link.
 fn is_descriptor(path: &Path) -> bool {
-    let Some(Ok(folder)) = path.parent().map(fs::canonicalize) else { return false };
-    (folder == Path::new("/dev") && path.ends_with("stdin"))
-        || folder == Path::new("/dev/fd")
-        || (folder.starts_with("/proc") && folder.ends_with("fd"))
+    let Some(Ok(dir)) = path.parent().map(fs::canonicalize) else { return false };
+    (dir == Path::new("/dev") && path.ends_with("stdin"))
+        || dir == Path::new("/dev/fd")
+        || (dir.starts_with("/proc") && dir.ends_with("fd"))
 }

@@ -14,25 +14,25 @@ use crate::dag::unixfs::UnixFsTime;
 /// They are stamped last: a new entry changes a folder's time, and a mode may forbid new entries.
 #[derive(Debug, Default)]
 pub(super) struct DirectoryStamps {
-    folders: Vec<(PathBuf, Metadata)>,
+    directories: Vec<(PathBuf, Metadata)>,
 }
 
 impl DirectoryStamps {
     pub(super) fn push(&mut self, path: &Path, metadata: Metadata) {
         if !metadata.is_empty() {
-            self.folders.push((path.to_owned(), metadata));
+            self.directories.push((path.to_owned(), metadata));
         }
     }
 
     /// Returns whether all was applied. Goes upwards, since a mode may close the way down, or open it to other users.
     pub(super) fn apply(&self) -> bool {
-        let skipped = self.folders.iter().rev().filter(|(path, metadata)| !stamp(path, *metadata));
+        let skipped = self.directories.iter().rev().filter(|(path, metadata)| !stamp(path, *metadata));
         skipped.count() == 0
     }
 
     /// Makes the folders removable again.
     pub(super) fn unlock(&self) {
-        for (path, _) in &self.folders {
+        for (path, _) in &self.directories {
             let _left = fs::set_permissions(path, Permissions::from_mode(0o700));
         }
     }
@@ -65,7 +65,7 @@ pub(super) fn is_stamped(found: &fs::Metadata, metadata: Metadata) -> bool {
 }
 
 /// Makes an existing folder writable if it gets a stored mode afterwards. If that fails, writing reports the cause.
-pub(super) fn unlock_folder(path: &Path, found: &fs::Metadata, metadata: Metadata) {
+pub(super) fn unlock_directory(path: &Path, found: &fs::Metadata, metadata: Metadata) {
     if permissions(metadata).is_some() && found.mode() & 0o700 != 0o700 {
         let _left = fs::set_permissions(path, Permissions::from_mode(found.mode() | 0o700));
     }

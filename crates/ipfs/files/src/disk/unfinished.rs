@@ -54,7 +54,7 @@ mod tests {
     use super::unfinished;
 
     #[test]
-    fn the_name_fits_and_stays_in_the_folder() {
+    fn the_name_fits_and_stays_in_the_directory() {
         for name in ["short".to_owned(), "a".repeat(255)] {
             let path = Path::new("folder").join(&name);
             let copy = unfinished(&path);

@@ -10,13 +10,13 @@ use crate::mfs::stat::MfsStat;
 #[non_exhaustive]
 pub enum Change {
     /// Makes a folder.
-    MakeFolder {
+    MakeDirectory {
         /// The new folder.
         path: MfsPath,
         /// Whether missing folders above are made, and an existing folder is no error.
         parents: bool,
         /// The naming in place of the inherited one.
-        naming: Option<CidFormat>,
+        cid_format: Option<CidFormat>,
     },
     /// Gives content a further path.
     Copy {
@@ -48,7 +48,7 @@ pub enum Change {
     /// Takes the result of [`MfsDraft::write`](crate::mfs::MfsDraft::write).
     Write(WrittenFile),
     /// Gives a folder's own block another kind of CID.
-    SetNaming(MfsPath, CidFormat),
+    SetCidFormat(MfsPath, CidFormat),
     /// Stores POSIX permissions; 0 removes them.
     SetMode(MfsPath, u32),
     /// Stores the time of the last change.
@@ -80,7 +80,7 @@ pub struct WriteOptions {
     /// Whether new leaves are raw blocks; by default, in files with a CIDv1.
     pub raw_leaves: Option<bool>,
     /// The naming of a new file and of new folders, in place of the inherited one.
-    pub naming: Option<CidFormat>,
+    pub cid_format: Option<CidFormat>,
     /// The present time, for a file that has a stored time.
     pub now: Option<UnixFsTime>,
 }
@@ -105,10 +105,10 @@ impl Change {
             Self::Copy { from: CopySource::Content(content), .. } => Some(content),
             Self::Write(written) => Some(&written.after),
             Self::Copy { from: CopySource::Path(_), .. }
-            | Self::MakeFolder { .. }
+            | Self::MakeDirectory { .. }
             | Self::Move { .. }
             | Self::Remove { .. }
-            | Self::SetNaming(..)
+            | Self::SetCidFormat(..)
             | Self::SetMode(..)
             | Self::SetTime(..) => None,
         }

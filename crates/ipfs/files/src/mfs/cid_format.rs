@@ -27,19 +27,19 @@ impl CidFormat {
     }
 
     pub(super) fn name(self, codec: Codec, bytes: impl Into<Bytes>) -> NamedBlock {
-        let block = Block::hash(self.recipe().hash, bytes);
+        let block = Block::hash(self.unixfs_options().hash, bytes);
         let short = (self == Self::V0 && codec == Codec::DAG_PB).then(|| Cid::v0(*block.multihash()).ok());
         NamedBlock { cid: short.flatten().unwrap_or_else(|| block.cid(codec)), block }
     }
 
     /// Kubo's defaults with this naming.
-    pub(super) fn recipe(self) -> UnixFsOptions {
+    pub(super) fn unixfs_options(self) -> UnixFsOptions {
         match self {
             Self::V0 => Profile::UNIXFS_V0_2015.into(),
             Self::V1(hash) => {
-                let mut recipe = UnixFsOptions::from(Profile::KUBO_CID_V1);
-                recipe.hash = hash;
-                recipe
+                let mut unixfs_options = UnixFsOptions::from(Profile::KUBO_CID_V1);
+                unixfs_options.hash = hash;
+                unixfs_options
             }
         }
     }

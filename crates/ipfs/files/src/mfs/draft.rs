@@ -13,12 +13,12 @@ use crate::dag::entry::Entry;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::list::{ListError, list};
 use crate::mfs::change::{Change, CopySource, WriteOptions, WrittenFile};
+use crate::mfs::cid_format::CidFormat;
 use crate::mfs::error::MfsError;
 use crate::mfs::file_writer::{read_pieces, write_file};
-use crate::mfs::cid_format::CidFormat;
 use crate::mfs::path::MfsPath;
 use crate::mfs::stat::{MfsStat, encode, leaf, read_node};
-use crate::mfs::tree::{MfsTree, empty_folder};
+use crate::mfs::tree::{MfsTree, empty_directory};
 use crate::tree::EntryKind;
 use crate::writing::put;
 
@@ -46,7 +46,7 @@ pub struct StoredDraft {
 pub async fn checked_root(access: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, MfsError> {
     let draft = MfsDraft::new(access, root);
     let found = draft.stat(&MfsPath::ROOT).await?;
-    if found.kind != EntryKind::Folder || found.cid.multihash().is_none() {
+    if found.kind != EntryKind::Directory || found.cid.multihash().is_none() {
         return Err(MfsError::UnfitRoot);
     }
     Ok(draft.store().await?.root)
@@ -76,8 +76,8 @@ impl<'a> MfsDraft<'a> {
     }
 
     /// The entries of a folder from [`stat`](Self::stat), as [`list`](crate::list()) gives them.
-    pub fn list(&self, folder: Cid) -> impl Stream<Item = Result<Entry, MfsError>> + Send + Unpin + '_ {
-        list(&self.tree.blocks as &dyn BlockAccess, folder).boxed().map_err(|error| match error {
+    pub fn list(&self, dir: Cid) -> impl Stream<Item = Result<Entry, MfsError>> + Send + Unpin + '_ {
+        list(&self.tree.blocks as &dyn BlockAccess, dir).boxed().map_err(|error| match error {
             ListError::Fetch(error) => error.into(),
             ListError::Directory(error) => error.into(),
         })
@@ -151,12 +151,14 @@ impl<'a> MfsDraft<'a> {
     pub async fn apply(&mut self, change: &Change) -> Result<(), MfsError> {
         let root = self.tree.root.clone();
         let applied = match change {
-            Change::MakeFolder { path, parents, naming } => self.make_folder(path, *parents, *naming).await,
+            Change::MakeDirectory { path, parents, cid_format } => {
+                self.make_directory(path, *parents, *cid_format).await
+            }
             Change::Copy { from, to, parents, force } => self.copy(from, to, *parents, *force).await,
             Change::Move { from, to } => self.rename(from, to).await,
             Change::Remove { path, recursive, force } => self.remove(path, *recursive, *force).await,
-            Change::Write(written) => self.place(written).await,
-            Change::SetNaming(path, naming) => self.set_naming(path, *naming).await,
+            Change::Write(written) => self.insert_written(written).await,
+            Change::SetCidFormat(path, cid_format) => self.set_cid_format(path, *cid_format).await,
             Change::SetMode(path, mode) => {
                 // The upper bits are reserved, and stay.
                 let merged = |old: Option<u32>| (old.unwrap_or(0) & !PERMISSIONS) | (mode & PERMISSIONS);
@@ -186,17 +188,17 @@ impl<'a> MfsDraft<'a> {
         Ok(StoredDraft { root, blocks: cids })
     }
 
-    async fn make_folder(
+    async fn make_directory(
         &mut self,
         path: &MfsPath,
         parents: bool,
-        naming: Option<CidFormat>,
+        cid_format: Option<CidFormat>,
     ) -> Result<(), MfsError> {
         match self.tree.find(path).await? {
-            Some(found) if found.kind != EntryKind::Folder || !parents => return Err(MfsError::Exists),
+            Some(found) if found.kind != EntryKind::Directory || !parents => return Err(MfsError::Exists),
             Some(_) => {
-                return match naming.filter(|_| !path.names.is_empty() && !self.only_adds) {
-                    Some(naming) => self.set_naming(path, naming).await,
+                return match cid_format.filter(|_| !path.names.is_empty() && !self.only_adds) {
+                    Some(cid_format) => self.set_cid_format(path, cid_format).await,
                     None => Ok(()),
                 };
             }
@@ -208,7 +210,7 @@ impl<'a> MfsDraft<'a> {
             match self.tree.find(&above).await? {
                 Some(found) => inherited = CidFormat::of(&found.cid),
                 None if parents || above.names == path.names => {
-                    self.tree.set_node(&above, &empty_folder(), naming.unwrap_or(inherited)).await?;
+                    self.tree.set_node(&above, &empty_directory(), cid_format.unwrap_or(inherited)).await?;
                 }
                 None => return Err(MfsError::Absent),
             }
@@ -222,10 +224,10 @@ impl<'a> MfsDraft<'a> {
             CopySource::Content(content) => (content.clone(), Some(content.cid.to_string().into())),
         };
         let to = if to.has_slash { to.join(name.ok_or(MfsError::Root)?) } else { to.clone() };
-        self.folder_above(&to, parents).await?;
+        self.directory_above(&to, parents).await?;
         match self.tree.find(&to).await? {
             Some(_) if !force => return Err(MfsError::Taken),
-            Some(found) if found.kind == EntryKind::Folder => return Err(MfsError::NoFile(to)),
+            Some(found) if found.kind == EntryKind::Directory => return Err(MfsError::NoFile(to)),
             Some(_) => self.check_altering(&to)?,
             None => {}
         }
@@ -235,10 +237,10 @@ impl<'a> MfsDraft<'a> {
     async fn rename(&mut self, from: &MfsPath, to: &MfsPath) -> Result<(), MfsError> {
         let name = from.names.last().ok_or(MfsError::Root)?;
         let mut to = if to.has_slash { to.join(name.clone()) } else { to.clone() };
-        self.folder_above(&to, false).await?;
+        self.directory_above(&to, false).await?;
         let content = self.stat(from).await?;
         self.check_altering(from)?;
-        if self.tree.find(&to).await?.is_some_and(|found| found.kind == EntryKind::Folder) {
+        if self.tree.find(&to).await?.is_some_and(|found| found.kind == EntryKind::Directory) {
             to = to.join(name.clone());
             if self.tree.has(&to).await? {
                 return Err(MfsError::Taken);
@@ -262,14 +264,14 @@ impl<'a> MfsDraft<'a> {
         if force && !self.tree.has(path).await? {
             return Ok(());
         }
-        if !force && self.stat(path).await?.kind == EntryKind::Folder && !recursive {
-            return Err(MfsError::IsFolder);
+        if !force && self.stat(path).await?.kind == EntryKind::Directory && !recursive {
+            return Err(MfsError::IsDirectory);
         }
         self.check_altering(path)?;
         self.tree.set(path, None).await
     }
 
-    async fn place(&mut self, written: &WrittenFile) -> Result<(), MfsError> {
+    async fn insert_written(&mut self, written: &WrittenFile) -> Result<(), MfsError> {
         let WrittenFile { path, options, before, after, bytes } = written;
         let now = self.file_to_write(path, *options).await?;
         // Of an emptied file, only the mode and the use of times last.
@@ -297,18 +299,18 @@ impl<'a> MfsDraft<'a> {
         let no_file = || MfsError::NoFile(path.clone());
         let (above, _) = path.split().ok_or_else(no_file)?;
         if options.parents {
-            self.make_folder(&above, true, options.naming).await?;
+            self.make_directory(&above, true, options.cid_format).await?;
         }
         // The search for the file tells whether this is a folder, which saves decoding a wide one twice.
-        let (_, folder) = self.tree.trail(&above.names).await?;
+        let (_, dir) = self.tree.trail(&above.names).await?;
         match self.tree.find(path).await? {
             Some(found) if found.kind == EntryKind::File => self.check_altering(path).map(|()| found),
             Some(_) => Err(no_file()),
             None if !options.create => Err(MfsError::Absent),
             None if path.has_slash => Err(no_file()),
             None => {
-                let naming = options.naming.unwrap_or_else(|| CidFormat::of(&folder));
-                let (empty, block) = encode(&leaf(UnixFsKind::File, Bytes::new()), Codec::DAG_PB, naming);
+                let cid_format = options.cid_format.unwrap_or_else(|| CidFormat::of(&dir));
+                let (empty, block) = encode(&leaf(UnixFsKind::File, Bytes::new()), Codec::DAG_PB, cid_format);
                 self.tree.blocks.add([block]);
                 Ok(empty)
             }
@@ -316,22 +318,22 @@ impl<'a> MfsDraft<'a> {
     }
 
     /// Checks that a folder can hold an entry at `path`.
-    async fn folder_above(&mut self, path: &MfsPath, parents: bool) -> Result<(), MfsError> {
+    async fn directory_above(&mut self, path: &MfsPath, parents: bool) -> Result<(), MfsError> {
         let (above, _) = path.split().ok_or(MfsError::Root)?;
         if parents {
-            self.make_folder(&above, true, None).await?;
+            self.make_directory(&above, true, None).await?;
         }
-        if self.stat(&above).await?.kind == EntryKind::Folder { Ok(()) } else { Err(MfsError::NoFolder(above)) }
+        if self.stat(&above).await?.kind == EntryKind::Directory { Ok(()) } else { Err(MfsError::NoDirectory(above)) }
     }
 
-    async fn set_naming(&mut self, path: &MfsPath, naming: CidFormat) -> Result<(), MfsError> {
+    async fn set_cid_format(&mut self, path: &MfsPath, cid_format: CidFormat) -> Result<(), MfsError> {
         let found = self.stat(path).await?;
-        if found.kind != EntryKind::Folder {
-            return Err(MfsError::NoFolder(path.clone()));
+        if found.kind != EntryKind::Directory {
+            return Err(MfsError::NoDirectory(path.clone()));
         }
         self.check_altering(path)?;
         let (node, _) = read_node(&self.tree.blocks, &found.cid).await?;
-        self.tree.set_node(path, &node, naming).await
+        self.tree.set_node(path, &node, cid_format).await
     }
 
     /// As in Kubo, the changed block gets a CIDv0.

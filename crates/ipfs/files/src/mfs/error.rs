@@ -26,13 +26,13 @@ pub enum MfsError {
     Exists,
     /// A folder is needed.
     #[error("{0} is not a directory")]
-    NoFolder(MfsPath),
+    NoDirectory(MfsPath),
     /// A file is needed.
     #[error("{0} was not a file")]
     NoFile(MfsPath),
     /// A folder was to be removed like a file.
     #[error("path is a directory, use -r to remove directories")]
-    IsFolder,
+    IsDirectory,
     /// The root has no name.
     #[error("the root can't be moved or replaced; name an entry")]
     Root,

@@ -20,8 +20,8 @@ use crate::dag::file::{DEPTH_MAX, ReadFileError};
 use crate::dag::node::UnixFsNode;
 use crate::dag::unixfs::UnixFsKind;
 use crate::mfs::change::WriteOptions;
-use crate::mfs::error::MfsError;
 use crate::mfs::cid_format::CidFormat;
+use crate::mfs::error::MfsError;
 use crate::mfs::stat::{MfsStat, encode, leaf, read_node};
 use crate::offload::{SHORT_BYTES_MAX, offload_if};
 use crate::upload_reader::UploadReader;
@@ -34,13 +34,14 @@ pub(super) async fn write_file<'a>(
     options: WriteOptions,
     pieces: impl FnOnce(BlockSink) -> BoxStream<'a, io::Result<Bytes>> + Send,
 ) -> Result<(MfsStat, u64), MfsError> {
-    let naming = CidFormat::of(file);
-    let raw_leaves = options.raw_leaves.unwrap_or(naming != CidFormat::V0);
+    let cid_format = CidFormat::of(file);
+    let raw_leaves = options.raw_leaves.unwrap_or(cid_format != CidFormat::V0);
     let produce = |sink: BlockSink| async move {
         let pieces = pieces(sink.clone()).fuse().boxed();
         let input = WriteInput { pieces, at_hand: Bytes::new(), taken: 0, zeros: 0, zeros_per_leaf: 0 };
         let (raw_zeros, overwritten) = (raw_leaves, BTreeMap::new());
-        let mut writer = MfsFileWriter { access, sink, input, naming, raw_leaves, raw_zeros, zero_leaf: None, overwritten };
+        let mut writer =
+            MfsFileWriter { access, sink, input, cid_format, raw_leaves, raw_zeros, zero_leaf: None, overwritten };
         let root = writer.run(file, options).await?;
         Ok((root, writer.input.taken))
     };
@@ -66,7 +67,7 @@ struct MfsFileWriter<'a> {
     sink: BlockSink,
     input: WriteInput<'a>,
     /// The naming of new blocks.
-    naming: CidFormat,
+    cid_format: CidFormat,
     raw_leaves: bool,
     /// Whether the leaves of a gap are raw blocks.
     raw_zeros: bool,
@@ -80,7 +81,7 @@ struct MfsFileWriter<'a> {
 struct EditedNode {
     node: UnixFsNode,
     codec: Codec,
-    naming: CidFormat,
+    cid_format: CidFormat,
 }
 
 /// The bytes to write, behind the zeros of a gap.
@@ -137,7 +138,7 @@ impl MfsFileWriter<'_> {
             message.file_size = Some(0);
             if open.node.links.is_empty() {
                 message.data = Some(Bytes::new());
-                open.naming = if open.codec == Codec::RAW { open.naming } else { CidFormat::V0 };
+                open.cid_format = if open.codec == Codec::RAW { open.cid_format } else { CidFormat::V0 };
                 return Ok(());
             }
             message.data = message.data.take().map(|_| Bytes::new());
@@ -240,7 +241,8 @@ impl MfsFileWriter<'_> {
         let bytes = if zeros == 0 { self.input.take(LEAF_BYTES).await? } else { vec![0; zeros as usize].into() };
         let is_raw = if zeros == 0 { self.raw_leaves } else { self.raw_zeros };
         let codec = if is_raw { Codec::RAW } else { Codec::DAG_PB };
-        let made = self.close(EditedNode { node: leaf(UnixFsKind::Raw, bytes), codec, naming: self.naming }).await;
+        let made =
+            self.close(EditedNode { node: leaf(UnixFsKind::Raw, bytes), codec, cid_format: self.cid_format }).await;
         if 0 < zeros {
             self.zero_leaf = Some(made.clone());
         }
@@ -248,7 +250,7 @@ impl MfsFileWriter<'_> {
     }
 
     fn branch(&self) -> EditedNode {
-        EditedNode { node: leaf(UnixFsKind::File, Bytes::new()), codec: Codec::DAG_PB, naming: self.naming }
+        EditedNode { node: leaf(UnixFsKind::File, Bytes::new()), codec: Codec::DAG_PB, cid_format: self.cid_format }
     }
 
     /// Reads a node, whose sizes have to add up to what its parent `said`.
@@ -260,7 +262,7 @@ impl MfsFileWriter<'_> {
             Some((new, node)) if new == cid => node.clone(),
             _ => read_node(self.access, cid).await?.0,
         };
-        let open = EditedNode { node, codec: cid.codec(), naming: CidFormat::of(cid) };
+        let open = EditedNode { node, codec: cid.codec(), cid_format: CidFormat::of(cid) };
         let UnixFsNode { links, message } = &open.node;
         if !matches!(message.kind, UnixFsKind::File | UnixFsKind::Raw) {
             return Err(ReadFileError::Kind { cid: cid.clone(), kind: message.kind }.into());
@@ -273,9 +275,9 @@ impl MfsFileWriter<'_> {
             return Err(ReadFileError::BlockSizes { cid: cid.clone(), links: links.len(), sizes }.into());
         }
         let sum = message.block_sizes.iter().try_fold(open.own_bytes(), |sum, size| sum.checked_add(*size));
-        let is_sound = sum == Some(open.size());
+        let is_consistent = sum == Some(open.size());
         // The bound leaves room for all that a write can add.
-        if !is_sound || said.is_some_and(|said| said != open.size()) || i64::try_from(open.size()).is_err() {
+        if !is_consistent || said.is_some_and(|said| said != open.size()) || i64::try_from(open.size()).is_err() {
             return Err(ReadFileError::Size { cid: cid.clone() }.into());
         }
         Ok(open)
@@ -284,7 +286,7 @@ impl MfsFileWriter<'_> {
     /// Stores a node.
     async fn close(&mut self, open: EditedNode) -> MfsStat {
         let is_long = (SHORT_BYTES_MAX as u64) < open.own_bytes();
-        let (stat, named) = offload_if(is_long, move || encode(&open.node, open.codec, open.naming)).await;
+        let (stat, named) = offload_if(is_long, move || encode(&open.node, open.codec, open.cid_format)).await;
         self.sink.put(named.block).await;
         stat
     }

@@ -72,10 +72,10 @@ impl BlockAccess for BlockOverlay<'_> {
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
         let mut found: Vec<Option<Block>> = names.iter().map(|name| self.at_hand(name)).collect();
         let wanted = names.iter().zip(&mut found).filter(|(_, block)| block.is_none());
-        let (wanted, places): (Vec<Multihash>, Vec<_>) = wanted.map(|(name, place)| (*name, place)).unzip();
+        let (wanted, slots): (Vec<Multihash>, Vec<_>) = wanted.map(|(name, slot)| (*name, slot)).unzip();
         if !wanted.is_empty() {
-            for (place, block) in places.into_iter().zip(self.stored.get_blocks(&wanted).await?) {
-                *place = block.inspect(|block| self.remember(block));
+            for (slot, block) in slots.into_iter().zip(self.stored.get_blocks(&wanted).await?) {
+                *slot = block.inspect(|block| self.remember(block));
             }
         }
         Ok(found)

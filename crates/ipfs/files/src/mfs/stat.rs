@@ -10,8 +10,8 @@ use crate::dag::node::UnixFsNode;
 use crate::dag::profile::NamedBlock;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::fetch::fetch;
-use crate::mfs::error::MfsError;
 use crate::mfs::cid_format::CidFormat;
+use crate::mfs::error::MfsError;
 use crate::tree::EntryKind;
 
 /// A file, folder or link.
@@ -46,7 +46,7 @@ impl MfsStat {
     /// `bytes` is the length of the node's block.
     pub(super) fn of(cid: Cid, UnixFsNode { links, message }: &UnixFsNode, bytes: usize) -> Self {
         let (kind, size) = match message.kind {
-            UnixFsKind::Directory | UnixFsKind::HamtShard => (EntryKind::Folder, 0),
+            UnixFsKind::Directory | UnixFsKind::HamtShard => (EntryKind::Directory, 0),
             UnixFsKind::Symlink => (EntryKind::Link, message.data.as_ref().map_or(0, Bytes::len) as u64),
             UnixFsKind::File | UnixFsKind::Raw | UnixFsKind::Metadata => {
                 (EntryKind::File, message.file_size.unwrap_or(0))
@@ -58,10 +58,7 @@ impl MfsStat {
 }
 
 /// The node of `cid`, and the length of its block. A raw block reads as a file without links.
-pub(super) async fn read_node<A: BlockAccess + ?Sized>(
-    access: &A,
-    cid: &Cid,
-) -> Result<(UnixFsNode, usize), MfsError> {
+pub(super) async fn read_node<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<(UnixFsNode, usize), MfsError> {
     let bytes = match cid.target() {
         CidTarget::Inline(bytes) => bytes.clone(),
         CidTarget::Stored(_) => {
@@ -80,11 +77,11 @@ pub(super) fn leaf(kind: UnixFsKind, bytes: Bytes) -> UnixFsNode {
 }
 
 /// The block of a node under `codec`. A raw block holds the node's bytes alone.
-pub(super) fn encode(node: &UnixFsNode, codec: Codec, naming: CidFormat) -> (MfsStat, NamedBlock) {
+pub(super) fn encode(node: &UnixFsNode, codec: Codec, cid_format: CidFormat) -> (MfsStat, NamedBlock) {
     let bytes = match codec {
         Codec::RAW => node.message.data.clone().unwrap_or_default(),
         _ => PbNode { links: node.links.clone(), data: Some(node.message.encode().into()) }.encode().into(),
     };
-    let named = naming.name(codec, bytes);
+    let named = cid_format.name(codec, bytes);
     (MfsStat::of(named.cid.clone(), node, named.block.bytes().len()), named)
 }

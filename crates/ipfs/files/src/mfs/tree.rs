@@ -9,8 +9,8 @@ use crate::dag::entry::Entry;
 use crate::dag::node::UnixFsNode;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::fetch::drive;
-use crate::mfs::error::MfsError;
 use crate::mfs::cid_format::CidFormat;
+use crate::mfs::error::MfsError;
 use crate::mfs::overlay::BlockOverlay;
 use crate::mfs::path::MfsPath;
 use crate::mfs::stat::{MfsStat, encode};
@@ -26,7 +26,7 @@ impl<'a> MfsTree<'a> {
     pub(super) fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
         let blocks = BlockOverlay::on(access);
         let root = root.unwrap_or_else(|| {
-            let (empty, block) = encode(&empty_folder(), Codec::DAG_PB, CidFormat::V0);
+            let (empty, block) = encode(&empty_directory(), Codec::DAG_PB, CidFormat::V0);
             blocks.add([block]);
             empty.cid
         });
@@ -55,9 +55,9 @@ impl<'a> MfsTree<'a> {
         &mut self,
         path: &MfsPath,
         node: &UnixFsNode,
-        naming: CidFormat,
+        cid_format: CidFormat,
     ) -> Result<(), MfsError> {
-        let (stat, block) = encode(node, Codec::DAG_PB, naming);
+        let (stat, block) = encode(node, Codec::DAG_PB, cid_format);
         self.blocks.add([block]);
         self.set(path, Some(&stat)).await
     }
@@ -66,13 +66,13 @@ impl<'a> MfsTree<'a> {
     pub(super) async fn set(&mut self, path: &MfsPath, content: Option<&MfsStat>) -> Result<(), MfsError> {
         let mut below = content.map(|content| (content.cid.clone(), content.total_size));
         if let Some((above, _)) = path.split() {
-            let (mut folders, last) = self.trail(&above.names).await?;
-            folders.push(last);
-            for (folder, name) in folders.into_iter().zip(&path.names).rev() {
-                let (recipe, name) = (CidFormat::of(&folder).recipe(), name.clone());
+            let (mut dirs, last) = self.trail(&above.names).await?;
+            dirs.push(last);
+            for (dir, name) in dirs.into_iter().zip(&path.names).rev() {
+                let (unixfs_options, name) = (CidFormat::of(&dir).unixfs_options(), name.clone());
                 let mut edit = match below {
-                    Some((cid, total_size)) => DirectoryEdit::set(folder, recipe, Entry { name, cid, total_size }),
-                    None => DirectoryEdit::remove(folder, recipe, name),
+                    Some((cid, total_size)) => DirectoryEdit::set(dir, unixfs_options, Entry { name, cid, total_size }),
+                    None => DirectoryEdit::remove(dir, unixfs_options, name),
                 };
                 let built: Result<_, MfsError> =
                     drive(&self.blocks, &mut edit, DirectoryEdit::step, DirectoryEdit::give).await;
@@ -87,22 +87,22 @@ impl<'a> MfsTree<'a> {
 
     /// The folders on the way from the root, and the end of the way.
     pub(super) async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), MfsError> {
-        let (mut folders, mut end) = (Vec::new(), self.root.clone());
+        let (mut dirs, mut end) = (Vec::new(), self.root.clone());
         for name in names {
             let mut lookup = DirectoryLookup::new(end.clone(), name.clone());
             let entry = match drive(&self.blocks, &mut lookup, DirectoryLookup::step, DirectoryLookup::give).await {
                 Err(MfsError::Directory(ReadDirectoryError::Node(_) | ReadDirectoryError::Kind { .. })) => {
-                    let names = names.iter().take(folders.len()).cloned().collect();
-                    return Err(MfsError::NoFolder(MfsPath { names, has_slash: false }));
+                    let names = names.iter().take(dirs.len()).cloned().collect();
+                    return Err(MfsError::NoDirectory(MfsPath { names, has_slash: false }));
                 }
                 found => found?.ok_or(MfsError::Absent)?,
             };
-            folders.push(std::mem::replace(&mut end, entry.cid));
+            dirs.push(std::mem::replace(&mut end, entry.cid));
         }
-        Ok((folders, end))
+        Ok((dirs, end))
     }
 }
 
-pub(super) const fn empty_folder() -> UnixFsNode {
+pub(super) const fn empty_directory() -> UnixFsNode {
     UnixFsNode { links: Vec::new(), message: UnixFs::new(UnixFsKind::Directory) }
 }

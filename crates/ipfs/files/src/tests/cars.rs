@@ -16,7 +16,7 @@ use crate::writing::{WriteProgress, Written};
 
 proptest! {
     #[test]
-    fn a_cut_file_is_refused_and_a_second_import_of_the_whole_one_completes_the_graph(
+    fn a_cut_file_is_refused_and_a_second_import_of_the_whole_one_completes_the_dag(
         bytes in prop::collection::vec(any::<u8>(), 1..400),
         cut in any::<prop::sample::Index>(),
     ) {
@@ -87,7 +87,7 @@ fn car_of(roots: &[Cid], blocks: &[Block]) -> Vec<u8> {
 }
 
 #[test]
-fn blocks_before_a_wrong_one_are_stored_but_for_sixteen_roots_and_the_place_is_named() {
+fn blocks_before_a_wrong_one_are_stored_but_for_sixteen_roots_and_the_position_is_named() {
     run(async {
         let blocks: Vec<Block> = (0..20_u8).map(|n| Block::hash(HashCode::Sha2_256, vec![n; 1 << 18])).collect();
         let names: Vec<Cid> = blocks.iter().map(|block| block.cid(Codec::RAW)).collect();
@@ -179,7 +179,7 @@ fn an_inner_root_is_put_before_the_outer_one_in_any_order_of_the_file() {
         let names = [*inner.multihash(), *outer.multihash()];
         let blocks = [inner, middle, outer];
         for order in [[0_usize, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
-            let car = car_of(&roots, &order.map(|place| blocks[place].clone()));
+            let car = car_of(&roots, &order.map(|index| blocks[index].clone()));
             let store = Counted { puts_max: 2, ..Counted::new() };
             import(&store, &car[..], CarOptions::default(), &|_| {}).await.unwrap_err();
             assert_eq!(store.has_blocks(&names).await.unwrap(), [true, false], "{order:?}");

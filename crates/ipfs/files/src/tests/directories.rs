@@ -12,9 +12,9 @@ use crate::tests::store::{Counted, SMALL};
 use crate::tree::TreeOptions;
 
 #[tokio::test]
-async fn a_folder_is_added_and_restored_with_one_call_each() {
-    let (store, folder) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (original, copy) = (folder.path().join("d"), folder.path().join("copy"));
+async fn a_directory_is_added_and_restored_with_one_call_each() {
+    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
+    let (original, copy) = (dir.path().join("d"), dir.path().join("copy"));
     let options = TreeOptions::new(Profile::UNIXFS_V0_2015);
     fs::create_dir_all(original.join("e")).unwrap();
     fs::write(original.join("a"), "x").unwrap();
@@ -31,14 +31,14 @@ async fn a_folder_is_added_and_restored_with_one_call_each() {
     assert_eq!((restored.files, restored.bytes, restored.has_skipped_metadata), (3, 300_001, false));
     assert_eq!(add_path(&store, &copy, options, &|_| {}).await.unwrap().cid, root);
     let again = restore(&store, root, &copy, Existing::Replaced, &|_| {}).await;
-    assert!(matches!(again, Err(RestoreError::FolderExists)));
+    assert!(matches!(again, Err(RestoreError::DirectoryExists)));
 }
 
 #[tokio::test]
 async fn a_dropped_restore_leaves_nothing() {
-    let (store, folder) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (root, copy) = (store.add(&[7; 1_000], SMALL).await.cid, folder.path().join("copy"));
-    let entries = || fs::read_dir(folder.path()).unwrap().count();
+    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
+    let (root, copy) = (store.add(&[7; 1_000], SMALL).await.cid, dir.path().join("copy"));
+    let entries = || fs::read_dir(dir.path()).unwrap().count();
     let mut restoring = Box::pin(restore(&store, root, &copy, Existing::Kept, &|_| {}));
     while entries() == 0 {
         assert!(poll!(&mut restoring).is_pending());

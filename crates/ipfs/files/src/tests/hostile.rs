@@ -32,7 +32,7 @@ fn a_lie_about_sizes_ends_a_read_behind_the_right_bytes_and_for_good() {
 }
 
 #[test]
-fn a_small_graph_with_endless_paths_is_searched_once() {
+fn a_small_dag_with_endless_paths_is_searched_once() {
     run(async {
         let store = Counted::new();
         let mut cid = store.add(b"x", SMALL).await.cid;

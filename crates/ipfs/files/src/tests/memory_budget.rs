@@ -55,7 +55,7 @@ async fn stalled_holders_delay_another_transfer_only_once() {
 }
 
 #[test]
-fn a_lone_block_as_large_as_the_budget_needs_no_wait() {
+fn a_single_block_as_large_as_the_budget_needs_no_wait() {
     let budget = MemoryBudget::new(4 * CHUNK);
     let _cache = budget.charge(CHUNK);
     let first = budget.reserve_now(4 * CHUNK);

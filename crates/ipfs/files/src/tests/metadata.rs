@@ -43,8 +43,8 @@ fn options() -> TreeOptions {
 
 #[tokio::test]
 async fn modes_and_times_come_back() {
-    let (store, folder) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (original, copy) = (folder.path().join("d"), folder.path().join("copy"));
+    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
+    let (original, copy) = (dir.path().join("d"), dir.path().join("copy"));
     make(&original);
     let root =
         add_path(&store, &original, options().preserve_mode(true).preserve_time(true), &|_| {}).await.unwrap().cid;
@@ -59,8 +59,8 @@ async fn modes_and_times_come_back() {
 
 #[tokio::test]
 async fn setuid_and_setgid_are_not_restored() {
-    let (store, folder) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (original, copy) = (folder.path().join("d"), folder.path().join("copy"));
+    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
+    let (original, copy) = (dir.path().join("d"), dir.path().join("copy"));
     make(&original);
     let metadata = Metadata::new(Some(0o6755), Some(UnixFsTime { seconds: 9, nanoseconds: 0 }));
     let root = add_path(&store, &original, options().metadata(metadata), &|_| {}).await.unwrap().cid;
@@ -72,14 +72,14 @@ async fn setuid_and_setgid_are_not_restored() {
 }
 
 #[tokio::test]
-async fn a_failed_restore_leaves_no_write_protected_folders() {
-    let (store, folder) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (original, copy) = (folder.path().join("d"), folder.path().join("copy"));
+async fn a_failed_restore_leaves_no_write_protected_directories() {
+    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
+    let (original, copy) = (dir.path().join("d"), dir.path().join("copy"));
     make(&original);
     let options = options().metadata(Metadata::new(Some(0o500), None));
     let root = add_path(&store, &original, options, &|_| {}).await.unwrap().cid;
     let take_the_name = |_| fs::write(&copy, "").unwrap();
     let restored = restore(&store, root, &copy, Existing::Kept, &take_the_name).await;
     assert!(matches!(restored, Err(RestoreError::FileExists)));
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
 }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::Profile;
 use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
-use crate::mfs::{Change, MfsDraft, MfsError, MfsPath, CidFormat, CopySource, MfsStat, WriteOptions};
+use crate::mfs::{Change, CidFormat, CopySource, MfsDraft, MfsError, MfsPath, MfsStat, WriteOptions};
 use crate::tests::store::{Counted, SMALL, run};
 use crate::{HashOnly, add_file_with, cat};
 
@@ -79,10 +79,10 @@ fn appended_leaves_form_the_trickle_layout_of_add() {
             size += leaves * 4096;
             write(&mut draft, at(size), b"").await;
         }
-        let mut recipe = UnixFsOptions::from(Profile { chunk_bytes: 4096, ..Profile::UNIXFS_V0_2015 });
-        recipe.layout = DagLayout::Trickle;
+        let mut unixfs_options = UnixFsOptions::from(Profile { chunk_bytes: 4096, ..Profile::UNIXFS_V0_2015 });
+        unixfs_options.layout = DagLayout::Trickle;
         let zeros = vec![0; size as usize];
-        let add = async |sink| add_file_with(&sink, zeros.as_slice(), recipe, Metadata::NONE).await;
+        let add = async |sink| add_file_with(&sink, zeros.as_slice(), unixfs_options, Metadata::NONE).await;
         let added = crate::write(&HashOnly, &|_| {}, add).await.unwrap().0.unwrap();
         assert_eq!(draft.stat(&path("/f")).await.unwrap().cid, added.cid);
     });
@@ -152,8 +152,8 @@ fn a_failed_change_leaves_nothing_and_a_mode_keeps_the_bytes() {
     run(async {
         let store = Counted::new();
         let mut draft = MfsDraft::new(&store, None);
-        write(&mut draft, WriteOptions { naming: Some(CidFormat::V0), ..at(0) }, b"kept").await;
-        draft.apply(&Change::MakeFolder { path: path("/a/b"), parents: true, naming: None }).await.unwrap();
+        write(&mut draft, WriteOptions { cid_format: Some(CidFormat::V0), ..at(0) }, b"kept").await;
+        draft.apply(&Change::MakeDirectory { path: path("/a/b"), parents: true, cid_format: None }).await.unwrap();
         let before = draft.stat(&MfsPath::ROOT).await.unwrap();
         let into_itself = draft.apply(&Change::Move { from: path("/a"), to: path("/a/b") }).await;
         assert!(matches!(into_itself, Err(MfsError::IntoItself(_))));

@@ -16,7 +16,7 @@ use crate::dag::car::{CarEncoder, CarOptions};
 use crate::dag::file::FileBuilder;
 use crate::dag::profile::Profile;
 use crate::decoding::{decode_aside, decoding_cost};
-use crate::hashing::{UploadEvent, HashQueue, PieceRead, HashJobSize};
+use crate::hashing::{HashJobSize, HashQueue, PieceRead, UploadEvent};
 use crate::import::{ImportError, import};
 use crate::tests::store::{SMALL, run};
 use crate::tree::{TreeBuilder, TreeOptions};
@@ -31,13 +31,13 @@ fn long_files_and_tiny_chunks_are_hashed_on_another_thread() {
 }
 
 #[test]
-fn large_folders_are_built_on_another_thread() {
-    let folder = async |entries| {
+fn large_directories_are_built_on_another_thread() {
+    let dir = async |entries| {
         let produce = async |sink: BlockSink| drop(filled(&sink, entries).await.finish().await.unwrap());
         write(&HashOnly, &|_| {}, produce).await.unwrap();
     };
-    assert!(needs_blocking_thread(folder(500)));
-    assert!(!needs_blocking_thread(folder(2)), "the control runs in place");
+    assert!(needs_blocking_thread(dir(500)));
+    assert!(!needs_blocking_thread(dir(2)), "the control runs in place");
 }
 
 #[test]
@@ -121,7 +121,7 @@ async fn a_read_that_has_begun_continues_while_the_store_is_busy() {
 async fn filled(sink: &BlockSink, entries: usize) -> TreeBuilder<'_> {
     let mut tree = TreeBuilder::new(sink, TreeOptions::default());
     for number in 0..entries {
-        tree.insert_folder(format!("top/{number}").into()).await.unwrap();
+        tree.insert_directory(format!("top/{number}").into()).await.unwrap();
     }
     tree
 }

@@ -33,7 +33,7 @@ pub enum EntryKind {
     /// A file.
     File,
     /// A folder.
-    Folder,
+    Directory,
     /// A symbolic link.
     Link,
 }

@@ -12,7 +12,7 @@ use crate::dag::metadata::Metadata;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
 use crate::tree::options::TreeOptions;
-use crate::tree::outline::{TreeOutline, TreeError};
+use crate::tree::outline::{TreeError, TreeOutline};
 use crate::writing::BlockSink;
 
 /// Makes folders from paths in any order, inside of [`write()`](crate::write()).
@@ -51,7 +51,7 @@ impl<'a> TreeBuilder<'a> {
     pub async fn insert_link(&mut self, path: Bytes, target: Bytes, own: Metadata) -> Result<(), TreeError> {
         self.share_thread().await;
         let (options, is_long) = (self.options(), SHORT_BYTES_MAX < target.len());
-        let build = move || symlink_with(&options.recipe(), target, options.stored_metadata(own));
+        let build = move || symlink_with(&options.unixfs_options(), target, options.stored_metadata(own));
         let BuiltNode { blocks, cid, total_size } = offload_if(is_long, build).await;
         for named in blocks {
             self.sink.put(named.block).await;
@@ -64,37 +64,37 @@ impl<'a> TreeBuilder<'a> {
     /// # Errors
     ///
     /// As [`Self::insert_file`].
-    pub async fn insert_folder(&mut self, path: Bytes) -> Result<(), TreeError> {
-        self.insert_folder_with(path, Metadata::NONE).await
+    pub async fn insert_directory(&mut self, path: Bytes) -> Result<(), TreeError> {
+        self.insert_directory_with(path, Metadata::NONE).await
     }
 
-    /// As [`Self::insert_folder`], with the folder's own mode and time. The options decide whether they are stored.
+    /// As [`Self::insert_directory`], with the folder's own mode and time. The options decide whether they are stored.
     ///
     /// # Errors
     ///
     /// As [`Self::insert_file`].
-    pub async fn insert_folder_with(&mut self, path: Bytes, own: Metadata) -> Result<(), TreeError> {
+    pub async fn insert_directory_with(&mut self, path: Bytes, own: Metadata) -> Result<(), TreeError> {
         self.share_thread().await;
-        self.outline.insert_folder(path, own)
+        self.outline.insert_directory(path, own)
     }
 
     /// The number of folders so far, with the implied ones.
     #[must_use]
-    pub const fn folder_count(&self) -> usize {
-        self.outline.folder_count()
+    pub const fn directory_count(&self) -> usize {
+        self.outline.directory_count()
     }
 
     /// The bytes of the paths of all folders so far, with the implied ones.
     #[must_use]
-    pub const fn folder_path_bytes(&self) -> usize {
-        self.outline.folder_path_bytes
+    pub const fn directory_path_bytes(&self) -> usize {
+        self.outline.directory_path_bytes
     }
 
     /// Builds all folders. The blocks are stored only when [`write()`](crate::write()) is done.
     ///
     /// # Errors
     ///
-    /// [`TreeError::Folder`] for names that were made to collide.
+    /// [`TreeError::Directory`] for names that were made to collide.
     pub async fn finish(mut self) -> Result<AddedTree, TreeError> {
         let (is_large, outline) = (self.is_large(), self.take());
         let (tree, blocks) = offload_if(is_large, move || outline.build()).await?;

@@ -7,27 +7,27 @@ use crate::dag::unixfs_options::UnixFsOptions;
 /// How paths become a tree. The default gives the CIDs of `ipfs add -r --cid-version=1`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TreeOptions {
-    recipe: UnixFsOptions,
+    unixfs_options: UnixFsOptions,
     metadata: Metadata,
     preserves_mode: bool,
     preserves_time: bool,
     pub(crate) wrap: bool,
     pub(crate) hidden: bool,
     pub(crate) skip_empty: bool,
-    pub(crate) folders_last: bool,
+    pub(crate) directories_last: bool,
 }
 
 impl TreeOptions {
     /// The default options with another profile.
     #[must_use]
     pub fn new(profile: Profile) -> Self {
-        Self::with_recipe(profile.into())
+        Self::with_unixfs_options(profile.into())
     }
 
     /// The default options with another recipe. For Kubo's CIDs, modes and times need a profile with dag-pb leaves.
     #[must_use]
-    pub fn with_recipe(recipe: UnixFsOptions) -> Self {
-        Self { recipe, ..Self::default() }
+    pub fn with_unixfs_options(unixfs_options: UnixFsOptions) -> Self {
+        Self { unixfs_options, ..Self::default() }
     }
 
     /// Gives all entries this mode and this time, instead of their own. Links get only the time.
@@ -67,7 +67,7 @@ impl TreeOptions {
 
     /// Leaves out empty folders other than roots. As in Kubo, a folder that held only empty folders stays.
     #[must_use]
-    pub const fn skip_empty_folders(mut self, skip_empty: bool) -> Self {
+    pub const fn skip_empty_directories(mut self, skip_empty: bool) -> Self {
         self.skip_empty = skip_empty;
         self
     }
@@ -76,15 +76,15 @@ impl TreeOptions {
     ///
     /// Otherwise top-level entries come in the order of insertion, and the entries of each folder by name.
     #[must_use]
-    pub const fn list_folders_last(mut self, folders_last: bool) -> Self {
-        self.folders_last = folders_last;
+    pub const fn list_directories_last(mut self, directories_last: bool) -> Self {
+        self.directories_last = directories_last;
         self
     }
 
     /// The recipe of all entries.
     #[must_use]
-    pub const fn recipe(&self) -> UnixFsOptions {
-        self.recipe
+    pub const fn unixfs_options(&self) -> UnixFsOptions {
+        self.unixfs_options
     }
 
     /// What is stored for an entry whose own mode and time are `own`.

@@ -22,7 +22,7 @@ pub enum TreeError {
     Name(#[from] UnsafeName),
     /// A file or link has the path of a folder.
     #[error("{:?} is both a file and a directory", String::from_utf8_lossy(path))]
-    FileAndFolder {
+    FileAndDirectory {
         /// The path.
         path: Bytes,
     },
@@ -34,7 +34,7 @@ pub enum TreeError {
     },
     /// A folder can't be sharded.
     #[error(transparent)]
-    Folder(#[from] BuildDirectoryError),
+    Directory(#[from] BuildDirectoryError),
 }
 
 /// A tree in flat lists, so that no depth overflows the stack. Every [`OutlineIndex`] is an index into these lists.
@@ -45,10 +45,10 @@ pub(super) struct TreeOutline {
     #[expect(clippy::vec_box, reason = "growing a list of a million whole entries would hold the thread")]
     leaves: Vec<Box<AddedEntry>>,
     /// Begins with [`TOP`].
-    folders: Vec<OutlineDirectory>,
+    directories: Vec<OutlineDirectory>,
     /// The top-level entries in the order of insertion. Without a wrapping folder, names may repeat.
     top_level: Vec<(Bytes, OutlineIndex)>,
-    pub(super) folder_path_bytes: usize,
+    pub(super) directory_path_bytes: usize,
 }
 
 #[derive(Debug, Default)]
@@ -64,7 +64,7 @@ struct OutlineDirectory {
 #[derive(Clone, Copy, Debug)]
 enum OutlineIndex {
     Leaf(usize),
-    Folder(usize),
+    Directory(usize),
 }
 
 /// A directory on the path of the depth-first walk.
@@ -81,58 +81,59 @@ impl TreeOutline {
         Self {
             options,
             leaves: Vec::new(),
-            folders: vec![OutlineDirectory::default()],
+            directories: vec![OutlineDirectory::default()],
             top_level: Vec::new(),
-            folder_path_bytes: 0,
+            directory_path_bytes: 0,
         }
     }
 
-    pub(super) const fn folder_count(&self) -> usize {
-        self.folders.len() - 1
+    pub(super) const fn directory_count(&self) -> usize {
+        self.directories.len() - 1
     }
 
     pub(super) const fn entry_count(&self) -> usize {
-        self.folder_count() + self.leaves.len()
+        self.directory_count() + self.leaves.len()
     }
 
     pub(super) fn insert_leaf(&mut self, leaf: AddedEntry) -> Result<(), TreeError> {
         let (parent, name) = self.parent_of(&leaf.path)?;
-        let place = OutlineIndex::Leaf(self.leaves.len());
-        match self.folders[parent].entries.get(&name).copied() {
-            _ if self.holds_roots(parent) => self.top_level.push((name, place)),
-            None => self.link(parent, name, place),
+        let outline_index = OutlineIndex::Leaf(self.leaves.len());
+        match self.directories[parent].entries.get(&name).copied() {
+            _ if self.holds_roots(parent) => self.top_level.push((name, outline_index)),
+            None => self.link(parent, name, outline_index),
             Some(OutlineIndex::Leaf(earlier)) if self.leaves[earlier].cid == leaf.cid => {}
             Some(OutlineIndex::Leaf(_)) => return Err(TreeError::Duplicate { path: leaf.path }),
-            Some(OutlineIndex::Folder(_)) => return Err(TreeError::FileAndFolder { path: leaf.path }),
+            Some(OutlineIndex::Directory(_)) => return Err(TreeError::FileAndDirectory { path: leaf.path }),
         }
         self.leaves.push(Box::new(leaf));
         Ok(())
     }
 
-    pub(super) fn insert_folder(&mut self, path: Bytes, own: Metadata) -> Result<(), TreeError> {
+    pub(super) fn insert_directory(&mut self, path: Bytes, own: Metadata) -> Result<(), TreeError> {
         let (parent, name) = self.parent_of(&path)?;
-        let mut folder = self.folder(parent, name.clone(), path.clone())?;
-        if self.holds_roots(parent) && self.folders[folder].is_explicit {
-            folder = self.new_folder(parent, name, path);
+        let mut dir = self.directory(parent, name.clone(), path.clone())?;
+        if self.holds_roots(parent) && self.directories[dir].is_explicit {
+            dir = self.new_directory(parent, name, path);
         }
-        let folder = &mut self.folders[folder];
-        if !folder.is_explicit {
-            (folder.is_explicit, folder.own) = (true, own);
+        let dir = &mut self.directories[dir];
+        if !dir.is_explicit {
+            (dir.is_explicit, dir.own) = (true, own);
         }
         Ok(())
     }
 
     /// Encodes and hashes all directories. One may have a million entries, so they are copied as little as possible.
     pub(super) fn build(self) -> Result<(AddedTree, Vec<NamedBlock>), TreeError> {
-        let Self { options, leaves: boxed, mut folders, mut top_level, .. } = self;
-        let mut leaves = Vec::with_capacity(boxed.len() + folders.len());
+        let Self { options, leaves: boxed, directories: mut dirs, mut top_level, .. } = self;
+        let mut leaves = Vec::with_capacity(boxed.len() + dirs.len());
         leaves.extend(boxed.into_iter().map(|leaf| *leaf));
-        let mut entries = Vec::with_capacity(folders.len() + if options.folders_last { 0 } else { leaves.len() });
-        if options.folders_last {
+        let mut entries = Vec::with_capacity(dirs.len() + if options.directories_last { 0 } else { leaves.len() });
+        if options.directories_last {
             top_level.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
         let begin = |name, path, own, rest: Vec<(Bytes, OutlineIndex)>| {
-            let builder = DirectoryBuilder::with_recipe(options.recipe()).with_metadata(options.stored_metadata(own));
+            let builder = DirectoryBuilder::with_unixfs_options(options.unixfs_options())
+                .with_metadata(options.stored_metadata(own));
             OpenDirectory { name, path, rest: rest.into_iter(), builder }
         };
         let (mut open, mut roots, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
@@ -141,17 +142,17 @@ impl TreeOutline {
         }
         let mut top_level = top_level.into_iter();
         loop {
-            let next = open.last_mut().map_or(&mut top_level, |folder| &mut folder.rest).next();
+            let next = open.last_mut().map_or(&mut top_level, |dir| &mut dir.rest).next();
             let entry = match next {
                 Some((name, OutlineIndex::Leaf(leaf))) => {
                     let leaf: &AddedEntry = &leaves[leaf];
-                    if !options.folders_last {
+                    if !options.directories_last {
                         entries.push(leaf.clone());
                     }
                     Entry { name, cid: leaf.cid.clone(), total_size: leaf.total_size }
                 }
-                Some((name, OutlineIndex::Folder(folder))) => {
-                    let OutlineDirectory { path, entries: below, own, .. } = mem::take(&mut folders[folder]);
+                Some((name, OutlineIndex::Directory(dir))) => {
+                    let OutlineDirectory { path, entries: below, own, .. } = mem::take(&mut dirs[dir]);
                     let is_root = !options.wrap && path == name;
                     if is_root || !options.skip_empty || !below.is_empty() {
                         open.push(begin(name, path, own, below.into_iter().collect()));
@@ -164,7 +165,7 @@ impl TreeOutline {
                     let mut built = builder.finish()?;
                     blocks.append(&mut built.blocks);
                     let (cid, total_size) = (built.cid.clone(), built.total_size);
-                    entries.push(AddedEntry { path, cid, kind: EntryKind::Folder, total_size });
+                    entries.push(AddedEntry { path, cid, kind: EntryKind::Directory, total_size });
                     built.into_entry(name)
                 }
             };
@@ -173,15 +174,15 @@ impl TreeOutline {
                 None => roots.push(entry.cid),
             }
         }
-        if options.folders_last {
+        if options.directories_last {
             leaves.append(&mut entries);
             entries = leaves;
         }
         Ok((AddedTree { entries, roots }, blocks))
     }
 
-    const fn holds_roots(&self, folder: usize) -> bool {
-        folder == TOP && !self.options.wrap
+    const fn holds_roots(&self, dir: usize) -> bool {
+        dir == TOP && !self.options.wrap
     }
 
     /// The folder above `path`, and the last name. Missing folders are made.
@@ -194,32 +195,32 @@ impl TreeOutline {
         let (mut parent, mut start) = (TOP, 0);
         for name in names {
             let end = start + name.len();
-            (parent, start) = (self.folder(parent, name, path.slice(..end))?, end + 1);
+            (parent, start) = (self.directory(parent, name, path.slice(..end))?, end + 1);
         }
         Ok((parent, last))
     }
 
-    fn folder(&mut self, parent: usize, name: Bytes, path: Bytes) -> Result<usize, TreeError> {
-        match self.folders[parent].entries.get(&name) {
-            Some(OutlineIndex::Folder(folder)) => Ok(*folder),
-            Some(OutlineIndex::Leaf(_)) => Err(TreeError::FileAndFolder { path }),
-            None => Ok(self.new_folder(parent, name, path)),
+    fn directory(&mut self, parent: usize, name: Bytes, path: Bytes) -> Result<usize, TreeError> {
+        match self.directories[parent].entries.get(&name) {
+            Some(OutlineIndex::Directory(dir)) => Ok(*dir),
+            Some(OutlineIndex::Leaf(_)) => Err(TreeError::FileAndDirectory { path }),
+            None => Ok(self.new_directory(parent, name, path)),
         }
     }
 
-    fn new_folder(&mut self, parent: usize, name: Bytes, path: Bytes) -> usize {
-        let folder = self.folders.len();
-        self.folder_path_bytes += path.len();
-        self.folders.push(OutlineDirectory { path, ..OutlineDirectory::default() });
-        self.link(parent, name, OutlineIndex::Folder(folder));
-        folder
+    fn new_directory(&mut self, parent: usize, name: Bytes, path: Bytes) -> usize {
+        let dir = self.directories.len();
+        self.directory_path_bytes += path.len();
+        self.directories.push(OutlineDirectory { path, ..OutlineDirectory::default() });
+        self.link(parent, name, OutlineIndex::Directory(dir));
+        dir
     }
 
-    fn link(&mut self, parent: usize, name: Bytes, place: OutlineIndex) {
+    fn link(&mut self, parent: usize, name: Bytes, outline_index: OutlineIndex) {
         if parent == TOP {
-            self.top_level.push((name.clone(), place));
+            self.top_level.push((name.clone(), outline_index));
         }
-        self.folders[parent].entries.insert(name, place);
+        self.directories[parent].entries.insert(name, outline_index);
     }
 }
 

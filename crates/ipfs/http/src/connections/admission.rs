@@ -25,14 +25,14 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use crate::caller::{Caller, is_loopback};
-use crate::connections::fair_slots::{SlotClaim, ClientKey, SlotPermit, FairSlots};
+use crate::connections::fair_slots::{ClientKey, FairSlots, SlotClaim, SlotPermit};
 use crate::connections::guarded_body::hold;
-use crate::connections::timeouts::{REQUEST_BUFFER_BYTES, SLOT_TIMEOUT};
 use crate::connections::source::RequestSource;
 use crate::connections::stall::StallTracker;
+use crate::connections::timeouts::{REQUEST_BUFFER_BYTES, SLOT_TIMEOUT};
+use crate::handler_state::HandlerState;
 use crate::position::may_write;
 use crate::rpc::upload::drain_refused;
-use crate::handler_state::HandlerState;
 
 /// The purpose of a group of routes with its own request slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

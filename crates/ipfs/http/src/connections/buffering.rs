@@ -19,10 +19,10 @@ use futures::{StreamExt, stream};
 use tokio::task::coop::consume_budget;
 
 use crate::caller::is_forwarded;
-use crate::connections::fair_slots::{SlotClaim, ClientKey, SlotPermit, FairSlots};
+use crate::connections::fair_slots::{ClientKey, FairSlots, SlotClaim, SlotPermit};
 use crate::connections::guarded_body::hold;
-use crate::connections::timeouts::REQUEST_BUFFER_BYTES;
 use crate::connections::stall::StallTracker;
+use crate::connections::timeouts::REQUEST_BUFFER_BYTES;
 use crate::gateway::streamed::streamed;
 use crate::position::may_write;
 use crate::rpc::error::RpcError;
@@ -30,17 +30,17 @@ use crate::rpc::error::RpcError;
 /// The memory for waiting answers.
 #[derive(Clone, Debug)]
 pub(crate) struct ResponseBuffers {
-    answer_bytes_max: usize,
+    response_bytes_max: usize,
     budget: MemoryBudget,
     /// Lets one response at a time grow without spare memory, so that one can always finish.
-    turn: FairSlots,
+    overdraft: FairSlots,
 }
 
 /// The beginning of a response. Its memory stays reserved until the bytes are sent.
 struct ResponseBuffer {
     bytes: Vec<u8>,
     reservation: MemoryReservation,
-    turn: Option<SlotPermit>,
+    overdraft: Option<SlotPermit>,
 }
 
 /// Why a buffer lacks the end of the answer.
@@ -57,7 +57,7 @@ enum RequestEffect {
 
 impl ResponseBuffers {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
-        Self { answer_bytes_max: ANSWER_BYTES_MAX, budget, turn: FairSlots::default() }
+        Self { response_bytes_max: RESPONSE_BYTES_MAX, budget, overdraft: FairSlots::default() }
     }
 
     /// Gives a length to responses over HTTP/1.0, and to those for forwarded uploads. Charges the connection's buffers
@@ -86,21 +86,25 @@ impl ResponseBuffers {
 
     async fn measure(&self, response: Response, effect: RequestEffect, stall: &StallTracker) -> Response {
         let (mut head, body) = response.into_parts();
-        let (mut buffer, mut rest) =
-            (ResponseBuffer { bytes: Vec::new(), reservation: self.budget.charge(0), turn: None }, body.into_data_stream());
+        let (mut buffer, mut rest) = (
+            ResponseBuffer { bytes: Vec::new(), reservation: self.budget.charge(0), overdraft: None },
+            body.into_data_stream(),
+        );
         let filled = self.fill(&mut buffer, &mut rest, effect, stall).await;
         let bytes = Bytes::from_owner(buffer);
         head.headers.remove(TRAILER);
         let body = match (filled, effect) {
             (Ok(()), _) => Body::from(bytes),
-            (Err(cut), RequestEffect::Reads) => return self.refusal(cut),
+            (Err(truncation), RequestEffect::Reads) => return self.refusal(truncation),
             // The lines tell of finished writes, and of the failure. The missing byte marks the answer as broken.
             (Err(TruncationCause::Failed(error)), RequestEffect::Writes) => {
                 head.headers.insert(CONTENT_LENGTH, (bytes.len() + 1).into());
                 streamed(stream::iter([Ok(bytes), Err(error)]))
             }
             // A refusal would hide finished writes. A later failure is the last line.
-            (Err(TruncationCause::TooLong), RequestEffect::Writes) => Body::from_stream(stream::iter([Ok(bytes)]).chain(rest)),
+            (Err(TruncationCause::TooLong), RequestEffect::Writes) => {
+                Body::from_stream(stream::iter([Ok(bytes)]).chain(rest))
+            }
         };
         Response::from_parts(head, body)
     }
@@ -115,14 +119,14 @@ impl ResponseBuffers {
         while let Some(piece) = pieces.next().await {
             let piece = piece.map_err(TruncationCause::Failed)?;
             buffer.bytes.extend_from_slice(&piece);
-            if self.answer_bytes_max < buffer.bytes.len() {
+            if self.response_bytes_max < buffer.bytes.len() {
                 return Err(TruncationCause::TooLong);
             }
             buffer.reservation.resize(buffer.bytes.len());
             drop(piece);
-            if SHORT_BYTES < buffer.bytes.len() && buffer.turn.is_none() && self.budget.spare() == 0 {
+            if SHORT_BYTES < buffer.bytes.len() && buffer.overdraft.is_none() && self.budget.spare() == 0 {
                 match effect {
-                    RequestEffect::Reads => buffer.turn = Some(self.take_turn(stall).await),
+                    RequestEffect::Reads => buffer.overdraft = Some(self.acquire_overdraft(stall).await),
                     // An upload may take hours, so it must not hold the turn.
                     RequestEffect::Writes if self.budget.used() / 2 < self.budget.total() => {}
                     RequestEffect::Writes => return Err(TruncationCause::TooLong),
@@ -135,22 +139,25 @@ impl ResponseBuffers {
     }
 
     /// A stalled response loses its turn as it would lose a request slot, whichever client it belongs to.
-    async fn take_turn(&self, stall: &StallTracker) -> SlotPermit {
+    async fn acquire_overdraft(&self, stall: &StallTracker) -> SlotPermit {
         let client = ClientKey::Address(Ipv4Addr::UNSPECIFIED.into());
         let claim = SlotClaim { client, stalls: Some([StallTracker::default(), stall.clone()]) };
         loop {
-            if let Some(turn) = self.turn.wait(&claim, 1).await {
-                return turn;
+            if let Some(overdraft) = self.overdraft.wait(&claim, 1).await {
+                return overdraft;
             }
         }
     }
 
-    fn refusal(&self, cut: TruncationCause) -> Response {
-        let (status, message) = match cut {
+    fn refusal(&self, truncation: TruncationCause) -> Response {
+        let (status, message) = match truncation {
             TruncationCause::Failed(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
             TruncationCause::TooLong => (
                 StatusCode::HTTP_VERSION_NOT_SUPPORTED,
-                format!("the response has more than {} bytes, too many for HTTP/1.0: {ADVICE}", self.answer_bytes_max),
+                format!(
+                    "the response has more than {} bytes, too many for HTTP/1.0: {ADVICE}",
+                    self.response_bytes_max
+                ),
             ),
         };
         (status, RpcError::new(message)).into_response()
@@ -176,7 +183,7 @@ fn has_length(response: &Response) -> bool {
 
 const ADVICE: &str = "use HTTP/1.1 (in nginx: proxy_http_version 1.1)";
 
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// Short responses never wait, so long downloads keep no command from working.
 const SHORT_BYTES: usize = 64 << 10;

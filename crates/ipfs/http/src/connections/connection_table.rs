@@ -45,7 +45,7 @@ pub(crate) enum ConnectionAllowance {
 /// The place of a connection, until the value is dropped.
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
-    guest: Arc<ConnectionHandle>,
+    handle: Arc<ConnectionHandle>,
 }
 
 /// A connection, as its requests see it.
@@ -53,15 +53,15 @@ pub(crate) struct ConnectionPermit {
 pub(crate) struct ConnectionHandle {
     client: IpAddr,
     kind: ConnectionKind,
-    standing: Mutex<ConnectionState>,
-    farewell: Arc<IdleClose>,
+    state: Mutex<ConnectionState>,
+    idle_close: Arc<IdleClose>,
     shared: Arc<SharedConnections>,
 }
 
 /// A request under way. Its connection doesn't give way.
 #[derive(Debug)]
 pub(crate) struct RunningRequest {
-    guest: Arc<ConnectionHandle>,
+    handle: Arc<ConnectionHandle>,
 }
 
 #[derive(Debug, Default)]
@@ -91,7 +91,7 @@ struct OpenConnections {
     /// A client without connections takes no memory.
     clients: HashMap<IpAddr, ClientConnections>,
     /// Grows with each connection that becomes idle.
-    turn: u64,
+    idle_sequence: u64,
 }
 
 /// The connections of a client.
@@ -119,46 +119,48 @@ impl ConnectionTable {
     /// Takes a place, after an idle connection has left if need be. `None` if the client can't have one.
     pub(crate) async fn admit(&mut self, address: IpAddr, allowance: ConnectionAllowance) -> Option<ConnectionPermit> {
         let (client, kind) = (client_of(address), self.kind);
-        let way = self.shared.taken.lock().way_for(client, allowance, self.capacity, kind);
-        match way {
+        let outcome = self.shared.taken.lock().try_admit(client, allowance, self.capacity, kind);
+        match outcome {
             AdmissionOutcome::Free => {}
-            AdmissionOutcome::Behind(farewell) => {
-                farewell.told.notify_one();
-                farewell.gone.notified().await;
+            AdmissionOutcome::Behind(idle_close) => {
+                idle_close.told.notify_one();
+                idle_close.gone.notified().await;
             }
             AdmissionOutcome::Closed => return None,
         }
-        let farewell = Arc::<IdleClose>::default();
+        let idle_close = Arc::<IdleClose>::default();
         let mut taken = self.shared.taken.lock();
         taken.all += 1;
         taken.clients.entry(client).or_default().all += 1;
-        let standing = Mutex::new(taken.rest(client, &farewell));
+        let state = Mutex::new(taken.rest(client, &idle_close));
         drop(taken);
-        Some(ConnectionPermit { guest: Arc::new(ConnectionHandle { client, kind, standing, farewell, shared: Arc::clone(&self.shared) }) })
+        Some(ConnectionPermit {
+            handle: Arc::new(ConnectionHandle { client, kind, state, idle_close, shared: Arc::clone(&self.shared) }),
+        })
     }
 }
 
 impl ConnectionPermit {
-    pub(crate) fn guest(&self) -> Arc<ConnectionHandle> {
-        Arc::clone(&self.guest)
+    pub(crate) fn handle(&self) -> Arc<ConnectionHandle> {
+        Arc::clone(&self.handle)
     }
 
     /// Returns when the connection has to give way to another one.
     pub(crate) async fn is_needed(&self) {
-        self.guest.farewell.told.notified().await;
+        self.handle.idle_close.told.notified().await;
     }
 }
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let ConnectionHandle { client, standing, farewell, shared, .. } = &*self.guest;
-        let standing = mem::replace(&mut *standing.lock(), ConnectionState::Gone);
+        let ConnectionHandle { client, state, idle_close, shared, .. } = &*self.handle;
+        let state = mem::replace(&mut *state.lock(), ConnectionState::Gone);
         let mut taken = shared.taken.lock();
-        if let ConnectionState::Idle(turn) = standing
-            && !taken.wake(*client, turn)
+        if let ConnectionState::Idle(idle_sequence) = state
+            && !taken.wake(*client, idle_sequence)
         {
             // The place was given away before.
-            farewell.gone.notify_one();
+            idle_close.gone.notify_one();
         } else {
             taken.leave(*client);
         }
@@ -172,29 +174,31 @@ impl ConnectionHandle {
 
     /// The number of the current idle period; `None` from the start of a request until its response is sent.
     pub(crate) fn idle_period(&self) -> Option<u64> {
-        match *self.standing.lock() {
-            ConnectionState::Idle(turn) => Some(turn),
+        match *self.state.lock() {
+            ConnectionState::Idle(idle_sequence) => Some(idle_sequence),
             ConnectionState::Busy(_) | ConnectionState::Gone => None,
         }
     }
 
     /// Begins a request. `None` if the connection has to give way: the request must have no effect.
     pub(crate) fn begin(self: &Arc<Self>) -> Option<RunningRequest> {
-        let mut standing = self.standing.lock();
-        *standing = match *standing {
-            ConnectionState::Idle(turn) if self.is_overflow() => ConnectionState::Idle(turn),
-            ConnectionState::Idle(turn) if self.shared.taken.lock().wake(self.client, turn) => ConnectionState::Busy(1),
+        let mut state = self.state.lock();
+        *state = match *state {
+            ConnectionState::Idle(idle_sequence) if self.is_overflow() => ConnectionState::Idle(idle_sequence),
+            ConnectionState::Idle(idle_sequence) if self.shared.taken.lock().wake(self.client, idle_sequence) => {
+                ConnectionState::Busy(1)
+            }
             ConnectionState::Busy(requests) => ConnectionState::Busy(requests + 1),
             ConnectionState::Idle(_) | ConnectionState::Gone => return None,
         };
-        Some(RunningRequest { guest: Arc::clone(self) })
+        Some(RunningRequest { handle: Arc::clone(self) })
     }
 
     /// Makes a connection without requests idle. All answers have been sent.
     pub(crate) fn rest(&self) {
-        let mut standing = self.standing.lock();
-        if *standing == ConnectionState::Busy(0) {
-            *standing = self.shared.taken.lock().rest(self.client, &self.farewell);
+        let mut state = self.state.lock();
+        if *state == ConnectionState::Busy(0) {
+            *state = self.shared.taken.lock().rest(self.client, &self.idle_close);
         }
     }
 }
@@ -202,15 +206,15 @@ impl ConnectionHandle {
 impl RunningRequest {
     /// Ends the request, and makes the connection idle if no other request is under way.
     pub(crate) fn rest(self) {
-        let guest = Arc::clone(&self.guest);
+        let handle = Arc::clone(&self.handle);
         drop(self);
-        guest.rest();
+        handle.rest();
     }
 }
 
 impl Drop for RunningRequest {
     fn drop(&mut self) {
-        if let ConnectionState::Busy(requests) = &mut *self.guest.standing.lock() {
+        if let ConnectionState::Busy(requests) = &mut *self.handle.state.lock() {
             *requests = requests.saturating_sub(1);
         }
     }
@@ -218,7 +222,13 @@ impl Drop for RunningRequest {
 
 impl OpenConnections {
     /// Finds a place, and takes the place from an idle connection if need be.
-    fn way_for(&mut self, client: IpAddr, allowance: ConnectionAllowance, capacity: usize, kind: ConnectionKind) -> AdmissionOutcome {
+    fn try_admit(
+        &mut self,
+        client: IpAddr,
+        allowance: ConnectionAllowance,
+        capacity: usize,
+        kind: ConnectionKind,
+    ) -> AdmissionOutcome {
         let own = self.clients.get(&client).map_or(0, |connections| connections.all);
         let is_free = match allowance {
             ConnectionAllowance::Share => SlotUsage { own, all: self.all, capacity }.allows_another(),
@@ -228,28 +238,32 @@ impl OpenConnections {
             return AdmissionOutcome::Free;
         }
         let loser = self.clients.iter().filter_map(|(other, connections)| {
-            let (turn, (since, _)) = connections.idle.first_key_value()?;
+            let (idle_sequence, (since, _)) = connections.idle.first_key_value()?;
             let may_replace_own = || kind == ConnectionKind::Overflow || OWN_IDLE_MIN <= since.elapsed();
             let may_lose = own < connections.all || (*other == client && may_replace_own());
-            may_lose.then_some((connections.all, Reverse(*turn), *other))
+            may_lose.then_some((connections.all, Reverse(*idle_sequence), *other))
         });
-        let Some((_, Reverse(turn), loser)) = loser.max() else { return AdmissionOutcome::Closed };
-        let idle = self.clients.get_mut(&loser).and_then(|connections| connections.idle.remove(&turn));
-        idle.map_or(AdmissionOutcome::Closed, |(_, farewell)| {
+        let Some((_, Reverse(idle_sequence), loser)) = loser.max() else { return AdmissionOutcome::Closed };
+        let idle = self.clients.get_mut(&loser).and_then(|connections| connections.idle.remove(&idle_sequence));
+        idle.map_or(AdmissionOutcome::Closed, |(_, idle_close)| {
             self.leave(loser);
-            AdmissionOutcome::Behind(farewell)
+            AdmissionOutcome::Behind(idle_close)
         })
     }
 
-    fn rest(&mut self, client: IpAddr, farewell: &Arc<IdleClose>) -> ConnectionState {
-        self.turn += 1;
-        self.clients.entry(client).or_default().idle.insert(self.turn, (Instant::now(), Arc::clone(farewell)));
-        ConnectionState::Idle(self.turn)
+    fn rest(&mut self, client: IpAddr, idle_close: &Arc<IdleClose>) -> ConnectionState {
+        self.idle_sequence += 1;
+        self.clients
+            .entry(client)
+            .or_default()
+            .idle
+            .insert(self.idle_sequence, (Instant::now(), Arc::clone(idle_close)));
+        ConnectionState::Idle(self.idle_sequence)
     }
 
     /// Whether the connection was idle, and had not been told to leave.
-    fn wake(&mut self, client: IpAddr, turn: u64) -> bool {
-        self.clients.get_mut(&client).is_some_and(|connections| connections.idle.remove(&turn).is_some())
+    fn wake(&mut self, client: IpAddr, idle_sequence: u64) -> bool {
+        self.clients.get_mut(&client).is_some_and(|connections| connections.idle.remove(&idle_sequence).is_some())
     }
 
     fn leave(&mut self, client: IpAddr) {

@@ -65,27 +65,27 @@ impl ConnectionDrain {
     }
 
     /// Resolves when a connection has been idle for [`IDLE_GRACE`] during the drain.
-    pub(crate) async fn idle(&self, guest: &ConnectionHandle) {
+    pub(crate) async fn idle(&self, handle: &ConnectionHandle) {
         self.begun().await;
-        while !stays_idle(guest).await {}
+        while !stays_idle(handle).await {}
     }
 
     /// Resolves only for a connection that has no request at the start of the drain, and gets none.
     ///
     /// Such a connection is dropped, because its client may not react to a close until its next request. Others close
     /// gracefully, so that the end of the last response arrives.
-    pub(crate) async fn unused(&self, guest: &ConnectionHandle) {
+    pub(crate) async fn unused(&self, handle: &ConnectionHandle) {
         self.begun().await;
-        if !stays_idle(guest).await {
+        if !stays_idle(handle).await {
             pending::<()>().await;
         }
     }
 }
 
-async fn stays_idle(guest: &ConnectionHandle) -> bool {
-    let period = guest.idle_period();
+async fn stays_idle(handle: &ConnectionHandle) -> bool {
+    let period = handle.idle_period();
     sleep(IDLE_GRACE).await;
-    period.is_some() && period == guest.idle_period()
+    period.is_some() && period == handle.idle_period()
 }
 
 impl DrainedListener {

@@ -11,8 +11,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use crate::caller::Caller;
-use crate::connections::timeouts::{SLOT_TIMEOUT, STALL_GRACE};
 use crate::connections::stall::StallTracker;
+use crate::connections::timeouts::{SLOT_TIMEOUT, STALL_GRACE};
 use crate::token::TokenName;
 
 /// The slots in use, by client. A client without slots takes no memory.
@@ -50,7 +50,7 @@ pub(crate) enum ClientKey {
 /// A slot, until the value is dropped.
 #[derive(Debug)]
 pub(crate) struct SlotPermit {
-    crowd: FairSlots,
+    fair_slots: FairSlots,
     number: u64,
 }
 
@@ -95,7 +95,7 @@ impl FairSlots {
         slots.last_number += 1;
         *slots.clients.entry(claim.client.clone()).or_default() += 1;
         slots.holders.insert(slots.last_number, claim);
-        SlotPermit { crowd: self.clone(), number: slots.last_number }
+        SlotPermit { fair_slots: self.clone(), number: slots.last_number }
     }
 }
 
@@ -154,13 +154,13 @@ impl ClientKey {
 
 impl Drop for SlotPermit {
     fn drop(&mut self) {
-        let mut slots = self.crowd.slots.lock();
+        let mut slots = self.fair_slots.slots.lock();
         slots.remove(self.number);
         let next = slots.waiters.iter().position(|(claim, capacity, waiter)| {
             !waiter.is_closed() && slots.usage(&claim.client, *capacity).allows_another()
         });
         if let Some((claim, _, waiter)) = next.and_then(|next| slots.waiters.remove(next)) {
-            let slot = self.crowd.insert(&mut slots, claim);
+            let slot = self.fair_slots.insert(&mut slots, claim);
             // If the waiter has just left, the slot is dropped here, which needs the lock.
             drop(slots);
             let _cancelled = waiter.send(slot);
@@ -201,9 +201,9 @@ mod tests {
     use futures::poll;
     use tokio::time::{Instant, advance};
 
-    use super::{SlotClaim, ClientKey, SlotPermit, FairSlots};
-    use crate::connections::timeouts::{SLOT_TIMEOUT, STALL_GRACE};
+    use super::{ClientKey, FairSlots, SlotClaim, SlotPermit};
     use crate::connections::stall::StallTracker;
+    use crate::connections::timeouts::{SLOT_TIMEOUT, STALL_GRACE};
 
     fn claim(host: u8) -> SlotClaim {
         SlotClaim { client: ClientKey::Address([10, 0, 0, host].into()), stalls: Some(Default::default()) }
@@ -222,42 +222,42 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_longest_stall_ends_first_and_only_real_progress_keeps_a_slot() {
-        let crowd = FairSlots::default();
+        let fair_slots = FairSlots::default();
         let claims = [1, 2, 3].map(claim);
-        let _slots = claims.each_ref().map(|claim| crowd.take(claim, 3).unwrap());
+        let _slots = claims.each_ref().map(|claim| fair_slots.take(claim, 3).unwrap());
         for claim in &claims {
             transfer(claim, 0);
             advance(Duration::from_secs(1)).await;
         }
-        assert!(crowd.take(&claim(4), 3).is_none(), "no stall is long enough");
+        assert!(fair_slots.take(&claim(4), 3).is_none(), "no stall is long enough");
         advance(STALL_GRACE).await;
         let [working, trickling, silent] = &claims;
         assert!(transfer(working, 16 << 10) && transfer(trickling, 1));
-        let _first = crowd.take(&claim(4), 3).unwrap();
+        let _first = fair_slots.take(&claim(4), 3).unwrap();
         assert!(!transfer(trickling, 0) && transfer(silent, 0));
-        let _second = crowd.take(&claim(5), 3).unwrap();
-        assert!(!transfer(silent, 0) && crowd.take(&claim(6), 3).is_none() && transfer(working, 0));
+        let _second = fair_slots.take(&claim(5), 3).unwrap();
+        assert!(!transfer(silent, 0) && fair_slots.take(&claim(6), 3).is_none() && transfer(working, 0));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_client_with_its_whole_share_ends_only_its_own_stalls() {
-        let crowd = FairSlots::default();
+        let fair_slots = FairSlots::default();
         let claims = [1, 1, 1, 2].map(claim);
-        let _slots = claims.each_ref().map(|claim| crowd.take(claim, 4).unwrap());
+        let _slots = claims.each_ref().map(|claim| fair_slots.take(claim, 4).unwrap());
         transfer(&claims[3], 0);
         advance(STALL_GRACE).await;
-        assert!(crowd.take(&claim(1), 4).is_none());
+        assert!(fair_slots.take(&claim(1), 4).is_none());
         transfer(&claims[0], 0);
         advance(STALL_GRACE).await;
-        assert!(crowd.take(&claim(1), 4).is_some() && !transfer(&claims[0], 0) && transfer(&claims[3], 0));
+        assert!(fair_slots.take(&claim(1), 4).is_some() && !transfer(&claims[0], 0) && transfer(&claims[3], 0));
     }
 
     #[tokio::test(start_paused = true)]
     async fn waiters_get_slots_in_arrival_order_or_time_out() {
-        let crowd = FairSlots::default();
+        let fair_slots = FairSlots::default();
         let claims = [1, 2, 3].map(claim);
-        let slot = crowd.take(&claim(4), 1).unwrap();
-        let [mut cancelled, mut first, mut second] = claims.each_ref().map(|claim| Box::pin(crowd.wait(claim, 1)));
+        let slot = fair_slots.take(&claim(4), 1).unwrap();
+        let [mut cancelled, mut first, mut second] = claims.each_ref().map(|claim| Box::pin(fair_slots.wait(claim, 1)));
         for waiter in [&mut cancelled, &mut first, &mut second] {
             assert!(poll!(waiter).is_pending());
         }
@@ -270,15 +270,15 @@ mod tests {
 
     #[test]
     fn greedy_clients_leave_slots_for_the_next() {
-        let crowd = FairSlots::default();
+        let fair_slots = FairSlots::default();
         let take_all = |address: &str| -> Vec<SlotPermit> {
             let client = ClientKey::of(None, address.parse().unwrap());
-            std::iter::from_fn(|| crowd.admit(&client, 640)).collect()
+            std::iter::from_fn(|| fair_slots.admit(&client, 640)).collect()
         };
         let held = ["2001:db8::1", "2001:db8::2", "2001:db8:0:1::1", "127.0.0.1"].map(take_all);
         assert_eq!(held.each_ref().map(Vec::len), [480, 0, 32, 26]);
         drop(held);
-        let slots = crowd.slots.lock();
+        let slots = fair_slots.slots.lock();
         assert!(slots.holders.is_empty() && slots.clients.is_empty());
     }
 }

@@ -38,8 +38,9 @@ impl<T: Send + Sync + 'static> HttpBody for GuardedBody<T> {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let polled = Pin::new(&mut self.body).poll_frame(context);
-        polled
-            .map_ok(|frame| frame.map_data(|bytes| Bytes::from_owner(GuardedChunk { bytes, _value: Arc::clone(&self.value) })))
+        polled.map_ok(|frame| {
+            frame.map_data(|bytes| Bytes::from_owner(GuardedChunk { bytes, _value: Arc::clone(&self.value) }))
+        })
     }
 
     fn is_end_stream(&self) -> bool {

@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::connections::timeouts::HEADER_PATIENCE;
+use crate::connections::timeouts::HEADER_TIMEOUT;
 
 /// A connection is idle until a request's headers are complete. Each idle period has a number.
 pub(crate) struct HeaderTimer {
@@ -21,7 +21,7 @@ pub(crate) struct HeaderTimer {
 impl HeaderTimer {
     /// Starts at once: a new connection must send a request.
     pub(crate) fn new(period: Option<u64>) -> Self {
-        Self { period, deadline: Box::pin(sleep(HEADER_PATIENCE)) }
+        Self { period, deadline: Box::pin(sleep(HEADER_TIMEOUT)) }
     }
 
     /// Passes on the result of a read, or fails if the headers are late. `period` is `None` during a request.
@@ -40,7 +40,7 @@ impl HeaderTimer {
         }
         if read.is_ready() && period != self.period {
             self.period = period;
-            self.deadline.as_mut().reset(Instant::now() + HEADER_PATIENCE);
+            self.deadline.as_mut().reset(Instant::now() + HEADER_TIMEOUT);
         }
         read
     }

@@ -23,19 +23,19 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::connections::drain::ConnectionDrain;
-use crate::connections::timeouts::{
-    HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, STALL_GRACE, STALL_TIMEOUT, STREAM_BUFFER_BYTES,
-};
 use crate::connections::connection_table::{ConnectionHandle, RunningRequest};
+use crate::connections::drain::ConnectionDrain;
 use crate::connections::source::RemoteEndpoint;
 use crate::connections::stall::StallTracker;
+use crate::connections::timeouts::{
+    HEADER_BYTES_MAX, HEADER_TIMEOUT, HEADERS_MAX, STALL_GRACE, STALL_TIMEOUT, STREAM_BUFFER_BYTES,
+};
 
 /// Serves a client until the client disconnects or sends no request for too long, or the server is drained.
 pub(crate) async fn converse<S>(
     stream: S,
     router: Router,
-    guest: Arc<ConnectionHandle>,
+    handle: Arc<ConnectionHandle>,
     peer: RemoteEndpoint,
     idle_timeout: Duration,
     drain: &ConnectionDrain,
@@ -46,20 +46,20 @@ where
     let (load, mut watched) = watch::channel(ConnectionLoad::default());
     let is_overflow = peer.is_overflow;
     let service = TowerToHyperService::new(router);
-    let answer = service_fn(move |mut request: Request<Incoming>| {
-        let running = guest.begin();
+    let handler = service_fn(move |mut request: Request<Incoming>| {
+        let running = handle.begin();
         peer.mark(&mut request);
         let stall = StallTracker::default();
         request.extensions_mut().insert(stall.clone());
-        let place = running.map(|running| RequestPermit::take(&load, running));
-        let answered = (request.headers().len() <= HEADERS_MAX).then(|| service.call(request));
+        let permit = running.map(|running| RequestPermit::take(&load, running));
+        let response_future = (request.headers().len() <= HEADERS_MAX).then(|| service.call(request));
         async move {
             // The connection is about to be closed.
-            let Some(place) = place else { return pending().await };
-            let Some(answered) = answered else {
+            let Some(permit) = permit else { return pending().await };
+            let Some(response_future) = response_future else {
                 return Ok(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE.into_response());
             };
-            answered.await.map(|response: Response<Body>| response.map(|body| forward(body, place, stall)))
+            response_future.await.map(|response: Response<Body>| response.map(|body| forward(body, permit, stall)))
         }
     });
     let connection = http2::Builder::new(TokioExecutor::new())
@@ -69,7 +69,7 @@ where
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_send_buf_size(STREAM_BUFFER_BYTES - 2 * PIECE_BYTES)
-        .serve_connection(TokioIo::new(stream), answer);
+        .serve_connection(TokioIo::new(stream), handler);
     let mut connection = pin!(connection);
     let mut stalls = watched.clone();
     tokio::select! {
@@ -95,16 +95,16 @@ where
 
 /// Waits until the first request is late, or the connection has been idle for `idle_timeout` after it.
 async fn unused(load: &mut watch::Receiver<ConnectionLoad>, idle_timeout: Duration) {
-    let has_begun = timeout(HEADER_PATIENCE, load.wait_for(|load| load.has_begun)).await.is_ok();
+    let has_begun = timeout(HEADER_TIMEOUT, load.wait_for(|load| load.has_begun)).await.is_ok();
     if has_begun {
         idle(load, idle_timeout).await;
     }
 }
 
-/// Waits until no request has been under way for the whole of `patience`.
-async fn idle(load: &mut watch::Receiver<ConnectionLoad>, patience: Duration) {
+/// Waits until no request has been under way for the whole of `wait_max`.
+async fn idle(load: &mut watch::Receiver<ConnectionLoad>, wait_max: Duration) {
     loop {
-        match timeout(patience, load.changed()).await {
+        match timeout(wait_max, load.changed()).await {
             Err(_) if load.borrow().running == 0 => return,
             Ok(Err(_)) => return,
             Err(_) | Ok(Ok(())) => {}
@@ -150,7 +150,7 @@ impl Drop for RequestPermit {
 ///
 /// While a client takes no bytes, the connection never polls the answer, so only a separate task can notice. The pieces
 /// are short copies: a piece behind a closed window would keep a whole block in memory otherwise.
-fn forward(mut body: Body, place: RequestPermit, stall: StallTracker) -> Body {
+fn forward(mut body: Body, permit: RequestPermit, stall: StallTracker) -> Body {
     if body.is_end_stream() {
         return body;
     }
@@ -164,7 +164,7 @@ fn forward(mut body: Body, place: RequestPermit, stall: StallTracker) -> Body {
                 stall.watch(context, attempt, |_| PIECE_BYTES)
             });
             let Ok(Ok(sent)) = timeout(STALL_TIMEOUT, watched).await else {
-                place.load.send_modify(|load| load.has_stalled = true);
+                permit.load.send_modify(|load| load.has_stalled = true);
                 return false;
             };
             sent.is_ok()

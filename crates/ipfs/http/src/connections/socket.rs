@@ -12,15 +12,15 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::connections::header_timer::HeaderTimer;
-use crate::connections::timeouts::{STALL_GRACE, STALL_TIMEOUT};
 use crate::connections::connection_table::ConnectionHandle;
+use crate::connections::header_timer::HeaderTimer;
 use crate::connections::stall::StallTracker;
+use crate::connections::timeouts::{STALL_GRACE, STALL_TIMEOUT};
 
 pub(crate) struct ClientSocket {
     pub(crate) stream: TcpStream,
     pub(crate) header_timer: Option<HeaderTimer>,
-    guest: Arc<ConnectionHandle>,
+    handle: Arc<ConnectionHandle>,
     writes: SocketWriteState,
     limits_unsent_bytes: bool,
     /// The next attempt of a blocked write.
@@ -38,9 +38,9 @@ pub(crate) struct SocketWriteState {
 }
 
 impl ClientSocket {
-    pub(crate) fn new(stream: TcpStream, guest: Arc<ConnectionHandle>, writes: SocketWriteState) -> Self {
-        let header_timer = Some(HeaderTimer::new(guest.idle_period()));
-        Self { stream, header_timer, guest, writes, limits_unsent_bytes: false, retry: None, lingering: None }
+    pub(crate) fn new(stream: TcpStream, handle: Arc<ConnectionHandle>, writes: SocketWriteState) -> Self {
+        let header_timer = Some(HeaderTimer::new(handle.idle_period()));
+        Self { stream, header_timer, handle, writes, limits_unsent_bytes: false, retry: None, lingering: None }
     }
 
     /// Linux would queue 4 MiB for each paused client. Under that memory pressure it shrinks all send buffers, and
@@ -83,10 +83,10 @@ impl Drop for ClientSocket {
 
 impl AsyncRead for ClientSocket {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let Self { stream, guest, header_timer, .. } = self.get_mut();
+        let Self { stream, handle, header_timer, .. } = self.get_mut();
         let read = Pin::new(stream).poll_read(context, buffer);
         match header_timer {
-            Some(timer) => timer.check(context, guest.idle_period(), read),
+            Some(timer) => timer.check(context, handle.idle_period(), read),
             None => read,
         }
     }
@@ -117,7 +117,7 @@ impl AsyncWrite for ClientSocket {
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         // All that was written before has left the buffers above.
-        self.guest.rest();
+        self.handle.rest();
         Pin::new(&mut self.stream).poll_flush(context)
     }
 

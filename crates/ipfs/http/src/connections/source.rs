@@ -13,7 +13,7 @@ use crate::connections::trusted_proxy::{TrustedProxy, forwarded_address};
 #[derive(Clone, Debug)]
 pub(crate) struct RemoteEndpoint {
     pub(crate) address: IpAddr,
-    pub(crate) reach: AddressScope,
+    pub(crate) scope: AddressScope,
     pub(crate) proxies: Arc<[TrustedProxy]>,
     /// Whether the connection is beyond the connection limit.
     pub(crate) is_overflow: bool,
@@ -40,7 +40,7 @@ impl RemoteEndpoint {
         let forwarded = forwarded_address(&self.proxies, self.address, request.headers());
         request.extensions_mut().insert(RequestSource {
             address: forwarded.unwrap_or(self.address),
-            is_remote: forwarded.is_some() || self.reach == AddressScope::Elsewhere,
+            is_remote: forwarded.is_some() || self.scope == AddressScope::Elsewhere,
             is_overflow: self.is_overflow,
         });
     }

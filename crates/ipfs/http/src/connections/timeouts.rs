@@ -25,7 +25,7 @@ const TLS_BUFFER_BYTES: usize = 128 << 10;
 pub(crate) const REQUEST_BUFFER_BYTES: usize = STREAM_BUFFER_BYTES + TLS_BUFFER_BYTES;
 
 /// The time for a handshake, and for a whole request line with headers.
-pub(crate) const HEADER_PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A response that stalls for this long is aborted, even if nobody needs its slot.
 pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(600);
@@ -37,10 +37,10 @@ pub(crate) const STALL_GRACE: Duration = Duration::from_secs(20);
 pub(crate) const SLOT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long an upload may keep the server waiting. The output of slow commands such as `sort` is uploaded as well.
-pub(crate) const UPLOAD_PATIENCE: Duration = Duration::from_secs(600);
+pub(crate) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The bytes that restore a second of [`UPLOAD_PATIENCE`]. Slower uploads end with status 408.
+/// The bytes that restore a second of [`UPLOAD_TIMEOUT`]. Slower uploads end with status 408.
 pub(crate) const UPLOAD_RATE_MIN: u32 = 1 << 10;
 
 /// The time for the arguments in the body of a command that stores nothing.
-pub(crate) const ARGUMENT_PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const ARGUMENT_TIMEOUT: Duration = Duration::from_secs(20);

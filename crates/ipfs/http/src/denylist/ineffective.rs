@@ -8,7 +8,10 @@ use crate::denylist::subject::{RuleSubject, is_empty_content};
 use crate::hosts::host_name;
 
 /// Why the rule of a valid line can never match, if so.
-pub(super) fn advice(line: RuleLine<'_>, is_below_denial: impl Fn(&RuleSubject, &[Bytes]) -> bool) -> Option<&'static str> {
+pub(super) fn advice(
+    line: RuleLine<'_>,
+    is_below_denial: impl Fn(&RuleSubject, &[Bytes]) -> bool,
+) -> Option<&'static str> {
     if line.is_ignored {
         return Some(
             "write an exception with one !, without empty, . or .. segments, and with %2B for + and %25 for %",

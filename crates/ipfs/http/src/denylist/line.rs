@@ -88,14 +88,14 @@ impl<'a> RuleLine<'a> {
 
 /// A path in the form that the gateway gives to the paths of requests.
 fn reading(text: &str) -> Option<(Vec<u8>, PathScope)> {
-    let (text, reach) = text.strip_suffix('*').map_or((text, PathScope::Exact), |text| (text, PathScope::Beginning));
+    let (text, scope) = text.strip_suffix('*').map_or((text, PathScope::Exact), |text| (text, PathScope::Beginning));
     if text.contains('*') {
         return None;
     }
     let bytes: Vec<u8> = percent_decode_str(text).collect();
     let mut parts = bytes.split(|byte| *byte == b'/');
     // In `.*`, the dot begins a name.
-    let beginning = if reach == PathScope::Beginning { parts.next_back() } else { None };
+    let beginning = if scope == PathScope::Beginning { parts.next_back() } else { None };
     let mut names = Vec::new();
     for part in parts {
         match part {
@@ -105,7 +105,7 @@ fn reading(text: &str) -> Option<(Vec<u8>, PathScope)> {
         }
     }
     names.extend(beginning.filter(|name| !name.is_empty()));
-    Some((names.join(&b'/'), reach))
+    Some((names.join(&b'/'), scope))
 }
 
 /// Whether Kubo reads the path of a rule in the same way as [`reading`].

@@ -48,5 +48,5 @@ impl<T> RuleTable<T> {
 }
 
 fn key(hash: &Multihash) -> DigestPrefix {
-    std::array::from_fn(|place| hash.digest().get(place).copied().unwrap_or_default())
+    std::array::from_fn(|index| hash.digest().get(index).copied().unwrap_or_default())
 }

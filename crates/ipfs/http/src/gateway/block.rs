@@ -9,35 +9,39 @@ use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::conditions::unmet;
+use crate::gateway::error::GatewayError;
 use crate::gateway::format::ValueFormat;
 use crate::gateway::headers::{ResponseHeaders, is_download};
+use crate::gateway::path_traversal::{PathRemainder, PathTraversal};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::range::{announce, part};
-use crate::gateway::error::GatewayError;
+use crate::gateway::request::{BodyMode, GatewayRequest};
 use crate::gateway::streamed::streamed;
-use crate::gateway::path_traversal::{PathRemainder, PathTraversal};
 
 /// The block at the end of the path, for clients with verification.
-pub(crate) async fn raw(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
-    let cid = &trail.end;
+pub(crate) async fn raw(
+    access: &PublicBlocks,
+    gateway_request: &GatewayRequest,
+    traversal: &PathTraversal,
+) -> Result<Response, GatewayError> {
+    let cid = &traversal.end;
     let etag = format!("\"{cid}.raw\"");
-    let mut headers = ResponseHeaders::begin(asked, trail, &etag);
+    let mut headers = ResponseHeaders::begin(gateway_request, traversal, &etag);
     headers.set(header::CONTENT_TYPE, "application/vnd.ipld.raw");
-    headers.attach(asked, &format!("{cid}.bin"));
-    send(access, asked, cid, headers).await
+    headers.attach(gateway_request, &format!("{cid}.bin"));
+    send(access, gateway_request, cid, headers).await
 }
 
 /// The block at the end of the path, provided that the codec fits `form`. No block is converted.
 pub(crate) async fn value(
     access: &PublicBlocks,
-    asked: &GatewayRequest,
-    trail: &PathTraversal,
+    gateway_request: &GatewayRequest,
+    traversal: &PathTraversal,
     form: ValueFormat,
 ) -> Result<Response, GatewayError> {
-    let cid = &trail.end;
-    if trail.rest == PathRemainder::Inside {
+    let cid = &traversal.end;
+    if traversal.rest == PathRemainder::Inside {
         return Err(part_of_a_block(cid));
     }
     if !form.codecs.contains(&cid.codec()) {
@@ -45,13 +49,13 @@ pub(crate) async fn value(
         let text = format!("{cid} has the codec {}, and blocks aren't converted; ask for raw or car", cid.codec());
         return Err(GatewayError::new(StatusCode::NOT_ACCEPTABLE, text));
     }
-    let mut headers = ResponseHeaders::begin(asked, trail, &format!("\"{cid}.{}\"", form.name));
+    let mut headers = ResponseHeaders::begin(gateway_request, traversal, &format!("\"{cid}.{}\"", form.name));
     headers.set(header::CONTENT_TYPE, form.media_type);
     let name = format!("{cid}.{}", if form.is_text() { "json" } else { "cbor" });
-    let treatment = if form.is_text() && !is_download(asked) { "inline" } else { "attachment" };
-    headers.dispose(treatment, asked.query.filled("filename").unwrap_or(&name));
+    let treatment = if form.is_text() && !is_download(gateway_request) { "inline" } else { "attachment" };
+    headers.dispose(treatment, gateway_request.query.filled("filename").unwrap_or(&name));
     headers.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
-    send(access, asked, cid, headers).await
+    send(access, gateway_request, cid, headers).await
 }
 
 /// The refusal of a path to a value inside of a block.
@@ -60,13 +64,18 @@ pub(crate) fn part_of_a_block(cid: &Cid) -> GatewayError {
     GatewayError::new(StatusCode::NOT_IMPLEMENTED, text)
 }
 
-async fn send(access: &PublicBlocks, asked: &GatewayRequest, cid: &Cid, mut headers: ResponseHeaders) -> Result<Response, GatewayError> {
+async fn send(
+    access: &PublicBlocks,
+    gateway_request: &GatewayRequest,
+    cid: &Cid,
+    mut headers: ResponseHeaders,
+) -> Result<Response, GatewayError> {
     let bytes = length(access, cid).await?;
-    if let Some(status) = unmet(&asked.headers, &headers) {
+    if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return Ok(headers.unmet(status));
     }
-    let (status, range) = announce(&asked.headers, &mut headers, bytes);
-    if asked.wants == BodyMode::HeadersOnly {
+    let (status, range) = announce(&gateway_request.headers, &mut headers, bytes);
+    if gateway_request.wants == BodyMode::HeadersOnly {
         if let Some(name) = cid.multihash()
             && access.is_lost(*name).await?
         {

@@ -7,7 +7,7 @@ use axum::response::Response;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
 use blockraft_files::dag::car::CarEncoder;
 use blockraft_files::dag::links::{LinksLimits, links};
-use blockraft_files::dag::walk::{WalkLimits, DuplicatePolicy, UnknownCodecs, WalkVisit, WalkOptions};
+use blockraft_files::dag::walk::{DuplicatePolicy, UnknownCodecs, WalkLimits, WalkOptions, WalkVisit};
 use blockraft_files::internal::{CidMap, decode_aside, download_block, visits_large};
 use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchError, VisitError};
 use bytes::Bytes;
@@ -15,16 +15,16 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
-use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::block::length;
 use crate::gateway::conditions::unmet;
-use crate::gateway::entity::{EntityReader, EntityError, blocks, entity};
+use crate::gateway::entity::{EntityError, EntityReader, blocks, entity};
+use crate::gateway::error::GatewayError;
 use crate::gateway::format::{CarFormat, CarRepeats, DagScope, EntityBytes};
 use crate::gateway::headers::ResponseHeaders;
-use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::error::GatewayError;
-use crate::gateway::streamed::{streamed, unsent};
 use crate::gateway::path_traversal::{PathRemainder, PathTraversal};
+use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::request::{BodyMode, GatewayRequest};
+use crate::gateway::streamed::{streamed, unsent};
 
 /// An incomplete CAR file. The server breaks the connection, so clients notice.
 #[derive(Debug, Error)]
@@ -61,29 +61,30 @@ type CarBlockStream = BoxStream<'static, Result<(Cid, Block), CarFault>>;
 /// Sends the blocks that `form` chooses.
 pub(crate) async fn car(
     access: &PublicBlocks,
-    asked: &GatewayRequest,
-    trail: PathTraversal,
+    gateway_request: &GatewayRequest,
+    traversal: PathTraversal,
     form: CarFormat,
 ) -> Result<Response, GatewayError> {
     let CarFormat { scope, repeats } = form;
-    let end = &trail.end;
+    let end = &traversal.end;
     // Status 404 is possible only in front of the first byte.
     length(access, end).await?;
     let dups = if repeats == CarRepeats::Sent { "y" } else { "n" };
-    let choice = format!("{} {scope:?} {dups}", asked.path);
+    let choice = format!("{} {scope:?} {dups}", gateway_request.path);
     let choice = Block::hash(HashCode::Sha2_256, choice.into_bytes()).cid(Codec::RAW);
     let etag = format!("W/\"{end}.car.{choice}\"");
-    let mut headers = ResponseHeaders::begin(asked, &trail, &etag);
-    if let Some(status) = unmet(&asked.headers, &headers) {
+    let mut headers = ResponseHeaders::begin(gateway_request, &traversal, &etag);
+    if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return Ok(headers.unmet(status));
     }
     headers.set(header::CONTENT_TYPE, &format!("application/vnd.ipld.car; version=1; order=dfs; dups={dups}"));
     headers.set(header::ACCEPT_RANGES, "none");
-    let last = asked.path.names.last().map(|name| format!("_{}", String::from_utf8_lossy(name))).unwrap_or_default();
-    headers.attach(asked, &format!("{}{last}.car", asked.path.root));
+    let last =
+        gateway_request.path.names.last().map(|name| format!("_{}", String::from_utf8_lossy(name))).unwrap_or_default();
+    headers.attach(gateway_request, &format!("{}{last}.car", gateway_request.path.root));
     let entity = match scope {
         // The path ends inside of a block: the block alone proves the value.
-        _ if trail.rest == PathRemainder::Inside => Some(EntityReader::Block),
+        _ if traversal.rest == PathRemainder::Inside => Some(EntityReader::Block),
         // All blocks below a file's root belong to the file.
         DagScope::Entity(bytes) => {
             let entity = entity(access, end, bytes).await?;
@@ -93,10 +94,10 @@ pub(crate) async fn car(
         DagScope::Block => Some(EntityReader::Block),
         DagScope::All => None,
     };
-    if asked.wants == BodyMode::HeadersOnly {
+    if gateway_request.wants == BodyMode::HeadersOnly {
         return Ok(headers.finish(StatusCode::OK, unsent()));
     }
-    let linked = match trail.value.clone() {
+    let linked = match traversal.value.clone() {
         Some(value) if scope == DagScope::All => links_in(end.codec(), value).await?,
         Some(_) | None => Vec::new(),
     };
@@ -111,8 +112,8 @@ pub(crate) async fn car(
         return Err(refusal);
     }
     let below = stream::iter(first).chain(below).chain(all(access.clone(), linked, repeats));
-    let root = asked.path.root.clone();
-    let on_the_way = stream::iter(trail.blocks.into_iter().map(Ok));
+    let root = gateway_request.path.root.clone();
+    let on_the_way = stream::iter(traversal.blocks.into_iter().map(Ok));
     let body = streamed(file(access.clone(), root, on_the_way.chain(below).boxed(), repeats));
     Ok(headers.finish(StatusCode::OK, body))
 }
@@ -129,7 +130,8 @@ fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> CarBlockSt
         CarRepeats::Sent => DuplicatePolicy::Visited,
         CarRepeats::LeftOut => DuplicatePolicy::Skipped,
     };
-    let budgets = WalkLimits { links: (repeats == DuplicatePolicy::Visited).then_some(LINKS_MAX), ..WalkLimits::default() };
+    let budgets =
+        WalkLimits { links: (repeats == DuplicatePolicy::Visited).then_some(LINKS_MAX), ..WalkLimits::default() };
     let options = WalkOptions { repeats, budgets, unknown_codecs: UnknownCodecs::Leaves, ..WalkOptions::default() };
     let block = |visit| match visit {
         WalkVisit::Block { cid, block, .. } => Ok((cid, block)),

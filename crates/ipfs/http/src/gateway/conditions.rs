@@ -9,9 +9,9 @@ use headers::{ETag, Header, IfMatch, IfNoneMatch, IfRange};
 use crate::gateway::headers::ResponseHeaders;
 
 /// The status in place of the content, if a condition of the request doesn't hold for the answer.
-pub(crate) fn unmet(request: &HeaderMap, answer: &ResponseHeaders) -> Option<StatusCode> {
-    let etag = answer.get(&header::ETAG).unwrap_or_default();
-    let is_newer_than = |name| Some(date(request, name)? < modified(answer)?);
+pub(crate) fn unmet(request: &HeaderMap, response: &ResponseHeaders) -> Option<StatusCode> {
+    let etag = response.get(&header::ETAG).unwrap_or_default();
+    let is_newer_than = |name| Some(date(request, name)? < modified(response)?);
     let is_changed = if request.contains_key(header::IF_MATCH) {
         !holds(request, etag, IfMatch::precondition_passes)
     } else {
@@ -29,12 +29,12 @@ pub(crate) fn unmet(request: &HeaderMap, answer: &ResponseHeaders) -> Option<Sta
 }
 
 /// Whether a part of the answer fits the parts that the client has.
-pub(crate) fn allows_range(request: &HeaderMap, answer: &ResponseHeaders) -> bool {
-    let etag = answer.get(&header::ETAG).unwrap_or_default();
+pub(crate) fn allows_range(request: &HeaderMap, response: &ResponseHeaders) -> bool {
+    let etag = response.get(&header::ETAG).unwrap_or_default();
     // `IfRange` would accept any later date, but RFC 9110 demands an equal one.
     !request.contains_key(header::IF_RANGE)
         || holds(request, etag, |wanted: &IfRange, etag| !wanted.is_modified(Some(etag), None))
-        || date(request, header::IF_RANGE).is_some_and(|date| Some(date) == modified(answer))
+        || date(request, header::IF_RANGE).is_some_and(|date| Some(date) == modified(response))
 }
 
 /// Whether the client has the version `etag` already.
@@ -55,6 +55,6 @@ fn date(request: &HeaderMap, name: HeaderName) -> Option<SystemTime> {
     httpdate::parse_http_date(request.get(name)?.to_str().ok()?).ok()
 }
 
-fn modified(answer: &ResponseHeaders) -> Option<SystemTime> {
-    httpdate::parse_http_date(answer.get(&header::LAST_MODIFIED)?).ok()
+fn modified(response: &ResponseHeaders) -> Option<SystemTime> {
+    httpdate::parse_http_date(response.get(&header::LAST_MODIFIED)?).ok()
 }

@@ -10,63 +10,73 @@ use blockraft_files::{Content, cat};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::block::{part_of_a_block, value};
 use crate::gateway::conditions::unmet;
+use crate::gateway::error::GatewayError;
 use crate::gateway::format::ValueFormat;
 use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::html::add_slash;
 use crate::gateway::listing::listing;
 use crate::gateway::media_type::{BEGINNING_BYTES, UNKNOWN, by_bytes, by_name};
+use crate::gateway::path_traversal::{PathRemainder, PathTraversal, ProofMode, follow};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::range::{announce, part};
-use crate::gateway::error::GatewayError;
+use crate::gateway::request::{BodyMode, GatewayRequest};
 use crate::gateway::streamed::streamed;
-use crate::gateway::path_traversal::{ProofMode, PathRemainder, PathTraversal, follow};
 use crate::gateway::value_page::{value_page, wants_page};
 use crate::opened_root::OpenedRoot;
 use crate::read_ahead::EntryAccess;
 
 /// The content at the end of the path: a file, a page for a directory, the target of a symbolic link, or a value.
-pub(crate) async fn content(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
-    let end = &trail.end;
-    if trail.rest == PathRemainder::Inside {
+pub(crate) async fn content(
+    access: &PublicBlocks,
+    gateway_request: &GatewayRequest,
+    traversal: &PathTraversal,
+) -> Result<Response, GatewayError> {
+    let end = &traversal.end;
+    if traversal.rest == PathRemainder::Inside {
         return Err(part_of_a_block(end));
     }
-    if wants_page(asked, end.codec()) {
-        return value_page(access, asked, trail).await;
+    if wants_page(gateway_request, end.codec()) {
+        return value_page(access, gateway_request, traversal).await;
     }
     if let Some(form) = ValueFormat::of(end.codec()) {
-        return value(access, asked, trail, form).await;
+        return value(access, gateway_request, traversal, form).await;
     }
     if !is_unixfs(end.codec()) {
         let text = format!("{end} has the codec {}; ask for format=raw or format=car", end.codec());
         return Err(GatewayError::new(StatusCode::BAD_REQUEST, text));
     }
-    let mut headers = ResponseHeaders::begin(asked, trail, &format!("\"{end}\""));
+    let mut headers = ResponseHeaders::begin(gateway_request, traversal, &format!("\"{end}\""));
     if let Some(index) = access.cached_index(&DirectoryNode::root(end.clone())).await? {
         headers.set_modified(index.metadata().modified);
-        return directory(access, asked, trail, headers).await;
+        return directory(access, gateway_request, traversal, headers).await;
     }
     let opened = OpenedRoot::read(EntryAccess::new(access.clone()), end.clone()).await?;
     headers.set_modified(opened.metadata.modified);
-    let name = asked.path.names.last().map_or_else(|| end.to_string(), |name| String::from_utf8_lossy(name).into());
+    let name =
+        gateway_request.path.names.last().map_or_else(|| end.to_string(), |name| String::from_utf8_lossy(name).into());
     match &opened.content {
-        Content::File { .. } => file(asked, headers, opened, &name).await,
-        Content::Directory => directory(access, asked, trail, headers).await,
-        Content::Symlink { target } => Ok(symlink(asked, headers, target, &name)),
+        Content::File { .. } => file(gateway_request, headers, opened, &name).await,
+        Content::Directory => directory(access, gateway_request, traversal, headers).await,
+        Content::Symlink { target } => Ok(symlink(gateway_request, headers, target, &name)),
     }
 }
 
 /// The index page or the listing of the directory at the end of the path.
-async fn directory(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal, headers: ResponseHeaders) -> Result<Response, GatewayError> {
+async fn directory(
+    access: &PublicBlocks,
+    gateway_request: &GatewayRequest,
+    traversal: &PathTraversal,
+    headers: ResponseHeaders,
+) -> Result<Response, GatewayError> {
     // The tool `go` reads the page without following redirects.
-    if !asked.is_folder() && asked.query.get("go-get") != Some("1") {
-        return Ok(add_slash(asked));
+    if !gateway_request.is_directory() && gateway_request.query.get("go-get") != Some("1") {
+        return Ok(add_slash(gateway_request));
     }
-    match index(access, asked, &trail.end).await? {
-        Some(page) => file(asked, headers, page, INDEX).await,
-        None => listing(access, asked, trail).await,
+    match index(access, gateway_request, &traversal.end).await? {
+        Some(page) => file(gateway_request, headers, page, INDEX).await,
+        None => listing(access, gateway_request, traversal).await,
     }
 }
 
@@ -78,33 +88,43 @@ pub(crate) fn is_unixfs(codec: Codec) -> bool {
 type PublicFile = OpenedRoot<PublicBlocks>;
 
 /// The index page of the directory at the end of the path.
-async fn index(access: &PublicBlocks, asked: &GatewayRequest, directory: &Cid) -> Result<Option<PublicFile>, GatewayError> {
+async fn index(
+    access: &PublicBlocks,
+    gateway_request: &GatewayRequest,
+    directory: &Cid,
+) -> Result<Option<PublicFile>, GatewayError> {
     let name = Bytes::from_static(INDEX.as_bytes());
-    let page = match follow(access, &ContentPath { root: directory.clone(), names: vec![name.clone()] }, ProofMode::Dropped)
-        .await
-    {
-        Ok(trail) if is_unixfs(trail.end.codec()) => trail.end,
-        Ok(_) => return Ok(None),
-        Err(refusal) if refusal.status == StatusCode::NOT_FOUND => return Ok(None),
-        Err(refusal) => return Err(refusal),
-    };
+    let page =
+        match follow(access, &ContentPath { root: directory.clone(), names: vec![name.clone()] }, ProofMode::Dropped)
+            .await
+        {
+            Ok(traversal) if is_unixfs(traversal.end.codec()) => traversal.end,
+            Ok(_) => return Ok(None),
+            Err(refusal) if refusal.status == StatusCode::NOT_FOUND => return Ok(None),
+            Err(refusal) => return Err(refusal),
+        };
     let page = OpenedRoot::read(EntryAccess::new(access.clone()), page).await?;
     if !matches!(page.content, Content::File { .. }) {
         return Ok(None);
     }
-    let names = [asked.path.names.as_slice(), &[name]].concat();
-    match access.denial_of(&asked.path.root, &names).or_else(|| access.denial_of_inline(&page.cid)) {
+    let names = [gateway_request.path.names.as_slice(), &[name]].concat();
+    match access.denial_of(&gateway_request.path.root, &names).or_else(|| access.denial_of_inline(&page.cid)) {
         Some(denial) => Err(GatewayError::denied(&denial)),
         None => Ok(Some(page)),
     }
 }
 
-async fn file(asked: &GatewayRequest, mut headers: ResponseHeaders, file: PublicFile, name: &str) -> Result<Response, GatewayError> {
-    if let Some(status) = unmet(&asked.headers, &headers) {
+async fn file(
+    gateway_request: &GatewayRequest,
+    mut headers: ResponseHeaders,
+    file: PublicFile,
+    name: &str,
+) -> Result<Response, GatewayError> {
+    if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return Ok(headers.unmet(status));
     }
-    let (status, range) = announce(&asked.headers, &mut headers, file.bytes);
-    let media_type = match by_name(asked.query.filled("filename").unwrap_or(name)) {
+    let (status, range) = announce(&gateway_request.headers, &mut headers, file.bytes);
+    let media_type = match by_name(gateway_request.query.filled("filename").unwrap_or(name)) {
         Some(media_type) => media_type,
         None if name == INDEX => "text/html".to_owned(),
         None => match beginning(&file).await {
@@ -115,8 +135,8 @@ async fn file(asked: &GatewayRequest, mut headers: ResponseHeaders, file: Public
         },
     };
     headers.set(header::CONTENT_TYPE, &media_type);
-    headers.dispose_as_asked(asked, name);
-    if asked.wants == BodyMode::HeadersOnly || range.is_empty() {
+    headers.dispose_as_asked(gateway_request, name);
+    if gateway_request.wants == BodyMode::HeadersOnly || range.is_empty() {
         return Ok(headers.finish(status, Body::empty()));
     }
     let mut pieces = file.access.download(file.cid, range);
@@ -141,14 +161,14 @@ async fn beginning(file: &PublicFile) -> Result<Vec<u8>, GatewayError> {
 }
 
 /// The target as text. No link is followed.
-fn symlink(asked: &GatewayRequest, mut headers: ResponseHeaders, target: &Bytes, name: &str) -> Response {
-    if let Some(status) = unmet(&asked.headers, &headers) {
+fn symlink(gateway_request: &GatewayRequest, mut headers: ResponseHeaders, target: &Bytes, name: &str) -> Response {
+    if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return headers.unmet(status);
     }
     headers.set(header::CONTENT_TYPE, "inode/symlink");
-    headers.dispose_as_asked(asked, name);
-    let (status, range) = announce(&asked.headers, &mut headers, target.len() as u64);
-    match asked.wants {
+    headers.dispose_as_asked(gateway_request, name);
+    let (status, range) = announce(&gateway_request.headers, &mut headers, target.len() as u64);
+    match gateway_request.wants {
         BodyMode::Bytes => headers.finish(status, Body::from(part(target, range))),
         BodyMode::HeadersOnly => headers.finish(status, Body::empty()),
     }

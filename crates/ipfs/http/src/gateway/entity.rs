@@ -15,8 +15,8 @@ use thiserror::Error;
 use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
-use crate::gateway::format::EntityBytes;
 use crate::gateway::error::GatewayError;
+use crate::gateway::format::EntityBytes;
 
 /// The reader of an entity: names the needed blocks.
 #[derive(Debug)]
@@ -39,7 +39,11 @@ pub(crate) enum EntityError {
 }
 
 /// Chooses the reader for `bytes` of `root`.
-pub(crate) async fn entity(access: &impl BlockAccess, root: &Cid, bytes: EntityBytes) -> Result<EntityReader, GatewayError> {
+pub(crate) async fn entity(
+    access: &impl BlockAccess,
+    root: &Cid,
+    bytes: EntityBytes,
+) -> Result<EntityReader, GatewayError> {
     if !matches!(root.codec(), Codec::DAG_PB | Codec::RAW) {
         return Ok(EntityReader::Block);
     }

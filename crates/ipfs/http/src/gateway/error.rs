@@ -65,7 +65,9 @@ impl GatewayError {
     pub(crate) fn denied(denial: &DenylistMatch) -> Self {
         let (status, text) = match denial.reason {
             DenialReason::Choice => (StatusCode::GONE, "the operator doesn't serve this content"),
-            DenialReason::Legal => (StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS, "this content isn't served for legal reasons"),
+            DenialReason::Legal => {
+                (StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS, "this content isn't served for legal reasons")
+            }
         };
         let list = match denial.list.as_deref() {
             None => "this node's own list",

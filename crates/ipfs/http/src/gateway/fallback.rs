@@ -8,14 +8,14 @@ use blockraft_files::{BlockAccess, Content, cat, open};
 use bytes::Bytes;
 use futures::TryStreamExt;
 
-use crate::gateway::request::GatewayRequest;
 use crate::gateway::content::{INDEX, is_unixfs};
+use crate::gateway::error::GatewayError;
 use crate::gateway::origin::redirect;
+use crate::gateway::path_traversal::{ProofMode, follow_in};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::GatewayQuery;
-use crate::gateway::redirects::{RedirectTarget, REDIRECTS_BYTES_MAX, RedirectRules};
-use crate::gateway::error::GatewayError;
-use crate::gateway::path_traversal::{ProofMode, follow_in};
+use crate::gateway::redirects::{REDIRECTS_BYTES_MAX, RedirectRules, RedirectTarget};
+use crate::gateway::request::GatewayRequest;
 
 /// What a rule demands.
 #[derive(Debug)]
@@ -35,25 +35,31 @@ pub(crate) struct SiteFiles<'a, A> {
     root: Cid,
 }
 
-/// Applies the first matching rule, if any. A rule that names another page changes `asked`.
-pub(crate) async fn fallback(access: &PublicBlocks, asked: &mut GatewayRequest) -> Result<Option<RedirectAction>, GatewayError> {
-    let site = SiteFiles { blocks: access, gateway: Some(access), root: asked.path.root.clone() };
+/// Applies the first matching rule, if any. A rule that names another page changes `gateway_request`.
+pub(crate) async fn fallback(
+    access: &PublicBlocks,
+    gateway_request: &mut GatewayRequest,
+) -> Result<Option<RedirectAction>, GatewayError> {
+    let site = SiteFiles { blocks: access, gateway: Some(access), root: gateway_request.path.root.clone() };
     let Some(text) = site.rules().await? else { return Ok(None) };
-    let destination = RedirectRules::parse(&text).and_then(|rules| rules.apply(&asked.path.names));
+    let destination = RedirectRules::parse(&text).and_then(|rules| rules.apply(&gateway_request.path.names));
     let Some(destination) = destination.map_err(|rule| unusable(&rule.to_string()))? else { return Ok(None) };
     let status = destination.status;
     if status.is_redirection() {
-        return Ok(Some(RedirectAction::Redirect(redirect(status, &destination.location(asked.spelled_query.as_deref())))));
+        return Ok(Some(RedirectAction::Redirect(redirect(
+            status,
+            &destination.location(gateway_request.spelled_query.as_deref()),
+        ))));
     }
-    asked.path = site.page(&destination).await?;
+    gateway_request.path = site.page(&destination).await?;
     if status != StatusCode::OK {
         // Ranges, conditions and names for downloads were meant for the absent content.
         let conditions =
             [header::IF_MATCH, header::IF_NONE_MATCH, header::IF_MODIFIED_SINCE, header::IF_UNMODIFIED_SINCE];
         for name in conditions.into_iter().chain([header::RANGE]) {
-            asked.headers.remove(name);
+            gateway_request.headers.remove(name);
         }
-        asked.query = GatewayQuery::default();
+        gateway_request.query = GatewayQuery::default();
     }
     Ok(Some(RedirectAction::Page(status)))
 }
@@ -103,15 +109,18 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
 
     /// The CID at a path, with its content if that is UnixFS. Fails if a denylist has the path.
     pub(crate) async fn open(&self, path: &ContentPath) -> Result<(Cid, Option<Content>), GatewayError> {
-        let trail = follow_in(self.blocks, self.gateway, path, ProofMode::Dropped).await?;
+        let traversal = follow_in(self.blocks, self.gateway, path, ProofMode::Dropped).await?;
         if let Some(gateway) = self.gateway {
             let denial = gateway.denial_of(&path.root, &path.names);
-            if let Some(denial) = denial.or_else(|| trail.roots.iter().find_map(|cid| gateway.denial_of_inline(cid))) {
+            if let Some(denial) =
+                denial.or_else(|| traversal.roots.iter().find_map(|cid| gateway.denial_of_inline(cid)))
+            {
                 return Err(GatewayError::denied(&denial));
             }
         }
-        let content = if is_unixfs(trail.end.codec()) { Some(open(self.blocks, &trail.end).await?) } else { None };
-        Ok((trail.end, content))
+        let content =
+            if is_unixfs(traversal.end.codec()) { Some(open(self.blocks, &traversal.end).await?) } else { None };
+        Ok((traversal.end, content))
     }
 }
 

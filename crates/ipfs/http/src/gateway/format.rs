@@ -3,8 +3,8 @@
 use axum::http::{HeaderMap, StatusCode, header};
 use blockraft_blocks::Codec;
 
-use crate::gateway::query::GatewayQuery;
 use crate::gateway::error::GatewayError;
+use crate::gateway::query::GatewayQuery;
 
 /// What the client wants to have of the block, file or directory at the end of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use blockraft_blocks::Cid;
 use blockraft_files::dag::unixfs::UnixFsTime;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::gateway::request::GatewayRequest;
 use crate::gateway::path_traversal::PathTraversal;
+use crate::gateway::request::GatewayRequest;
 
 /// The headers of an answer under way.
 #[derive(Debug)]
@@ -18,16 +18,19 @@ pub(crate) struct ResponseHeaders(HeaderMap);
 
 impl ResponseHeaders {
     /// Names the path, the roots on the way, and the version of the answer.
-    pub(crate) fn begin(asked: &GatewayRequest, trail: &PathTraversal, etag: &str) -> Self {
+    pub(crate) fn begin(gateway_request: &GatewayRequest, traversal: &PathTraversal, etag: &str) -> Self {
         let mut headers = Self(HeaderMap::new());
-        let roots: Vec<String> = trail.roots.iter().map(Cid::to_string).collect();
-        headers.set(PATH, &asked.spelled);
+        let roots: Vec<String> = traversal.roots.iter().map(Cid::to_string).collect();
+        headers.set(PATH, &gateway_request.spelled);
         headers.set(ROOTS, &roots.join(","));
         headers.set(header::ETAG, etag);
         headers.set(header::CACHE_CONTROL, IMMUTABLE);
         headers.set(header::VARY, "Accept");
-        if let Some(missing) = &asked.chosen.missing_in_query {
-            headers.set(header::CONTENT_LOCATION, &format!("{}?{}", asked.spelled, asked.query.with(missing)));
+        if let Some(missing) = &gateway_request.chosen.missing_in_query {
+            headers.set(
+                header::CONTENT_LOCATION,
+                &format!("{}?{}", gateway_request.spelled, gateway_request.query.with(missing)),
+            );
         }
         headers
     }
@@ -55,14 +58,14 @@ impl ResponseHeaders {
     }
 
     /// Tells browsers to save the content, and under which name.
-    pub(crate) fn attach(&mut self, asked: &GatewayRequest, name: &str) {
-        self.dispose("attachment", asked.query.filled("filename").unwrap_or(name));
+    pub(crate) fn attach(&mut self, gateway_request: &GatewayRequest, name: &str) {
+        self.dispose("attachment", gateway_request.query.filled("filename").unwrap_or(name));
         self.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     }
 
     /// Follows the parameters `download` and `filename`.
-    pub(crate) fn dispose_as_asked(&mut self, asked: &GatewayRequest, name: &str) {
-        let (is_download, chosen_name) = (is_download(asked), asked.query.filled("filename"));
+    pub(crate) fn dispose_as_asked(&mut self, gateway_request: &GatewayRequest, name: &str) {
+        let (is_download, chosen_name) = (is_download(gateway_request), gateway_request.query.filled("filename"));
         if is_download || chosen_name.is_some() {
             self.dispose(if is_download { "attachment" } else { "inline" }, chosen_name.unwrap_or(name));
         }
@@ -92,8 +95,8 @@ impl ResponseHeaders {
 }
 
 /// Whether the client wants browsers to save the content.
-pub(crate) fn is_download(asked: &GatewayRequest) -> bool {
-    asked.query.get("download") == Some("true")
+pub(crate) fn is_download(gateway_request: &GatewayRequest) -> bool {
+    gateway_request.query.get("download") == Some("true")
 }
 
 /// The value of `Content-Disposition`, with a file name of any letters.

@@ -11,11 +11,11 @@ use axum::response::{IntoResponse, Response};
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 
-use crate::gateway::resolved_name::linked_domain;
 use crate::gateway::origin::RequestOrigin;
+use crate::gateway::resolved_name::linked_domain;
+use crate::handler_state::HandlerState;
 use crate::health::is_check;
 use crate::hosts::HostTarget;
-use crate::handler_state::HandlerState;
 
 /// Passes health checks to `checks`, and all other requests to `gateway`. The checks so need no token, take no slot of a
 /// user, and don't wait for the cluster's settings.
@@ -27,7 +27,11 @@ pub(crate) fn with_checks(gateway: Router, checks: Router, served: &Arc<HandlerS
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NoSite;
 
-async fn dispatch(State((served, checks)): State<(Arc<HandlerState>, Router)>, request: Request, next: Next) -> Response {
+async fn dispatch(
+    State((served, checks)): State<(Arc<HandlerState>, Router)>,
+    request: Request,
+    next: Next,
+) -> Response {
     if !is_check(request.uri().path()) || !matches!(*request.method(), Method::GET | Method::HEAD) {
         return next.run(request).await;
     }

@@ -9,14 +9,17 @@ use blockraft_blocks::Cid;
 use blockraft_input::escape::escaped;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_encode, utf8_percent_encode};
 
-use crate::gateway::request::{GatewayRequest, PathRoot};
 use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::path_traversal::PathTraversal;
+use crate::gateway::request::{GatewayRequest, PathRoot};
 
 /// The headers of a page. `kind` tells its version from those of other answers for the same content.
-pub(crate) fn page_headers(asked: &GatewayRequest, trail: &PathTraversal, kind: &str) -> ResponseHeaders {
-    let mut headers =
-        ResponseHeaders::begin(asked, trail, &format!("\"{kind}-{}_CID-{}\"", env!("CARGO_PKG_VERSION"), trail.end));
+pub(crate) fn page_headers(gateway_request: &GatewayRequest, traversal: &PathTraversal, kind: &str) -> ResponseHeaders {
+    let mut headers = ResponseHeaders::begin(
+        gateway_request,
+        traversal,
+        &format!("\"{kind}-{}_CID-{}\"", env!("CARGO_PKG_VERSION"), traversal.end),
+    );
     // Another release may write another page.
     headers.set(header::CACHE_CONTROL, "public, max-age=604800, stale-while-revalidate=2678400");
     headers.set(header::CONTENT_TYPE, "text/html");
@@ -26,44 +29,49 @@ pub(crate) fn page_headers(asked: &GatewayRequest, trail: &PathTraversal, kind: 
 }
 
 /// The redirect to the address with a slash at the end. Browsers resolve relative links against the last slash.
-pub(crate) fn add_slash(asked: &GatewayRequest) -> Response {
-    let query = asked.spelled_query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
-    (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, folder(asked) + &query)]).into_response()
+pub(crate) fn add_slash(gateway_request: &GatewayRequest) -> Response {
+    let query = gateway_request.spelled_query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
+    (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, directory(gateway_request) + &query)]).into_response()
 }
 
 /// The client's path with one slash at each end. Two slashes in front would name another host.
-pub(crate) fn folder(asked: &GatewayRequest) -> String {
-    let names = asked.spelled.split('/').filter(|name| !name.is_empty());
+pub(crate) fn directory(gateway_request: &GatewayRequest) -> String {
+    let names = gateway_request.spelled.split('/').filter(|name| !name.is_empty());
     names.fold("/".to_owned(), |path, name| format!("{path}{}/", utf8_percent_encode(name, OUTSIDE_PATHS)))
 }
 
 /// What stands in front of `/ipfs/CID` in links to other content; `None` at a host that serves one site alone.
-pub(crate) fn gateway(asked: &GatewayRequest) -> Option<String> {
-    let root = asked.spelled.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());
-    if root.as_ref() == Some(&asked.path.root) || matches!(asked.start, PathRoot::Name { .. }) {
+pub(crate) fn gateway(gateway_request: &GatewayRequest) -> Option<String> {
+    let root =
+        gateway_request.spelled.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());
+    if root.as_ref() == Some(&gateway_request.path.root) || matches!(gateway_request.start, PathRoot::Name { .. }) {
         return Some(String::new());
     }
-    let host: Authority = asked.headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
+    let host: Authority = gateway_request.headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
     Some(format!("//{}", escape(host.as_str().split_once(".ipfs.")?.1)))
 }
 
 /// The start of a page, up to a heading with the path, in which each name is a link.
-pub(crate) fn opening(asked: &GatewayRequest, title: &str) -> String {
-    let (mut address, space, top) = if let PathRoot::Name { spelled, .. } = &asked.start {
+pub(crate) fn opening(gateway_request: &GatewayRequest, title: &str) -> String {
+    let (mut address, space, top) = if let PathRoot::Name { spelled, .. } = &gateway_request.start {
         (escape(spelled), "ipns", visible(spelled.trim_start_matches("/ipns/")))
     } else {
-        let root = &asked.path.root;
-        (gateway(asked).map(|gateway| format!("{gateway}/ipfs/{root}")).unwrap_or_default(), "ipfs", root.to_string())
+        let root = &gateway_request.path.root;
+        (
+            gateway(gateway_request).map(|gateway| format!("{gateway}/ipfs/{root}")).unwrap_or_default(),
+            "ipfs",
+            root.to_string(),
+        )
     };
     let mut path = format!("/{space}/<a href=\"{}\">{top}</a>", if address.is_empty() { "/" } else { &address });
-    for name in asked.spelled_names() {
+    for name in gateway_request.spelled_names() {
         address += &format!("/{}", encode(name));
         path += &format!("/<a href=\"{address}\">{}</a>", visible(&String::from_utf8_lossy(name)));
     }
     format!(
         "<!DOCTYPE html>\n<html lang=\"en\">\n<head><meta charset=\"utf-8\"><title>{}</title></head>\n\
          <body>\n<h1>{title} {path}</h1>\n",
-        visible(&asked.path.to_string())
+        visible(&gateway_request.path.to_string())
     )
 }
 

@@ -9,10 +9,10 @@ use blockraft_blocks::cid::CidVersion;
 use multibase::Base;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
-use crate::gateway::query::GatewayQuery;
 use crate::gateway::error::GatewayError;
-use crate::hosts::{HostTarget, VirtualHosts, LABEL_BYTES_MAX};
+use crate::gateway::query::GatewayQuery;
 use crate::handler_state::HandlerState;
+use crate::hosts::{HostTarget, LABEL_BYTES_MAX, VirtualHosts};
 
 /// Scheme, host and port, as the client wrote them in front of any proxy.
 #[derive(Clone, Debug)]
@@ -26,9 +26,9 @@ impl RequestOrigin {
     pub(crate) fn of(request: &Parts, served: &HandlerState) -> Option<Self> {
         // Each proxy of a chain appends a value.
         let first = |name| Some(request.headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
-        let sound = |host: &str| host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
+        let parse_host = |host: &str| host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
         let direct = match request.headers.get(header::HOST) {
-            Some(_) => first(header::HOST).and_then(sound),
+            Some(_) => first(header::HOST).and_then(parse_host),
             None => request.uri.authority().cloned(),
         };
         // Caches store answers by `HostTarget`, so no other header may bring foreign content under the origin of a root.
@@ -37,7 +37,7 @@ impl RequestOrigin {
             hosts.site(host.host()).is_some() || hosts.find(host.host()).is_some_and(|host| host != HostTarget::Domain)
         };
         let authority = match first(FORWARDED_HOST) {
-            Some(host) if !direct.as_ref().is_some_and(is_of_root) => sound(host)?,
+            Some(host) if !direct.as_ref().is_some_and(is_of_root) => parse_host(host)?,
             Some(_) | None => direct?,
         };
         let has_tls = match first(FORWARDED_PROTO) {

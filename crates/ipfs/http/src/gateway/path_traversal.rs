@@ -11,8 +11,8 @@ use blockraft_files::internal::{DirectoryIndex, DirectoryNode, LinkTarget, decod
 use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 
-use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::error::GatewayError;
+use crate::gateway::public_blocks::PublicBlocks;
 
 /// The way from a root to the end of a path.
 #[derive(Clone, Debug)]
@@ -50,7 +50,11 @@ pub(crate) enum PathRemainder {
 }
 
 /// Follows a path through directories, sharded ones too, and through dag-cbor and dag-json blocks.
-pub(crate) async fn follow(access: &PublicBlocks, path: &ContentPath, proof: ProofMode) -> Result<PathTraversal, GatewayError> {
+pub(crate) async fn follow(
+    access: &PublicBlocks,
+    path: &ContentPath,
+    proof: ProofMode,
+) -> Result<PathTraversal, GatewayError> {
     follow_in(access, Some(access), path, proof).await
 }
 
@@ -61,37 +65,37 @@ pub(crate) async fn follow_in(
     path: &ContentPath,
     proof: ProofMode,
 ) -> Result<PathTraversal, GatewayError> {
-    let mut trail = PathTraversal::at(path.root.clone(), proof);
+    let mut traversal = PathTraversal::at(path.root.clone(), proof);
     let mut names = path.names.as_slice();
     while let Some((name, behind)) = names.split_first() {
-        let end = match trail.end.codec() {
+        let end = match traversal.end.codec() {
             Codec::DAG_PB => {
                 names = behind;
-                trail.look_up(access, cache, name).await?
+                traversal.look_up(access, cache, name).await?
             }
             Codec::DAG_CBOR | Codec::DAG_JSON | dag_jose::CODEC | Codec::CBOR | Codec::JSON => {
-                match trail.step_into(access, names).await? {
+                match traversal.step_into(access, names).await? {
                     Some((end, left)) => {
-                        trail.stay((names.len() - left).saturating_sub(1))?;
+                        traversal.stay((names.len() - left).saturating_sub(1))?;
                         names = names.get(names.len() - left..).unwrap_or_default();
                         end
                     }
                     None => {
-                        trail.stay(names.len())?;
-                        trail.rest = PathRemainder::Inside;
-                        return Ok(trail);
+                        traversal.stay(names.len())?;
+                        traversal.rest = PathRemainder::Inside;
+                        return Ok(traversal);
                     }
                 }
             }
             codec => {
-                let text = format!("no {:?} in {}: {codec} has no names", String::from_utf8_lossy(name), trail.end);
+                let text = format!("no {:?} in {}: {codec} has no names", String::from_utf8_lossy(name), traversal.end);
                 return Err(GatewayError::new(StatusCode::NOT_FOUND, text));
             }
         };
-        trail.roots.push(end.clone());
-        trail.end = end;
+        traversal.roots.push(end.clone());
+        traversal.end = end;
     }
-    Ok(trail)
+    Ok(traversal)
 }
 
 /// Programs search for the words of Kubo, or for those of earlier releases.
@@ -104,7 +108,16 @@ impl PathTraversal {
     /// The trail of a path without names.
     pub(crate) fn at(root: Cid, proof: ProofMode) -> Self {
         let (roots, blocks) = (vec![root.clone()], Vec::new());
-        Self { roots, blocks, end: root, rest: PathRemainder::Nothing, value: None, proof, passed_blocks: 0, passed_bytes: 0 }
+        Self {
+            roots,
+            blocks,
+            end: root,
+            rest: PathRemainder::Nothing,
+            value: None,
+            proof,
+            passed_blocks: 0,
+            passed_bytes: 0,
+        }
     }
 
     async fn look_up(
@@ -158,7 +171,11 @@ impl PathTraversal {
     }
 
     /// The link behind the first names, and the number of names left; `None` if all names lead to a value of the block.
-    async fn step_into(&mut self, access: &impl BlockAccess, names: &[Bytes]) -> Result<Option<(Cid, usize)>, GatewayError> {
+    async fn step_into(
+        &mut self,
+        access: &impl BlockAccess,
+        names: &[Bytes],
+    ) -> Result<Option<(Cid, usize)>, GatewayError> {
         let cid = self.end.clone();
         let block = match cid.target() {
             CidTarget::Inline(_) => None,
@@ -205,7 +222,7 @@ impl PathTraversal {
     fn count(&mut self, block_bytes: usize) -> Result<(), GatewayError> {
         self.passed_blocks += 1;
         self.passed_bytes += block_bytes;
-        if TRAIL_BYTES_MAX < self.passed_bytes || TRAIL_BLOCKS_MAX < self.passed_blocks {
+        if TRAVERSAL_BYTES_MAX < self.passed_bytes || TRAVERSAL_BLOCKS_MAX < self.passed_blocks {
             return Err(GatewayError::new(StatusCode::BAD_REQUEST, "the path leads through too many blocks"));
         }
         Ok(())
@@ -257,10 +274,10 @@ async fn fetch(access: &impl BlockAccess, cid: &Cid) -> Result<Block, GatewayErr
 }
 
 /// The most bytes of blocks on the way.
-const TRAIL_BYTES_MAX: usize = 32 << 20;
+const TRAVERSAL_BYTES_MAX: usize = 32 << 20;
 
 /// The most blocks on the way.
-const TRAIL_BLOCKS_MAX: usize = 256;
+const TRAVERSAL_BLOCKS_MAX: usize = 256;
 
 /// The most names of a path through values. The headers of an answer name as many roots.
 const ROOTS_MAX: usize = 1024;

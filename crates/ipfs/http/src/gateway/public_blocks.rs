@@ -40,7 +40,11 @@ pub(crate) struct DeniedBlock {
 
 impl PublicBlocks {
     /// Fails for a hidden root, before any answer can depend on the root.
-    pub(crate) async fn below(root: &Cid, served: &Arc<HandlerState>, visibility: BlockVisibility) -> Result<Self, AccessError> {
+    pub(crate) async fn below(
+        root: &Cid,
+        served: &Arc<HandlerState>,
+        visibility: BlockVisibility,
+    ) -> Result<Self, AccessError> {
         require(visibility.includes_root(served, root).await)?;
         let blocks = ReadAccess::unfiltered(served.node.clone(), Consistency::default());
         Ok(Self { blocks, served: Arc::clone(served), visibility, name: None })

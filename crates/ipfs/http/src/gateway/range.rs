@@ -11,24 +11,24 @@ use crate::gateway::headers::ResponseHeaders;
 /// Sets the headers for a content of `bytes` bytes. The result is the status with the bytes to send.
 ///
 /// Of several ranges the first one within the content is sent. Other units and malformed ranges count as no range.
-pub(crate) fn announce(request: &HeaderMap, answer: &mut ResponseHeaders, bytes: u64) -> (StatusCode, Range<u64>) {
+pub(crate) fn announce(request: &HeaderMap, response: &mut ResponseHeaders, bytes: u64) -> (StatusCode, Range<u64>) {
     let text = request.get(header::RANGE).and_then(|value| value.to_str().ok());
     // Some clients send a range with every request, and can't know that a file is empty.
-    let text = text.filter(|_| 0 < bytes && allows_range(request, answer));
+    let text = text.filter(|_| 0 < bytes && allows_range(request, response));
     let (status, range) = match text.and_then(|text| ranges(text, bytes)).map(|ranges| ranges.into_iter().next()) {
         None => (StatusCode::OK, 0..bytes),
         Some(Some(range)) => {
-            answer.set(header::CONTENT_RANGE, &format!("bytes {}-{}/{bytes}", range.start, range.end - 1));
+            response.set(header::CONTENT_RANGE, &format!("bytes {}-{}/{bytes}", range.start, range.end - 1));
             (StatusCode::PARTIAL_CONTENT, range)
         }
         Some(None) => {
-            answer.set(header::CONTENT_RANGE, &format!("bytes */{bytes}"));
-            answer.remove(&header::CACHE_CONTROL);
+            response.set(header::CONTENT_RANGE, &format!("bytes */{bytes}"));
+            response.remove(&header::CACHE_CONTROL);
             (StatusCode::RANGE_NOT_SATISFIABLE, 0..0)
         }
     };
-    answer.set(header::ACCEPT_RANGES, "bytes");
-    answer.set(header::CONTENT_LENGTH, &(range.end - range.start).to_string());
+    response.set(header::ACCEPT_RANGES, "bytes");
+    response.set(header::CONTENT_LENGTH, &(range.end - range.start).to_string());
     (status, range)
 }
 

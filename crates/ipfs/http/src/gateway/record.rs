@@ -11,22 +11,26 @@ use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use blockraft_files::dag::path::ContentPath;
 
 use crate::gateway::conditions::is_known;
-use crate::gateway::headers::disposition;
-use crate::gateway::resolved_name::{check_denylist, refusal, swarm_of};
-use crate::gateway::query::GatewayQuery;
 use crate::gateway::error::GatewayError;
+use crate::gateway::headers::disposition;
+use crate::gateway::query::GatewayQuery;
+use crate::gateway::resolved_name::{check_denylist, refusal, swarm_of};
 use crate::gateway::site::limit_age;
 use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
 /// Answers `/routing/v1/ipns/NAME`.
-pub(crate) async fn routed(State(served): State<Arc<HandlerState>>, Path(name): Path<String>, request: Parts) -> Response {
+pub(crate) async fn routed(
+    State(served): State<Arc<HandlerState>>,
+    Path(name): Path<String>,
+    request: Parts,
+) -> Response {
     serve(&served, &name, &request).await
 }
 
 pub(crate) async fn serve(served: &HandlerState, name: &str, request: &Parts) -> Response {
     let (mut response, age) = match find(served, name, BlockVisibility::of(served, request)).await {
-        Ok((record, ttl)) => (answer(record, name, request), ttl),
+        Ok((record, ttl)) => (respond(record, name, request), ttl),
         Err(refusal) => (refusal.into_response(), Duration::ZERO),
     };
     limit_age(response.headers_mut(), age);
@@ -34,7 +38,11 @@ pub(crate) async fn serve(served: &HandlerState, name: &str, request: &Parts) ->
     response
 }
 
-async fn find(served: &HandlerState, name: &str, visibility: BlockVisibility) -> Result<(Vec<u8>, Duration), GatewayError> {
+async fn find(
+    served: &HandlerState,
+    name: &str,
+    visibility: BlockVisibility,
+) -> Result<(Vec<u8>, Duration), GatewayError> {
     check_denylist(served, name, "")?;
     let swarm = swarm_of(&served.node)?;
     if name.contains('/') {
@@ -53,7 +61,7 @@ async fn find(served: &HandlerState, name: &str, visibility: BlockVisibility) ->
     found.map(|(value, record)| (record, value.ttl)).map_err(refusal)
 }
 
-fn answer(record: Vec<u8>, name: &str, request: &Parts) -> Response {
+fn respond(record: Vec<u8>, name: &str, request: &Parts) -> Response {
     let etag = format!("\"{}\"", Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, &record)));
     if is_known(&request.headers, &etag) {
         return (StatusCode::NOT_MODIFIED, [(header::ETAG, etag)]).into_response();

@@ -15,8 +15,8 @@ use thiserror::Error;
 ///
 /// Whether the site has the targets of the rules isn't checked.
 #[must_use]
-pub(crate) fn redirects_mistakes(file: &[u8]) -> Vec<String> {
-    let mut mistakes = Vec::new();
+pub(crate) fn redirects_problems(file: &[u8]) -> Vec<String> {
+    let mut problems = Vec::new();
     for (line, text) in lines(&String::from_utf8_lossy(file)) {
         let advice = if is_rule(text) {
             RedirectRule::read(line, text).and_then(|rule| rule.fill(&[])).err()
@@ -24,12 +24,12 @@ pub(crate) fn redirects_mistakes(file: &[u8]) -> Vec<String> {
             // The gateway takes all of this for one comment.
             text.split('\r').any(|part| is_rule(part.trim())).then_some(LINE_ENDS)
         };
-        mistakes.extend(advice.map(|advice| BadRule { line, advice }.to_string()));
+        problems.extend(advice.map(|advice| BadRule { line, advice }.to_string()));
         if advice == Some(ENCODING) {
             break;
         }
     }
-    mistakes
+    problems
 }
 
 /// The rules of a file, in order.
@@ -135,7 +135,8 @@ impl<'a> RedirectRule<'a> {
             return Err("FROM may have 64 placeholders, each with a name of its own");
         }
         let segment = |name: &'a str| {
-            placeholder(name).map_or_else(|| PatternSegment::Name(percent_decode_str(name).collect()), PatternSegment::Placeholder)
+            placeholder(name)
+                .map_or_else(|| PatternSegment::Name(percent_decode_str(name).collect()), PatternSegment::Placeholder)
         };
         Ok(Self { line, from: names.map(segment).collect(), splat, to, status })
     }

@@ -6,9 +6,9 @@ use blockraft_blocks::Cid;
 use blockraft_files::dag::path::{ContentPath, ParsePathError};
 use bytes::Bytes;
 
+use crate::gateway::error::GatewayError;
 use crate::gateway::format::{ChosenFormat, is_format};
 use crate::gateway::query::GatewayQuery;
-use crate::gateway::error::GatewayError;
 
 /// A request: path, form and conditions.
 #[derive(Debug)]
@@ -63,17 +63,17 @@ impl GatewayRequest {
         let rest = spelled.strip_prefix(start).unwrap_or_default();
         let start = PathRoot::Name { spelled: start.to_owned(), depth: names.len() };
         // The names of the value come later, so that `..` can't lead above them.
-        let mut asked = Self::new(request, start, &format!("/ipfs/{root}{rest}"), spelled)?;
-        asked.path.names.splice(0..0, names.iter().cloned());
-        Ok(asked)
+        let mut gateway_request = Self::new(request, start, &format!("/ipfs/{root}{rest}"), spelled)?;
+        gateway_request.path.names.splice(0..0, names.iter().cloned());
+        Ok(gateway_request)
     }
 
     /// A request to a host that stands for a path below a root.
     pub(crate) fn below_path(value: &ContentPath, request: Parts) -> Result<Self, GatewayError> {
-        let mut asked = Self::below(&value.root, request)?;
-        asked.start = PathRoot::Name { spelled: String::new(), depth: value.names.len() };
-        asked.path.names.splice(0..0, value.names.iter().cloned());
-        Ok(asked)
+        let mut gateway_request = Self::below(&value.root, request)?;
+        gateway_request.start = PathRoot::Name { spelled: String::new(), depth: value.names.len() };
+        gateway_request.path.names.splice(0..0, value.names.iter().cloned());
+        Ok(gateway_request)
     }
 
     /// `whole` is the percent-encoded path under `/ipfs/`.
@@ -92,13 +92,19 @@ impl GatewayRequest {
         }
         let chosen = ChosenFormat::read(&query, &headers)?;
         let wants = if method == Method::HEAD { BodyMode::HeadersOnly } else { BodyMode::Bytes };
-        let asked =
+        let gateway_request =
             Self { path, spelled, start, spelled_query: uri.query().map(str::to_owned), query, chosen, headers, wants };
-        if asked.headers.contains_key("service-worker") && asked.path.names.is_empty() && !asked.is_folder() {
+        if gateway_request.headers.contains_key("service-worker")
+            && gateway_request.path.names.is_empty()
+            && !gateway_request.is_directory()
+        {
             // Browsers would give a worker from `/ipfs/CID` power over all content under `/ipfs/`.
-            return Err(GatewayError::new(StatusCode::BAD_REQUEST, "a service worker needs a path below a content root"));
+            return Err(GatewayError::new(
+                StatusCode::BAD_REQUEST,
+                "a service worker needs a path below a content root",
+            ));
         }
-        Ok(asked)
+        Ok(gateway_request)
     }
 
     /// The names that the client wrote.
@@ -110,7 +116,7 @@ impl GatewayRequest {
     }
 
     /// Whether the path has a slash at the end.
-    pub(crate) fn is_folder(&self) -> bool {
+    pub(crate) fn is_directory(&self) -> bool {
         self.spelled.ends_with('/')
     }
 

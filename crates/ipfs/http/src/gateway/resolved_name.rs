@@ -11,9 +11,9 @@ use blockraft_files::dag::path::ContentPath;
 use blockraft_node::Node;
 use blockraft_node::swarm::{Swarm, SwarmError, SwarmErrorKind};
 
+use crate::gateway::error::GatewayError;
 use crate::gateway::html::encode;
 use crate::gateway::origin::{RequestOrigin, redirect};
-use crate::gateway::error::GatewayError;
 use crate::handler_state::HandlerState;
 
 /// The name at the start of a path, resolved.

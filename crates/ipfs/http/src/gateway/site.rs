@@ -39,15 +39,15 @@ pub(crate) fn ignore_dates(request: &mut HeaderMap) {
 }
 
 /// Makes caches ask before they use an answer beyond this age. They would keep redirects and refusals too.
-pub(crate) fn limit_age(answer: &mut HeaderMap, age: Duration) {
-    answer.remove(header::LAST_MODIFIED);
+pub(crate) fn limit_age(response: &mut HeaderMap, age: Duration) {
+    response.remove(header::LAST_MODIFIED);
     let control = match age.as_secs() {
         0 => "public, no-cache".to_owned(),
         seconds => format!("public, max-age={seconds}"),
     };
-    if answer.get(header::CACHE_CONTROL).is_none_or(|control| control != "no-store")
+    if response.get(header::CACHE_CONTROL).is_none_or(|control| control != "no-store")
         && let Ok(control) = HeaderValue::try_from(control)
     {
-        answer.insert(header::CACHE_CONTROL, control);
+        response.insert(header::CACHE_CONTROL, control);
     }
 }

@@ -13,21 +13,25 @@ use thiserror::Error;
 use crate::active_denylist::DenylistMatch;
 use crate::archive::tar_header::{TarHeaderBuilder, TimePrecision};
 use crate::archive::{ArchiveError, archive};
-use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::block::length;
 use crate::gateway::conditions::unmet;
 use crate::gateway::content::is_unixfs;
-use crate::gateway::headers::ResponseHeaders;
-use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::error::GatewayError;
-use crate::gateway::streamed::{streamed, unsent};
+use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::path_traversal::PathTraversal;
+use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::request::{BodyMode, GatewayRequest};
+use crate::gateway::streamed::{streamed, unsent};
 use crate::opened_root::OpenedRoot;
 use crate::read_ahead::EntryAccess;
 
 /// Sends an archive whose top entry has the CID as its name.
-pub(crate) async fn tar(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
-    let end = &trail.end;
+pub(crate) async fn tar(
+    access: &PublicBlocks,
+    gateway_request: &GatewayRequest,
+    traversal: &PathTraversal,
+) -> Result<Response, GatewayError> {
+    let end = &traversal.end;
     if !is_unixfs(end.codec()) {
         length(access, end).await?;
         let text = format!("{end} has the codec {}, and is not a file or directory; ask for raw or car", end.codec());
@@ -35,14 +39,14 @@ pub(crate) async fn tar(access: &PublicBlocks, asked: &GatewayRequest, trail: &P
     }
     let root = OpenedRoot::read(EntryAccess::new(access.clone()), end.clone()).await?;
     // Weak, since entries without a stored time get the present one.
-    let mut headers = ResponseHeaders::begin(asked, trail, &format!("W/\"{end}.x-tar\""));
-    if let Some(status) = unmet(&asked.headers, &headers) {
+    let mut headers = ResponseHeaders::begin(gateway_request, traversal, &format!("W/\"{end}.x-tar\""));
+    if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return Ok(headers.unmet(status));
     }
     headers.set(header::CONTENT_TYPE, "application/x-tar");
-    headers.attach(asked, &format!("{end}.tar"));
+    headers.attach(gateway_request, &format!("{end}.tar"));
     let heads = TarHeaderBuilder::new(TimePrecision::Seconds, SystemTime::now());
-    let mut pieces = archive(root, end.to_string().into(), heads, check(access.clone(), asked))?.fuse();
+    let mut pieces = archive(root, end.to_string().into(), heads, check(access.clone(), gateway_request))?.fuse();
     // A status can tell of a fault only in front of the first byte.
     let (mut held, mut bytes) = (Vec::new(), 0);
     while bytes < HELD_BYTES
@@ -51,7 +55,7 @@ pub(crate) async fn tar(access: &PublicBlocks, asked: &GatewayRequest, trail: &P
         bytes += piece.len();
         held.push(Ok(piece));
     }
-    Ok(match asked.wants {
+    Ok(match gateway_request.wants {
         BodyMode::Bytes => headers.finish(StatusCode::OK, streamed(stream::iter(held).chain(pieces))),
         BodyMode::HeadersOnly => headers.finish(StatusCode::OK, unsent()),
     })
@@ -67,8 +71,11 @@ enum ExcludedEntry {
 }
 
 /// Holds the denylist against paths and identity CIDs, which no read of a block would tell.
-fn check(access: PublicBlocks, asked: &GatewayRequest) -> impl FnMut(&[Bytes], &Cid) -> Result<(), AccessError> + use<> {
-    let (path, mut entries) = (asked.path.clone(), 0);
+fn check(
+    access: PublicBlocks,
+    gateway_request: &GatewayRequest,
+) -> impl FnMut(&[Bytes], &Cid) -> Result<(), AccessError> + use<> {
+    let (path, mut entries) = (gateway_request.path.clone(), 0);
     move |names, cid| {
         // A hostile graph of 100 blocks can have 2^50 paths.
         entries += 1;

@@ -12,16 +12,16 @@ use bytes::Bytes;
 use tokio::sync::watch;
 
 use crate::bandwidth::BandwidthMeter;
-use crate::gateway::request::GatewayRequest;
 use crate::gateway::conditions::{allows_range, unmet};
 use crate::gateway::headers::{ResponseHeaders, disposition};
 use crate::gateway::media_type::{by_bytes, by_name};
-use crate::gateway::resolved_name::linked_domain;
 use crate::gateway::origin::{RequestOrigin, redirect_from_uri};
+use crate::gateway::path_traversal::{PathTraversal, ProofMode};
 use crate::gateway::range::announce;
-use crate::gateway::redirects::{RedirectRules, redirects_mistakes};
-use crate::gateway::path_traversal::{ProofMode, PathTraversal};
-use crate::handler_state::{HttpConfig, HandlerState};
+use crate::gateway::redirects::{RedirectRules, redirects_problems};
+use crate::gateway::request::GatewayRequest;
+use crate::gateway::resolved_name::linked_domain;
+use crate::handler_state::{HandlerState, HttpConfig};
 use crate::tests::mutated::headers;
 use crate::tests::site::node_with;
 
@@ -35,9 +35,9 @@ fn request(text: &[u8]) -> Option<Parts> {
 
 /// The response headers of a file with the ETag `"a"`, modified one second after 1970 began.
 fn response_headers() -> ResponseHeaders {
-    let asked = GatewayRequest::read(request(b"/ipfs/bafkqaaa").unwrap()).unwrap();
-    let trail = PathTraversal::at(asked.path.root.clone(), ProofMode::Dropped);
-    let mut response = ResponseHeaders::begin(&asked, &trail, "\"a\"");
+    let gateway_request = GatewayRequest::read(request(b"/ipfs/bafkqaaa").unwrap()).unwrap();
+    let traversal = PathTraversal::at(gateway_request.path.root.clone(), ProofMode::Dropped);
+    let mut response = ResponseHeaders::begin(&gateway_request, &traversal, "\"a\"");
     response.set_modified(Some(UnixFsTime { seconds: 1, nanoseconds: 0 }));
     response
 }
@@ -105,12 +105,13 @@ fn mutated_requests_have_the_same_form_at_their_content_location() {
         "/ipfs/bafkqaaa/%FF?format=tar&download=true\nservice-worker: script",
     ];
     check_parser(&samples, |bytes| {
-        let Some(Ok(asked)) = request(bytes).map(GatewayRequest::read) else { return false };
-        assert!(asked.path.names.iter().all(|name| !matches!(&name[..], b"" | b"." | b"..")));
-        HeaderValue::try_from(disposition("inline", asked.query.get("filename").unwrap_or_default())).unwrap();
-        let query = asked.query.with(asked.chosen.missing_in_query.as_deref().unwrap_or_default());
+        let Some(Ok(gateway_request)) = request(bytes).map(GatewayRequest::read) else { return false };
+        assert!(gateway_request.path.names.iter().all(|name| !matches!(&name[..], b"" | b"." | b"..")));
+        HeaderValue::try_from(disposition("inline", gateway_request.query.get("filename").unwrap_or_default()))
+            .unwrap();
+        let query = gateway_request.query.with(gateway_request.chosen.missing_in_query.as_deref().unwrap_or_default());
         let again = GatewayRequest::read(request(format!("/ipfs/bafkqaaa?{query}").as_bytes()).unwrap()).unwrap();
-        assert_eq!(again.chosen.form, asked.chosen.form);
+        assert_eq!(again.chosen.form, gateway_request.chosen.form);
         true
     });
 }
@@ -119,9 +120,11 @@ fn mutated_requests_have_the_same_form_at_their_content_location() {
 fn mutated_paths_stay_below_the_root_of_their_host() {
     let root: Cid = "bafkqaaa".parse().unwrap();
     check_parser(&["/a/./b/../c%2Fd/", "//example.org/a\\b?x=1", "/a/%2E%2E/%C3%A9"], |bytes| {
-        let Some(Ok(asked)) = request(bytes).map(|request| GatewayRequest::below(&root, request)) else { return false };
-        assert_eq!(asked.path.root, root);
-        assert!(asked.spelled.starts_with('/') && !asked.spelled[1..].starts_with(['/', '\\']));
+        let Some(Ok(gateway_request)) = request(bytes).map(|request| GatewayRequest::below(&root, request)) else {
+            return false;
+        };
+        assert_eq!(gateway_request.path.root, root);
+        assert!(gateway_request.spelled.starts_with('/') && !gateway_request.spelled[1..].starts_with(['/', '\\']));
         true
     });
 }
@@ -155,7 +158,7 @@ async fn mutated_forwarded_hosts_never_replace_the_host_of_a_root() {
         member_names: watch::Sender::default(),
         has_tls_at_gateway: false,
         directories: Default::default(),
-        filling: Default::default(),
+        active_pins: Default::default(),
         walk: Default::default(),
         tokens_confirmed: Default::default(),
         first_token: Default::default(),
@@ -197,9 +200,9 @@ fn mutated_redirects_files_are_explained_or_let_no_path_choose_the_host() {
     let paths = [&["a", "/evil.test", "b"][..], &["\\evil.test", "b\r\n"], &["a b"], &[]];
     let paths = paths.map(|names| Vec::from_iter(names.iter().copied().map(Bytes::from)));
     check_parser(&samples, |bytes| {
-        let (text, mistakes) = (String::from_utf8_lossy(bytes), redirects_mistakes(bytes));
+        let (text, problems) = (String::from_utf8_lossy(bytes), redirects_problems(bytes));
         let Ok(rules) = RedirectRules::parse(&text) else {
-            assert!(!mistakes.is_empty());
+            assert!(!problems.is_empty());
             return false;
         };
         for found in paths.iter().filter_map(|names| rules.apply(names).ok()?) {

@@ -9,37 +9,42 @@ use blockraft_files::dag::codec;
 use blockraft_files::dag::value::Value;
 use blockraft_files::internal::decode_aside;
 
-use crate::gateway::request::GatewayRequest;
 use crate::gateway::block::read;
 use crate::gateway::conditions::unmet;
+use crate::gateway::error::GatewayError;
 use crate::gateway::headers::is_download;
 use crate::gateway::html::{CLOSING, add_slash, gateway, opening, page_headers, visible};
-use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::error::GatewayError;
 use crate::gateway::path_traversal::PathTraversal;
+use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::request::GatewayRequest;
 
 /// Whether a browser asks to see a block of the codec.
-pub(crate) fn wants_page(asked: &GatewayRequest, codec: Codec) -> bool {
-    let mut accepted = asked.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+pub(crate) fn wants_page(gateway_request: &GatewayRequest, codec: Codec) -> bool {
+    let mut accepted = gateway_request.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     matches!(codec, Codec::DAG_JSON | Codec::DAG_CBOR)
-        && !is_download(asked)
+        && !is_download(gateway_request)
         && accepted.any(|value| value.contains("text/html"))
 }
 
 /// Shows the block at the end of the path.
-pub(crate) async fn value_page(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
-    let (cid, codec) = (&trail.end, trail.end.codec());
+pub(crate) async fn value_page(
+    access: &PublicBlocks,
+    gateway_request: &GatewayRequest,
+    traversal: &PathTraversal,
+) -> Result<Response, GatewayError> {
+    let (cid, codec) = (&traversal.end, traversal.end.codec());
     let bytes = read(access, cid).await?;
-    if !asked.is_folder() {
-        return Ok(add_slash(asked));
+    if !gateway_request.is_directory() {
+        return Ok(add_slash(gateway_request));
     }
-    let mut headers = page_headers(asked, trail, "DagIndex");
+    let mut headers = page_headers(gateway_request, traversal, "DagIndex");
     // A cache that ignores `Vary` would give the page to programs that ask for the block.
     headers.remove(&header::CACHE_CONTROL);
-    if let Some(status) = unmet(&asked.headers, &headers) {
+    if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return Ok(headers.unmet(status));
     }
-    let mut page = ValuePage { text: opening(asked, "Value of"), gateway: gateway(asked), depth: 0 };
+    let mut page =
+        ValuePage { text: opening(gateway_request, "Value of"), gateway: gateway(gateway_request), depth: 0 };
     page.text += &format!(
         "<p>{cid} is a block of {codec}. Get it as <a href=\"?format={codec}\">{codec}</a> or \
          <a href=\"?format=raw\">raw</a>, or with all linked blocks as a <a href=\"?format=car\">CAR file</a>.</p>\n"

@@ -17,14 +17,14 @@ impl MetricsPage {
         for (phase, word) in PHASES {
             self.sample(PHASE, &[("phase", &word)], u8::from(phase == status.phase));
         }
-        let has_trouble = status.members.iter().any(|member| member.node == node && member.trouble.is_some());
+        let has_problem = status.members.iter().any(|member| member.node == node && member.trouble.is_some());
         let help = "1 while the node reports a bucket error, otherwise 0.";
-        self.gauge("blockraft_bucket_trouble", help, u8::from(has_trouble));
+        self.gauge("blockraft_bucket_trouble", help, u8::from(has_problem));
         let help = "1 after a forced recovery or a takeover, until blockraft bucket adopt is run.";
         self.gauge("blockraft_bucket_awaits_adoption", help, u8::from(status.awaits_adoption));
         self.packs(status);
         self.checkpoints(status);
-        self.local_room(status);
+        self.local_capacity(status);
         self.bucket_traffic(&status.traffic);
     }
 
@@ -56,7 +56,7 @@ impl MetricsPage {
         self.gauge("blockraft_bucket_checkpoint_outdated", help, u8::from(status.has_changed));
     }
 
-    fn local_room(&mut self, status: &BucketStatus) {
+    fn local_capacity(&mut self, status: &BucketStatus) {
         let help = "Approximate size of the node's local blocks; absent unless local_bytes is set.";
         self.optional_gauge("blockraft_bucket_local_bytes", help, status.local_bytes);
         let help = "The local_bytes setting; absent if not set.";

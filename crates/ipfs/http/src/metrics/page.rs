@@ -42,7 +42,11 @@ pub(crate) struct NodeMeasurements {
 pub(crate) fn page(release: &str, status: &Status, measured: &NodeMeasurements) -> String {
     let mut page = MetricsPage(String::with_capacity(32 << 10));
     let driver = &status.driver;
-    page.family("blockraft_info", MetricKind::Gauge, "Always 1. The labels give the blockraft version and the node ID.");
+    page.family(
+        "blockraft_info",
+        MetricKind::Gauge,
+        "Always 1. The labels give the blockraft version and the node ID.",
+    );
     page.sample("blockraft_info", &[("release", &release), ("node", &status.node())], 1);
     page.family("blockraft_role", MetricKind::Gauge, "1 for the node's current Raft role, 0 for the others.");
     for role in ROLES {
@@ -80,7 +84,7 @@ pub(crate) fn page(release: &str, status: &Status, measured: &NodeMeasurements) 
     let help = "1 while pin expiry is paused, as after a restore, otherwise 0.";
     page.optional_gauge("blockraft_pin_expiry_paused", help, measured.is_expiry_paused.map(u64::from));
     page.verdict(&measured.verdict);
-    page.troubles(status, measured.has_spare_voter);
+    page.problems(status, measured.has_spare_voter);
     page.snapshot(measured.health.snapshot_blocks);
     page.scrub(&measured.scrub);
     measured.audit.iter().for_each(|audit| page.audit(audit));
@@ -100,7 +104,11 @@ pub(crate) fn page(release: &str, status: &Status, measured: &NodeMeasurements) 
 impl MetricsPage {
     fn verdict(&mut self, verdict: &HealthVerdict) {
         const HEALTH: &str = "blockraft_cluster_health";
-        self.family(HEALTH, MetricKind::Gauge, "1 for the cluster's health verdict as this node sees it, 0 for the others.");
+        self.family(
+            HEALTH,
+            MetricKind::Gauge,
+            "1 for the cluster's health verdict as this node sees it, 0 for the others.",
+        );
         for state in HealthState::ALL {
             self.sample(HEALTH, &[("verdict", &state.as_str())], u8::from(state == verdict.state));
         }
@@ -109,7 +117,7 @@ impl MetricsPage {
     }
 
     /// What waits for other members, and what a further failure would cost.
-    fn troubles(&mut self, status: &Status, has_spare_voter: Option<bool>) {
+    fn problems(&mut self, status: &Status, has_spare_voter: Option<bool>) {
         const SPARE: &str = "blockraft_voter_to_spare";
         let exchange = &status.exchange;
         self.gauge(
@@ -199,12 +207,16 @@ impl MetricsPage {
         const CONNECTED: &str = "blockraft_peer_connected";
         const ROUND_TRIP: &str = "blockraft_peer_round_trip_seconds";
         self.family(ENTRIES, MetricKind::Gauge, "Replication lag of a member in log entries. Leader only.");
-        for debt in status.debts() {
-            self.sample(ENTRIES, &[("member", &debt.node)], debt.entries);
+        for lag in status.lags() {
+            self.sample(ENTRIES, &[("member", &lag.node)], lag.entries);
         }
-        self.family(BYTES, MetricKind::Gauge, "Upper estimate of a member's replication lag in block bytes. Leader only.");
-        for debt in status.debts() {
-            self.sample(BYTES, &[("member", &debt.node)], debt.bytes);
+        self.family(
+            BYTES,
+            MetricKind::Gauge,
+            "Upper estimate of a member's replication lag in block bytes. Leader only.",
+        );
+        for lag in status.lags() {
+            self.sample(BYTES, &[("member", &lag.node)], lag.bytes);
         }
         self.family(CONNECTED, MetricKind::Gauge, "1 if the node is connected to the member, otherwise 0.");
         for peer in &status.peers {

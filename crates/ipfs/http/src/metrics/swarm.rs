@@ -9,7 +9,7 @@ impl MetricsPage {
         self.gauge("blockraft_swarm_peers", "Connected IPFS peers.", status.peers);
         self.gauge("blockraft_swarm_dht_peers", "Peers in the DHT routing table.", status.dht_peers);
         let help = "Current IPFS network problems. The node's console lists them.";
-        self.gauge("blockraft_swarm_troubles", help, status.troubles.len());
+        self.gauge("blockraft_swarm_troubles", help, status.problems.len());
         self.fetches(fetches);
         self.counter("blockraft_swarm_served_blocks_total", "Blocks sent to peers.", status.served_blocks);
         self.counter("blockraft_swarm_served_bytes_total", "Block bytes sent to peers.", status.served_bytes);

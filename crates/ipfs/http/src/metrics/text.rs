@@ -43,9 +43,9 @@ impl MetricsPage {
 
     pub(super) fn sample(&mut self, name: &str, labels: &[(&str, &dyn Display)], value: impl Display) {
         self.write(format_args!("{name}"));
-        for (place, (label, text)) in labels.iter().enumerate() {
+        for (index, (label, text)) in labels.iter().enumerate() {
             let text = text.to_string().replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
-            let before = if place == 0 { '{' } else { ',' };
+            let before = if index == 0 { '{' } else { ',' };
             self.write(format_args!("{before}{label}=\"{text}\""));
         }
         self.write(format_args!("{} {value}\n", if labels.is_empty() { "" } else { "}" }));

@@ -28,7 +28,11 @@ impl MetricsPage {
     pub(super) fn http_requests(&mut self, traffic: &TrafficMetrics) {
         const REQUESTS: &str = "blockraft_http_requests_total";
         const TIME: &str = "blockraft_http_request_seconds";
-        self.family(REQUESTS, MetricKind::Counter, "HTTP requests by status class; none if the client disconnected first.");
+        self.family(
+            REQUESTS,
+            MetricKind::Counter,
+            "HTTP requests by status class; none if the client disconnected first.",
+        );
         for (route, name) in ROUTES {
             for (status, count) in STATUSES.iter().zip(&traffic.of(route).statuses) {
                 self.sample(REQUESTS, &[("route", &name), ("status", status)], count.load(Ordering::Relaxed));

@@ -34,11 +34,12 @@ pub(crate) fn describe(status: &BucketStatus, caller: &Caller) -> Option<Value> 
 type BucketProblem = (String, &'static str);
 
 fn member_problem(member: &BucketMember, caller: &Caller) -> Option<BucketProblem> {
-    let (node, trouble) = (member.node.0, member.trouble.as_ref()?);
-    let cause = if caller.may(TokenScope::Admin) { format!(": {}", trouble.trim_end_matches('.')) } else { String::new() };
-    let cure =
+    let (node, problem) = (member.node.0, member.trouble.as_ref()?);
+    let cause =
+        if caller.may(TokenScope::Admin) { format!(": {}", problem.trim_end_matches('.')) } else { String::new() };
+    let advice =
         "Check the object store, and that node’s credentials and disk. For details, run: blockraft bucket status";
-    Some((format!("Node {node} has trouble with the bucket{cause}."), cure))
+    Some((format!("Node {node} has trouble with the bucket{cause}."), advice))
 }
 
 fn problems(status: &BucketStatus) -> Vec<BucketProblem> {
@@ -52,13 +53,13 @@ fn problems(status: &BucketStatus) -> Vec<BucketProblem> {
     }
     // From here on, puts slow down.
     if status.local_bytes.zip(status.local_bytes_max).is_some_and(|(bytes, bound)| bound / 4 * 3 < bytes) {
-        let cure = match status.phase {
+        let advice = match status.phase {
             BucketPhase::Detaching => {
                 "Raise or remove local_bytes in blockraft.toml: detaching needs local space for all blocks."
             }
             _ => "Let the uploads to the bucket catch up, or raise local_bytes in blockraft.toml.",
         };
-        problems.push(("This node is close to its local storage limit.".to_owned(), cure));
+        problems.push(("This node is close to its local storage limit.".to_owned(), advice));
     }
     if status.awaits_adoption {
         let what = "Bucket objects from before a forced recovery or takeover aren’t being cleaned up.".to_owned();

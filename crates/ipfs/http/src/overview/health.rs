@@ -1,7 +1,7 @@
 //! The cluster's health verdict and the members' reports, for the web page.
 
 use blockraft_protocol::client::{Connection, MemberReport};
-use blockraft_protocol::health::{NodeNames, ClusterObservations, HealthVerdict, member_problems};
+use blockraft_protocol::health::{ClusterObservations, HealthVerdict, NodeNames, member_problems};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
 

@@ -9,12 +9,15 @@ use blockraft_catalog::Label;
 use blockraft_node::{Consistency, Owner};
 use serde_json::json;
 
+use crate::handler_state::HandlerState;
 use crate::rpc::error::RpcError;
 use crate::rpc::json::json as answer;
-use crate::handler_state::HandlerState;
 
 /// A page of the owners whose names follow the parameter `after`. Owners' tokens can't use this route.
-pub(super) async fn list(State(served): State<Arc<HandlerState>>, RawQuery(query): RawQuery) -> Result<Response, RpcError> {
+pub(super) async fn list(
+    State(served): State<Arc<HandlerState>>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, RpcError> {
     let mut after = None;
     for (key, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
         let owner = Owner::new(value).ok().filter(|_| key == "after");

@@ -10,7 +10,7 @@ use crate::token::TokenScope;
 pub(crate) fn describe(node: &Node, caller: &Caller) -> Option<Value> {
     let (status, fetches) = (node.swarm()?.status(), node.fetch_counts());
     let what = "This node has trouble on the IPFS network.";
-    let mut problems: Vec<(&str, &str)> = status.troubles.iter().map(|trouble| (what, trouble.as_str())).collect();
+    let mut problems: Vec<(&str, &str)> = status.problems.iter().map(|problem| (what, problem.as_str())).collect();
     if !caller.may(TokenScope::Admin) && !problems.is_empty() {
         problems = vec![(what, "Use a token with the admin scope to see the cause.")];
     }

@@ -9,7 +9,7 @@ use blockraft_node::{Node, Owner, PinError, ReadError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 
-use crate::connections::fair_slots::{ClientKey, SlotPermit, FairSlots};
+use crate::connections::fair_slots::{ClientKey, FairSlots, SlotPermit};
 
 /// The pins that this node works on, at most [`PINS_MAX`], shared among their owners.
 ///
@@ -24,7 +24,7 @@ pub(crate) struct ActivePins {
 
 /// A place among the pins under way.
 struct ActivePinPermit {
-    filling: ActivePins,
+    active_pins: ActivePins,
     pin: PinId,
     _slot: SlotPermit,
 }
@@ -41,12 +41,12 @@ impl ActivePins {
         if !self.lock().insert(pin) {
             return None;
         }
-        let (place, node) = (ActivePinPermit { filling: self.clone(), pin, _slot: slot }, node.clone());
+        let (permit, node) = (ActivePinPermit { active_pins: self.clone(), pin, _slot: slot }, node.clone());
         Some(tokio::spawn(async move {
             // The closure takes the whole place, which stays taken until the end of the work.
-            let place = place;
-            let filled = node.pin_set().fill(place.pin).await;
-            place.filling.note(place.pin, &filled);
+            let permit = permit;
+            let filled = node.pin_set().fill(permit.pin).await;
+            permit.active_pins.note(permit.pin, &filled);
             filled
         }))
     }
@@ -80,7 +80,7 @@ impl ActivePins {
 
 impl Drop for ActivePinPermit {
     fn drop(&mut self) {
-        self.filling.lock().remove(&self.pin);
+        self.active_pins.lock().remove(&self.pin);
     }
 }
 
@@ -95,9 +95,9 @@ mod tests {
 
     #[test]
     fn the_pins_of_one_owner_leave_slots_for_others() {
-        let (filling, owner) = (ActivePins::default(), "alice".parse::<Owner>().unwrap());
-        let held: Vec<_> = std::iter::from_fn(|| filling.admit(Some(&owner))).collect();
-        assert!(filling.admit(None).is_some());
+        let (active_pins, owner) = (ActivePins::default(), "alice".parse::<Owner>().unwrap());
+        let held: Vec<_> = std::iter::from_fn(|| active_pins.admit(Some(&owner))).collect();
+        assert!(active_pins.admit(None).is_some());
         assert_eq!(held.len(), 64);
     }
 }

@@ -9,10 +9,10 @@ use blockraft_node::{Consistency, Node, PinInfo, PinSet, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
-use crate::pinning::offer::FetchOffer;
-use crate::pinning::error::PinningError;
-use crate::pinning::status::{MISSING_MAX, PinningStatus};
 use crate::pinning::created_at::CreatedAt;
+use crate::pinning::error::PinningError;
+use crate::pinning::offer::FetchOffer;
+use crate::pinning::status::{MISSING_MAX, PinningStatus};
 
 /// A pin with its status.
 #[derive(Clone, Debug)]
@@ -37,7 +37,7 @@ impl PinEntry {
     /// Reads a pin as of now, through whichever node the pin was ordered.
     pub(crate) async fn read(node: &Node, pins: &PinSet, id: PinId) -> Result<Self, PinningError> {
         let pin = pins.get(id, Consistency::Linearizable).await?;
-        let pin = pin.filter(|pin| pin.order_id().is_some()).ok_or_else(|| absent(&id.to_string()))?;
+        let pin = pin.filter(|pin| pin.pin_request_id().is_some()).ok_or_else(|| absent(&id.to_string()))?;
         Ok(Self::with_status(node, id, pin).await?)
     }
 

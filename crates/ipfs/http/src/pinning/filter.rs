@@ -6,10 +6,10 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::PinQuery;
 use blockraft_node::PinInfo;
 
-use crate::pinning::pin_request::parse_cid;
-use crate::pinning::error::PinningError;
-use crate::pinning::status::NAMES;
 use crate::pinning::created_at::CreatedAt;
+use crate::pinning::error::PinningError;
+use crate::pinning::pin_request::parse_cid;
+use crate::pinning::status::NAMES;
 
 /// The query of `GET /pins`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,9 @@ impl PinListFilter {
                     for status in value.split(',') {
                         if !NAMES.contains(&status) {
                             let names = NAMES.join(", ");
-                            return Err(PinningError::bad_request(format!("{status:?} is not a valid status: use {names}")));
+                            return Err(PinningError::bad_request(format!(
+                                "{status:?} is not a valid status: use {names}"
+                            )));
                         }
                         filter.statuses.push(status.to_owned());
                     }
@@ -66,8 +68,9 @@ impl PinListFilter {
                 "after" => filter.query.after = Some(moment(&value)?.0),
                 "limit" => {
                     let limit = value.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
-                    filter.limit = limit
-                        .ok_or_else(|| PinningError::bad_request(format!("`limit` is a number from 1 to {LIMIT_MAX}")))?;
+                    filter.limit = limit.ok_or_else(|| {
+                        PinningError::bad_request(format!("`limit` is a number from 1 to {LIMIT_MAX}"))
+                    })?;
                 }
                 "meta" => {
                     filter.meta = serde_json::from_str(&value).map_err(|_| {

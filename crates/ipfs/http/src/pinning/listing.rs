@@ -18,11 +18,11 @@ use blockraft_catalog::PinListPosition;
 use blockraft_node::{Consistency, Node, PinInfo, PinSet};
 use serde_json::{Value, json};
 
+use crate::pinning::created_at::CreatedAt;
 use crate::pinning::entry::PinEntry;
+use crate::pinning::error::PinningError;
 use crate::pinning::filter::PinListFilter;
 use crate::pinning::offer::FetchOffer;
-use crate::pinning::error::PinningError;
-use crate::pinning::created_at::CreatedAt;
 
 /// A page of a listing.
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl NewestPins<'_> {
     async fn search(&mut self, pins: &PinSet, statuses: &[&str]) -> Result<(), PinningError> {
         let (filter, earlier) = (self.filter, self.count);
         let mut query = filter.query.clone();
-        (query.only_orders, query.is_complete) = (true, Some(statuses == [PINNED]));
+        (query.only_pin_requests, query.is_complete) = (true, Some(statuses == [PINNED]));
         let total = pins.count(&query, Consistency::Linearizable).await?;
         let total = total.filter(|_| filter.meta.is_empty() && statuses.iter().all(|status| filter.wants(status)));
         let reads_all =
@@ -106,7 +106,7 @@ impl NewestPins<'_> {
     }
 
     async fn look_at(&mut self, pin: PinInfo) -> Result<(), PinningError> {
-        let Some(id) = pin.order_id() else { return Ok(()) };
+        let Some(id) = pin.pin_request_id() else { return Ok(()) };
         let created = CreatedAt::of(id, pin.created);
         let mut alike = self.entries.get(&created.millisecond()).into_iter().flatten();
         if !self.filter.takes(&pin, created) || alike.any(|entry| entry.id == id) {

@@ -8,20 +8,20 @@ use blockraft_catalog::Label;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_input::escape::escaped;
 use blockraft_node::swarm::FetchRequest;
-use blockraft_node::{Node, PinRequest, PinRequestError, PinError, PinExtent, PinSet};
+use blockraft_node::{Node, PinError, PinExtent, PinRequest, PinRequestError, PinSet};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::caller::Caller;
 use crate::expiry::{self, META_KEY};
 use crate::fetching::request_of;
-use crate::pinning::error::PinningError;
 use crate::pinning::created_at;
+use crate::pinning::error::PinningError;
 
 /// A checked order.
 #[derive(Clone, Debug)]
 pub(crate) struct ParsedPinRequest {
-    pub(crate) order: PinRequest,
+    pub(crate) pin_request: PinRequest,
     pub(crate) cid: Cid,
     pub(crate) expires: Option<u64>,
     /// A notice about the fields and origins without effect, if the order has any.
@@ -60,9 +60,9 @@ impl ParsedPinRequest {
         let fetch = node.fetches().then(|| request(body.others.remove("origins"), node, caller)).transpose()?;
         let notices = [notice_of(&body.others, fetch.is_some()), fetch.as_ref().and_then(notice_of_surplus)];
         let ignored = notices.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"));
-        let order =
-            PinRequest::new(cid.clone(), name, meta, created_at::next(time.now())).map_err(|error| refusal_of(error, &cid))?;
-        Ok(Self { order: fetch.into_iter().fold(order, PinRequest::fetching), cid, expires, ignored })
+        let pin_request = PinRequest::new(cid.clone(), name, meta, created_at::next(time.now()))
+            .map_err(|error| refusal_of(error, &cid))?;
+        Ok(Self { pin_request: fetch.into_iter().fold(pin_request, PinRequest::fetching), cid, expires, ignored })
     }
 }
 
@@ -90,7 +90,9 @@ fn refusal_of(error: PinRequestError, cid: &Cid) -> PinningError {
             format!("blocks of {cid} are lost, so the pin wasn't replaced: upload them again, and repeat the request"),
         ),
         PinRequestError::Pin(PinError::Gone { .. }) => PinningError::new(StatusCode::NOT_FOUND, error.to_string()),
-        PinRequestError::Pin(PinError::OverQuota) => PinningError::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
+        PinRequestError::Pin(PinError::OverQuota) => {
+            PinningError::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string())
+        }
         PinRequestError::Pin(PinError::NotAllowed | PinError::OwnerAbsent) => {
             PinningError::new(StatusCode::FORBIDDEN, error.to_string())
         }

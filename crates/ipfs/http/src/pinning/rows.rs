@@ -12,11 +12,11 @@ use serde_json::{Value, json};
 
 use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
-use crate::pinning::entry::parse_id;
-use crate::pinning::pin_request::parse_cid;
-use crate::pinning::error::PinningError;
-use crate::rpc::json::json as answer;
 use crate::handler_state::HandlerState;
+use crate::pinning::entry::parse_id;
+use crate::pinning::error::PinningError;
+use crate::pinning::pin_request::parse_cid;
+use crate::rpc::json::json as answer;
 use crate::token::TokenScope;
 
 /// A page of the caller's pins, with their number, and the caller's scope and usage. A page may be empty without being
@@ -33,7 +33,7 @@ pub(super) async fn list(
             ("search", text) => search.text = text.to_owned(),
             ("cid_part", text) => cid_part = text.to_owned(),
             ("stuck", "true" | "false") => search.is_stuck = value == "true",
-            ("after", place) => search.after = Some(place.to_owned()),
+            ("after", cursor) => search.after = Some(cursor.to_owned()),
             _ => return Err(PinningError::bad_request(PARAMETERS)),
         }
     }
@@ -42,7 +42,8 @@ pub(super) async fn list(
     let mut limit = if cid_part.is_empty() { PAGE } else { SCANNED_MAX };
     let page = loop {
         let page = pins.rows(&search, limit).await?;
-        let page = page.ok_or_else(|| PinningError::bad_request("`after` must be the `next` of an earlier response"))?;
+        let page =
+            page.ok_or_else(|| PinningError::bad_request("`after` must be the `next` of an earlier response"))?;
         let mut page = page.value;
         page.pins.retain(|pin| cid_part.is_empty() || pin.cid.to_string().contains(&cid_part));
         if page.pins.len() <= PAGE || limit == PAGE {

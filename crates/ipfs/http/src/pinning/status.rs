@@ -59,7 +59,7 @@ impl PinningStatus {
     pub(crate) async fn of(node: &Node, id: PinId, pin: &PinInfo, now: u64) -> Result<Self, ReadError> {
         if pin.is_complete {
             let lost = node.lost_blocks_of_pin(id, MISSING_MAX).await?;
-            let missing: Vec<String> = lost.iter().map(|vertex| cid_of(vertex).to_string()).collect();
+            let missing: Vec<String> = lost.iter().map(|dag_node| cid_of(dag_node).to_string()).collect();
             return Ok(if missing.is_empty() { Self::Pinned } else { Self::Lost { missing } });
         }
         // The fetch comes first: its record goes when the pin is complete, and an older state of the pin would look failed.
@@ -72,7 +72,7 @@ impl PinningStatus {
             // The answer describes `pin`, which was read before any later change.
             _ => return Ok(Self::Pinning),
         };
-        let missing: Vec<String> = lacking.iter().map(|vertex| cid_of(vertex).to_string()).collect();
+        let missing: Vec<String> = lacking.iter().map(|dag_node| cid_of(dag_node).to_string()).collect();
         let is_new = || pin.ordered_at().is_some_and(|ordered| ordered.abs_diff(now) < NEW_MILLISECONDS);
         Ok(match fetch {
             Some(fetch) if fetch.node.is_some() => {

@@ -6,10 +6,10 @@ use blockraft_test_inputs::check_parser;
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
+use crate::pinning::created_at::CreatedAt;
 use crate::pinning::entry::parse_id;
 use crate::pinning::filter::PinListFilter;
 use crate::pinning::pin_request::ParsedPinRequest;
-use crate::pinning::created_at::CreatedAt;
 use crate::tests::site::node_with;
 
 #[tokio::test]
@@ -48,7 +48,7 @@ fn mutated_filters_stay_within_their_limits_and_their_times_survive_printing() {
 }
 
 #[test]
-fn mutated_request_ids_have_one_spelling() {
+fn mutated_request_ids_have_one_notation() {
     check_parser(&["12.0", "18446744073709551615.4294967295"], |bytes| {
         parse_id(&String::from_utf8_lossy(bytes)).inspect(|id| assert_eq!(id.to_string().as_bytes(), bytes)).is_ok()
     });

@@ -8,7 +8,7 @@ use crate::routing::client::RoutingClient;
 use crate::routing::filters::passes;
 
 /// The record of the node's peer; `None` unless peers get the block, at an address that the client may learn and wants.
-pub(crate) async fn provider(node: &Node, cid: &Cid, asker: RoutingClient, query: &str) -> Option<Value> {
+pub(crate) async fn provider(node: &Node, cid: &Cid, client: RoutingClient, query: &str) -> Option<Value> {
     let (swarm, name) = (node.swarm()?, *cid.multihash()?);
     if !swarm.shares(name).await {
         return None;
@@ -17,7 +17,7 @@ pub(crate) async fn provider(node: &Node, cid: &Cid, asker: RoutingClient, query
     status.addresses.retain(|address| {
         // Such as `/ip4/HOST/tcp/PORT`.
         let parts: Vec<&str> = address.split('/').skip(1).step_by(2).collect();
-        address.split('/').nth(2).is_some_and(|host| asker.may_learn(host)) && passes(query, &parts, PROTOCOL)
+        address.split('/').nth(2).is_some_and(|host| client.may_learn(host)) && passes(query, &parts, PROTOCOL)
     });
     (!status.addresses.is_empty())
         .then(|| json!({ "Schema": "peer", "ID": status.id, "Addrs": status.addresses, "Protocols": [PROTOCOL] }))

@@ -27,9 +27,9 @@ use crate::rpc::error::RpcError;
 use crate::rpc::files::destination::MfsDestination;
 use crate::rpc::output::RpcOutput;
 use crate::rpc::part_headers::{PartKind, PartStat};
-use crate::rpc::upload_factory::UploadFactory;
 use crate::rpc::pins;
 use crate::rpc::upload::MultipartUpload;
+use crate::rpc::upload_factory::UploadFactory;
 use crate::token::TokenScope;
 
 pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
@@ -44,7 +44,7 @@ pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
             TokenScope::Pin
         )));
     }
-    let (payer, destination) = (call.payer(keep)?, MfsDestination::open(&call).await?);
+    let (upload_factory, destination) = (call.upload_factory(keep)?, MfsDestination::open(&call).await?);
     let adding = AddOperation {
         node: call.node().clone(),
         options: tree_options(
@@ -61,7 +61,8 @@ pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
         needs_names: destination.is_some(),
         pin: pins::options(PinExtent::Recursive, Some(pin_name))?,
     };
-    call.receive(|mut upload, output| async move { adding.run(payer, destination, &mut upload, output).await }).await
+    call.receive(|mut upload, output| async move { adding.run(upload_factory, destination, &mut upload, output).await })
+        .await
 }
 
 struct AddOperation {
@@ -96,7 +97,7 @@ impl AddOperation {
     /// Files are told of only when all blocks are stored, and pinned if wished.
     async fn run(
         &self,
-        payer: UploadFactory,
+        upload_factory: UploadFactory,
         destination: Option<MfsDestination>,
         upload: &mut MultipartUpload,
         output: RpcOutput,
@@ -107,13 +108,14 @@ impl AddOperation {
             async move { self.read(&sink, upload, output).await }
         };
         let pins = self.keep && !self.only_hash;
-        let blocks = payer.upload(if pins { UploadKind::Pinned } else { UploadKind::Unpinned });
+        let blocks = upload_factory.upload(if pins { UploadKind::Pinned } else { UploadKind::Unpinned });
         let stored = async {
             let hash_only = BudgetedHashOnly(self.node.memory_budget().clone());
             let access: &dyn BlockAccess = if self.only_hash { &hash_only } else { &blocks };
             let (added, roots) = write(access, &|_| {}, produce).await?.0?;
             if pins {
-                pins::explained(&payer.pins, None, blocks.pin(roots, &self.pin).await?, RpcError::from).await?;
+                pins::explained(&upload_factory.pins, None, blocks.pin(roots, &self.pin).await?, RpcError::from)
+                    .await?;
             }
             Ok::<_, RpcError>(added)
         };
@@ -140,7 +142,7 @@ impl AddOperation {
         let Some(first) = &next else { return Ok((added, Vec::new())) };
         // As in Kubo, a directory without a name holds all parts behind it.
         let wrap = self.wrap || (first.kind == PartKind::Directory && clean_path(&first.path)?.is_empty());
-        let (mut tree, recipe) = (TreeBuilder::new(sink, self.options.wrap(wrap)), self.options.recipe());
+        let (mut tree, recipe) = (TreeBuilder::new(sink, self.options.wrap(wrap)), self.options.unixfs_options());
         let mut count = PartCount::default();
         // A stream without a name is called by its CID.
         let name_of = |cid: &Cid| clean_path(self.text.text(cid).as_bytes());
@@ -167,7 +169,7 @@ impl AddOperation {
                         )));
                     }
                     if !path.is_empty() {
-                        tree.insert_folder_with(path, own).await.map_err(refusal)?;
+                        tree.insert_directory_with(path, own).await.map_err(refusal)?;
                     }
                 }
                 PartKind::Symlink => {

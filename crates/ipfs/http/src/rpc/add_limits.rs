@@ -41,10 +41,10 @@ pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, RpcError> {
 
 /// Bounds the directories, also those without a part. Each takes far more memory than its name, and a line of the answer.
 pub(crate) fn check_directories(tree: &TreeBuilder<'_>) -> Result<(), RpcError> {
-    if DIRECTORIES_MAX < tree.folder_count() {
+    if DIRECTORIES_MAX < tree.directory_count() {
         return Err(RpcError::bad_request(format!("more than {DIRECTORIES_MAX} directories in one upload")));
     }
-    if ALL_PATH_BYTES_MAX < tree.folder_path_bytes() {
+    if ALL_PATH_BYTES_MAX < tree.directory_path_bytes() {
         let refusal = format!("more than {ALL_PATH_BYTES_MAX} bytes of paths of directories in one upload");
         return Err(RpcError::bad_request(refusal));
     }

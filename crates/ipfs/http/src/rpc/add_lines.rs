@@ -64,7 +64,7 @@ impl ProgressLines {
         *bytes += more as u64;
         if more != 0 && line.bytes.is_none_or(|told| PROGRESS_BYTES <= *bytes - told) {
             line.bytes = Some(*bytes);
-            self.output.line_if_room(line);
+            self.output.try_send_line(line);
         }
     }
 
@@ -72,7 +72,7 @@ impl ProgressLines {
     pub(crate) async fn finish(self) {
         let (line, bytes) = self.state.lock().clone();
         if line.bytes != Some(bytes) {
-            self.output.line_if_room(&AddOutputLine { bytes: (bytes != 0).then_some(bytes), ..line });
+            self.output.try_send_line(&AddOutputLine { bytes: (bytes != 0).then_some(bytes), ..line });
         }
         // Small files never wait, and the connection takes lines only while the command waits.
         yield_now().await;

@@ -5,8 +5,8 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_files::TreeOptions;
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::profile::LeafFormat;
-use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use blockraft_files::dag::unixfs::UnixFsTime;
+use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 
 use crate::add_defaults::AddDefaults;
 use crate::rpc::error::RpcError;
@@ -29,8 +29,8 @@ pub(crate) fn tree_options(
     }
     recipe.profile.leaves = if has_raw_leaves { LeafFormat::Raw } else { LeafFormat::DagPb };
     let options =
-        TreeOptions::with_recipe(recipe).metadata(metadata).preserve_mode(keeps_mode).preserve_time(keeps_time);
-    Ok(options.skip_empty_folders(!query.flag("empty-dirs", true)?).list_folders_last(true))
+        TreeOptions::with_unixfs_options(recipe).metadata(metadata).preserve_mode(keeps_mode).preserve_time(keeps_time);
+    Ok(options.skip_empty_directories(!query.flag("empty-dirs", true)?).list_directories_last(true))
 }
 
 fn recipe(query: &RpcQuery, defaults: &AddDefaults, block_bytes_max: usize) -> Result<UnixFsOptions, RpcError> {
@@ -79,7 +79,8 @@ fn mode(query: &RpcQuery) -> Result<Option<u32>, RpcError> {
     } else {
         text.parse()
     };
-    let mode = mode.map_err(|_| RpcError::bad_request(format!("option mode is a number such as 0644, not {text:?}")))?;
+    let mode =
+        mode.map_err(|_| RpcError::bad_request(format!("option mode is a number such as 0644, not {text:?}")))?;
     Ok(GoMode(mode).posix())
 }
 

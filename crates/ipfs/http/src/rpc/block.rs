@@ -16,21 +16,21 @@ use crate::rpc::cid_text::CidText;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{block_at, readable_at};
 use crate::rpc::output::StreamFormat;
-use crate::rpc::upload_factory::UploadFactory;
 use crate::rpc::pin::name_of;
 use crate::rpc::pins;
 use crate::rpc::query::RpcQuery;
 use crate::rpc::upload::UploadPart;
+use crate::rpc::upload_factory::UploadFactory;
 use crate::token::TokenScope;
 
 pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
     let (form, text, keep) = (BlockForm::of(&call.query)?, call.cid_text()?, call.query.flag("pin", false)?);
-    let (payer, node) = (call.payer(keep)?, call.node().clone());
+    let (upload_factory, node) = (call.upload_factory(keep)?, call.node().clone());
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
             let block = Block::hash(form.hash, whole(&node, part).await?);
             let (cid, size) = (form.cid(&block), block.bytes().len());
-            store(&payer, block, &cid, keep).await?;
+            store(&upload_factory, block, &cid, keep).await?;
             output.line(&json!({ "Key": text.text(&cid), "Size": size })).await?;
         }
         Ok(())
@@ -51,14 +51,14 @@ pub(crate) async fn whole(node: &Node, part: UploadPart) -> Result<bytes::Bytes,
 }
 
 /// Puts a block, and pins it recursively if wished.
-pub(crate) async fn store(payer: &UploadFactory, block: Block, cid: &Cid, keep: bool) -> Result<(), RpcError> {
-    let upload = payer.upload(if keep { UploadKind::Pinned } else { UploadKind::Unpinned });
+pub(crate) async fn store(upload_factory: &UploadFactory, block: Block, cid: &Cid, keep: bool) -> Result<(), RpcError> {
+    let upload = upload_factory.upload(if keep { UploadKind::Pinned } else { UploadKind::Unpinned });
     let stored = async {
         upload.put_blocks(vec![block]).await?;
         if keep {
             let options = pins::options(PinExtent::Recursive, None)?;
             pins::explained(
-                &payer.pins,
+                &upload_factory.pins,
                 Some((cid, options.extent)),
                 upload.pin(vec![cid.clone()], &options).await?,
                 RpcError::from,
@@ -160,7 +160,9 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
 pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, RpcError> {
     let Some(multihash) = cid.multihash() else { return Ok(bytes_of(node, cid).await?.len() as u64) };
     let row = node.stat(*multihash, blockraft_node::Consistency::default()).await?.value;
-    row.map(|row| u64::from(row.length)).or_else(|| empty_directory::length(multihash)).ok_or_else(|| RpcError::absent(cid))
+    row.map(|row| u64::from(row.length))
+        .or_else(|| empty_directory::length(multihash))
+        .ok_or_else(|| RpcError::absent(cid))
 }
 
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
@@ -230,7 +232,7 @@ async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, RpcEr
     }
     Ok(match pins::root_above(node, &node.pin_set(), cid, |_, _| true).await? {
         Some(root) => format!("pinned via {}", text.text(&root)),
-        None if node.folders_root().await?.is_none() => "pinned: an unfinished pin holds the block".to_owned(),
+        None if node.mfs_root().await?.is_none() => "pinned: an unfinished pin holds the block".to_owned(),
         None => "pinned: MFS or an unfinished pin holds the block".to_owned(),
     })
 }

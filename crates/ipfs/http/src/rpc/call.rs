@@ -11,28 +11,28 @@ use blockraft_blocks::{Cid, CidTarget};
 use blockraft_input::text;
 use blockraft_node::internal::{RequestRecord, UploadKind};
 use blockraft_node::swarm::Swarm;
-use blockraft_node::{QuotaAccount, Consistency, Node, PinSet};
+use blockraft_node::{Consistency, Node, PinSet, QuotaAccount};
 use bytes::Bytes;
 use futures::FutureExt;
 use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
-use crate::connections::timeouts::UPLOAD_PATIENCE;
+use crate::connections::timeouts::UPLOAD_TIMEOUT;
 use crate::empty_directory::{self, ReadAccess};
 use crate::expiry;
+use crate::handler_state::HandlerState;
 use crate::read_filter::ReadFilter;
 use crate::rpc::audit::outcome;
 use crate::rpc::cid_text::CidText;
-use crate::rpc::unsupported::NO_SWARM;
 use crate::rpc::deadline::RequestDeadline;
 use crate::rpc::error::RpcError;
 use crate::rpc::json::json as answer;
-use crate::rpc::output::{StreamFormat, LateFailure, RpcOutput, stream};
-use crate::rpc::upload_factory::UploadFactory;
+use crate::rpc::output::{LateFailure, RpcOutput, StreamFormat, stream};
 use crate::rpc::query::RpcQuery;
 use crate::rpc::revocation::until_revoked;
+use crate::rpc::unsupported::NO_SWARM;
 use crate::rpc::upload::{BodyChunks, MultipartUpload};
-use crate::handler_state::HandlerState;
+use crate::rpc::upload_factory::UploadFactory;
 
 /// A request for a command.
 pub(crate) struct RpcCall {
@@ -67,7 +67,7 @@ impl RpcCall {
             deadline: RequestDeadline::default(),
             late: late_failure(&parts),
             headers: parts.headers,
-            body: BodyChunks::of(body, UPLOAD_PATIENCE),
+            body: BodyChunks::of(body, UPLOAD_TIMEOUT),
         }
     }
 
@@ -113,7 +113,7 @@ impl RpcCall {
     }
 
     /// The caller's pins and account, for uploads that end with pins if `pins` holds.
-    pub(crate) fn payer(&self, pins: bool) -> Result<UploadFactory, RpcError> {
+    pub(crate) fn upload_factory(&self, pins: bool) -> Result<UploadFactory, RpcError> {
         if !pins && let Some(name) = expiry::OPTIONS.iter().find(|name| self.query.bytes(name).next().is_some()) {
             return Err(RpcError::bad_request(format!(
                 "option {name} needs a pin; ask for one, or leave the option out"
@@ -153,7 +153,10 @@ impl RpcCall {
     }
 
     /// Answers an upload with lines.
-    pub(crate) async fn receive<F>(self, command: impl FnOnce(MultipartUpload, RpcOutput) -> F) -> Result<Response, RpcError>
+    pub(crate) async fn receive<F>(
+        self,
+        command: impl FnOnce(MultipartUpload, RpcOutput) -> F,
+    ) -> Result<Response, RpcError>
     where
         F: Future<Output = Result<(), RpcError>> + Send + 'static,
     {

@@ -17,7 +17,7 @@ use crate::rpc::call::RpcCall;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::readable_at;
-use crate::rpc::output::{StreamFormat, RpcOutput};
+use crate::rpc::output::{RpcOutput, StreamFormat};
 use crate::rpc::pins;
 use crate::rpc::upload::MultipartUpload;
 use crate::rpc::uploaded_names::UploadedNames;
@@ -30,7 +30,8 @@ pub(crate) async fn import(call: RpcCall) -> Result<Response, RpcError> {
     if is_partial && pin_roots {
         return Err(RpcError::bad_request("option pin-roots is not supported together with local-only"));
     }
-    let blocks = call.payer(pin_roots)?.upload(if pin_roots { UploadKind::PartlyPinned } else { UploadKind::Unpinned });
+    let blocks =
+        call.upload_factory(pin_roots)?.upload(if pin_roots { UploadKind::PartlyPinned } else { UploadKind::Unpinned });
     let stats = call.query.flag("stats", false)?;
     let importing = CarImportOptions {
         block_bytes_max: call.node().block_limits().block_bytes_max() as usize,

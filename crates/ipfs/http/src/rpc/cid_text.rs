@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::CidVersion;
-use blockraft_catalog::{PinRoot, DagNodeId};
+use blockraft_catalog::{DagNodeId, PinRoot};
 use multibase::Base;
 
 use crate::rpc::error::RpcError;
@@ -38,8 +38,8 @@ pub(crate) fn base_named(name: &str) -> Option<Base> {
 }
 
 /// The usual CID of a vertex.
-pub(crate) fn cid_of(vertex: &DagNodeId) -> Cid {
-    PinRoot::any(*vertex).cid()
+pub(crate) fn cid_of(dag_node: &DagNodeId) -> Cid {
+    PinRoot::any(*dag_node).cid()
 }
 
 fn version_1(cid: &Cid) -> Cid {

@@ -12,14 +12,14 @@ use serde_json::json;
 use crate::empty_directory::ReadAccess;
 use crate::rpc::block::{bad_option, codec, size_of, store, whole};
 use crate::rpc::call::{RpcCall, bytes_of, json};
-use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{follow, readable_at};
+use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
 use crate::rpc::output::StreamFormat;
 
 pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
     let (text, keep) = (call.cid_text()?, call.query.flag("pin", false)?);
-    let (payer, node) = (call.payer(keep)?, call.node().clone());
+    let (upload_factory, node) = (call.upload_factory(keep)?, call.node().clone());
     let input = codec(&call.query, "input-codec", Codec::DAG_JSON)?;
     let stored = codec(&call.query, "store-codec", Codec::DAG_CBOR)?;
     let hash: HashCode = match call.query.text("hash") {
@@ -35,7 +35,7 @@ pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
             let block = block.await?;
             let _memory = node.memory_budget().charge(block.bytes().len());
             let cid = block.cid(stored);
-            store(&payer, block, &cid, keep).await?;
+            store(&upload_factory, block, &cid, keep).await?;
             output.line(&json!({ "Cid": { "/": text.text(&cid) } })).await?;
         }
         Ok(())
@@ -45,11 +45,11 @@ pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
 
 pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let shown = codec(&call.query, "output-codec", Codec::DAG_JSON)?;
-    let place = follow(&call.access(), call.query.argument()?).await?;
-    let (block, mut memory) = block_with_memory(&call.access(), &place.cid).await?;
+    let target = follow(&call.access(), call.query.argument()?).await?;
+    let (block, mut memory) = block_with_memory(&call.access(), &target.cid).await?;
     let bytes = decode_aside(block.len(), move || -> Result<Vec<u8>, RpcError> {
-        let value = values::decode(place.cid.codec(), &block)?;
-        let steps: Vec<&str> = place.steps.iter().map(String::as_str).collect();
+        let value = values::decode(target.cid.codec(), &block)?;
+        let steps: Vec<&str> = target.steps.iter().map(String::as_str).collect();
         Ok(values::encode(shown, value.resolve(&steps)?.value)?)
     });
     let bytes = bytes.await?;
@@ -80,9 +80,9 @@ async fn block_with_memory(access: &ReadAccess, cid: &Cid) -> Result<(Bytes, Mem
 }
 
 pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
-    let place = follow(&call.access(), call.query.argument()?).await?;
-    let cid = call.cid_text()?.text(&place.cid);
-    Ok(json(&json!({ "Cid": { "/": cid }, "RemPath": place.steps.join("/") })))
+    let target = follow(&call.access(), call.query.argument()?).await?;
+    let cid = call.cid_text()?.text(&target.cid);
+    Ok(json(&json!({ "Cid": { "/": cid }, "RemPath": target.steps.join("/") })))
 }
 
 /// Counts the blocks of graphs, and what the graphs share.
@@ -95,17 +95,17 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
         for path in paths {
             let root = readable_at(&access, &path).await?;
             let (mut blocks, mut bytes) = (0_u64, 0_u64);
-            let mut descent =
+            let mut walk =
                 LinkWalk::new(access.node.clone(), RepeatPolicy::Skipped, u64::MAX).filtered(access.filter.clone());
-            descent.begin(&root)?;
-            while let Some(found) = descent.next().await? {
+            walk.begin(&root)?;
+            while let Some(found) = walk.next().await? {
                 let size = size_of(&access.node, &found.cid).await?;
                 blocks += 1;
                 bytes += size;
                 let name = PinRoot::for_cid(&found.cid);
                 // A stored block counts once, whatever its codecs.
-                let codec = if name.is_stand_in() { Codec::CBOR } else { Codec::RAW };
-                if all.add(&Cid::v1(codec, name.vertex().multihash))? {
+                let codec = if name.is_placeholder() { Codec::CBOR } else { Codec::RAW };
+                if all.add(&Cid::v1(codec, name.dag_node().multihash))? {
                     unique_blocks += 1;
                     unique_bytes += size;
                 }

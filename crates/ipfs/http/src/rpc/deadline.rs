@@ -17,8 +17,8 @@ pub(crate) struct RequestDeadline {
 }
 
 impl RequestDeadline {
-    pub(crate) fn after(patience: Option<Duration>) -> Self {
-        Self { end: patience.and_then(|patience| Instant::now().checked_add(patience)), remark: Arc::default() }
+    pub(crate) fn after(timeout: Option<Duration>) -> Self {
+        Self { end: timeout.and_then(|timeout| Instant::now().checked_add(timeout)), remark: Arc::default() }
     }
 
     /// Sets what the client is told at the deadline, through all clones.

@@ -30,18 +30,18 @@ enum RpcErrorKind {
     /// The client: bad arguments.
     Request,
     /// The cluster, or the client with another block.
-    Answer,
+    Operation,
     /// The operator, with a larger quota or disk.
     Space,
     /// The client, with a faster upload.
-    Pace,
+    SlowUpload,
     /// The operator, with a token of a wider scope.
     Scope,
 }
 
 impl RpcError {
     pub(crate) fn new(message: impl Into<String>) -> Self {
-        Self { fault: RpcErrorKind::Answer, kind: ErrorKind::Failed, message: message.into() }
+        Self { fault: RpcErrorKind::Operation, kind: ErrorKind::Failed, message: message.into() }
     }
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
@@ -49,7 +49,7 @@ impl RpcError {
     }
 
     pub(crate) fn too_slow(message: impl Into<String>) -> Self {
-        Self { fault: RpcErrorKind::Pace, kind: ErrorKind::Failed, message: message.into() }
+        Self { fault: RpcErrorKind::SlowUpload, kind: ErrorKind::Failed, message: message.into() }
     }
 
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
@@ -84,7 +84,7 @@ impl RpcError {
     pub(crate) fn to_json(&self) -> Value {
         let code = match self.fault {
             RpcErrorKind::Request => 1,
-            RpcErrorKind::Answer | RpcErrorKind::Space | RpcErrorKind::Pace | RpcErrorKind::Scope => 0,
+            RpcErrorKind::Operation | RpcErrorKind::Space | RpcErrorKind::SlowUpload | RpcErrorKind::Scope => 0,
         };
         json!({ "Message": self.message, "Code": code, "Type": "error" })
     }
@@ -99,9 +99,9 @@ impl<E: Error + Send + Sync + 'static> From<E> for RpcError {
         if let Some(PinError::Incomplete { missing, .. }) = (&error as &dyn Any).downcast_ref()
             && let Some(first) = missing.first()
         {
-            return Self::absent(&PinRoot::any(first.vertex).cid());
+            return Self::absent(&PinRoot::any(first.dag_node).cid());
         }
-        let mut fault = fault_of(&error).unwrap_or(RpcErrorKind::Answer);
+        let mut fault = fault_of(&error).unwrap_or(RpcErrorKind::Operation);
         let mut message = error.to_string();
         let mut cause = error.source();
         while let Some(error) = cause {
@@ -121,11 +121,11 @@ impl IntoResponse for RpcError {
     fn into_response(self) -> Response {
         let status = match self.fault {
             RpcErrorKind::Request => StatusCode::BAD_REQUEST,
-            RpcErrorKind::Answer => StatusCode::INTERNAL_SERVER_ERROR,
+            RpcErrorKind::Operation => StatusCode::INTERNAL_SERVER_ERROR,
             // The status for a sound request without room for the result. 413 is about the length of the request alone, and
             // 429 promises that waiting helps.
             RpcErrorKind::Space => StatusCode::INSUFFICIENT_STORAGE,
-            RpcErrorKind::Pace => StatusCode::REQUEST_TIMEOUT,
+            RpcErrorKind::SlowUpload => StatusCode::REQUEST_TIMEOUT,
             RpcErrorKind::Scope => StatusCode::FORBIDDEN,
         };
         let Self { fault, kind, message } = self;
@@ -143,7 +143,7 @@ fn fault_of(error: &(dyn Error + 'static)) -> Option<RpcErrorKind> {
     if matches!(error.downcast_ref(), Some(PinError::NotAllowed | PinError::OwnerAbsent)) {
         return Some(RpcErrorKind::Scope);
     }
-    is_too_slow(error).then_some(RpcErrorKind::Pace)
+    is_too_slow(error).then_some(RpcErrorKind::SlowUpload)
 }
 
 /// The absent block behind an error of `blockraft-files`.
@@ -185,8 +185,11 @@ mod tests {
 
     #[test]
     fn a_full_disk_gets_status_507_and_names_no_time_limit() {
-        let full =
-            WriteError::NotProposed { within: Duration::from_secs(10), reason: NotProposedReason::DiskFull, leader: None };
+        let full = WriteError::NotProposed {
+            within: Duration::from_secs(10),
+            reason: NotProposedReason::DiskFull,
+            leader: None,
+        };
         for failure in [RpcError::from(AccessError::new("putting", full.clone())), PinError::from(full).into()] {
             assert!(failure.message().contains("not written: a member's disk is full"), "{failure:?}");
             assert_eq!(failure.into_response().status(), 507);

@@ -26,11 +26,11 @@ pub(crate) struct PathTarget {
 
 /// Follows `CID`, `/ipfs/CID/a/b`, `ipfs://CID/a/b` or `/ipns/NAME/a/b` to a block.
 pub(crate) async fn block_at(access: &ReadAccess, path: &str) -> Result<Cid, RpcError> {
-    let place = follow(access, path).await?;
-    if place.steps.is_empty() {
-        return Ok(place.cid);
+    let target = follow(access, path).await?;
+    if target.steps.is_empty() {
+        return Ok(target.cid);
     }
-    Err(RpcError::new(format!("{path:?} leads to a value inside of {}, and not to a block", place.cid)))
+    Err(RpcError::new(format!("{path:?} leads to a value inside of {}, and not to a block", target.cid)))
 }
 
 /// Like [`block_at`], for a command that reads the block. Fails if a denylist has it.

@@ -23,7 +23,7 @@ use crate::read_ahead::EntryAccess;
 use crate::rpc::call::RpcCall;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{immutable, readable_at};
-use crate::rpc::output::{StreamFormat, RpcOutput};
+use crate::rpc::output::{RpcOutput, StreamFormat};
 use crate::rpc::query::RpcQuery;
 use crate::rpc::repeat_limit::RepeatLimit;
 
@@ -54,10 +54,13 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
                 .map_err(|blocked| AccessError::new("writing an archive", blocked))?;
             limit.count(cid).map_err(|error| AccessError::new("writing an archive", error))
         };
-        archive(root, name, TarHeaderBuilder::new(precision, unstored), check).map_err(failure)?.map_err(failure).boxed()
+        archive(root, name, TarHeaderBuilder::new(precision, unstored), check)
+            .map_err(failure)?
+            .map_err(failure)
+            .boxed()
     };
     let form = StreamFormat::Bytes(if compression.is_some() { "application/gzip" } else { "application/x-tar" });
-    let answer = call.stream(form, move |output| async move {
+    let streaming = call.stream(form, move |output| async move {
         if let Some(level) = compression {
             return compress(pieces, level, output).await;
         }
@@ -66,7 +69,7 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
         }
         Ok(())
     });
-    let mut response = answer.await?;
+    let mut response = streaming.await?;
     // For bars of progress.
     response.headers_mut().insert("x-content-length", bytes.into());
     Ok(response)
@@ -97,7 +100,7 @@ fn bare(root: OpenedRoot<ReadAccess>) -> Result<ArchiveStream, RpcError> {
 async fn compress(mut pieces: ArchiveStream, level: Compression, output: RpcOutput) -> Result<(), RpcError> {
     let mut encoder = GzEncoder::new(Vec::new(), level);
     while let Some(piece) = pieces.try_next().await? {
-        for part in piece.chunks(TURN_BYTES) {
+        for part in piece.chunks(YIELD_AFTER_BYTES) {
             encoder.write_all(part)?;
             output.bytes(mem::take(encoder.get_mut())).await;
             yield_now().await;
@@ -122,4 +125,4 @@ fn failure(error: ArchiveError) -> RpcError {
 }
 
 /// The most bytes to compress before other tasks get their turn.
-const TURN_BYTES: usize = 32 << 10;
+const YIELD_AFTER_BYTES: usize = 32 << 10;

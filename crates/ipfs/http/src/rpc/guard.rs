@@ -11,8 +11,8 @@ use axum::response::{IntoResponse, Response};
 use crate::api_origin::ListedOrigin;
 use crate::caller::{Caller, address_of, is_browser, is_loopback};
 use crate::owner_access::allows_command;
-use crate::rpc::unsupported;
 use crate::rpc::options::COMMANDS;
+use crate::rpc::unsupported;
 use crate::token::TokenScope;
 
 /// The refusal of a request that needs `scope`; `None` if the request may go on.
@@ -22,10 +22,12 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: To
         let refusal = (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, METHODS)], "405 - Method Not Allowed\n");
         return Some(refusal.into_response());
     }
-    if let Some(distrust) = distrust(request, caller) {
-        let refusal = match distrust {
+    if let Some(cross_origin_reason) = cross_origin_reason(request, caller) {
+        let refusal = match cross_origin_reason {
             CrossOriginReason::Name => format!("403 - Forbidden: {BY_ADDRESS}\n"),
-            CrossOriginReason::Page => "403 - Forbidden: a page needs its origin in the setting http_api_origins\n".to_owned(),
+            CrossOriginReason::Page => {
+                "403 - Forbidden: a page needs its origin in the setting http_api_origins\n".to_owned()
+            }
         };
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
@@ -87,7 +89,7 @@ pub(crate) enum CrossOriginReason {
 }
 
 /// The reason to refuse a sender; `None` if the sender is listed, or no web page from elsewhere.
-pub(crate) fn distrust(request: &Parts, caller: &Caller) -> Option<CrossOriginReason> {
+pub(crate) fn cross_origin_reason(request: &Parts, caller: &Caller) -> Option<CrossOriginReason> {
     if request.extensions.get::<ListedOrigin>().is_some() {
         return None;
     }
@@ -114,7 +116,9 @@ pub(crate) fn distrust(request: &Parts, caller: &Caller) -> Option<CrossOriginRe
     // A name that leads here may belong to a page from elsewhere (DNS rebinding). Such a page has no token.
     match caller {
         Caller::Local => (!is_loopback(&host)).then_some(CrossOriginReason::Page),
-        Caller::Anybody => (is_browser && !is_loopback(&host) && address_of(&host).is_none()).then_some(CrossOriginReason::Name),
+        Caller::Anybody => {
+            (is_browser && !is_loopback(&host) && address_of(&host).is_none()).then_some(CrossOriginReason::Name)
+        }
         Caller::Holder(..) | Caller::Reader => None,
     }
 }

@@ -121,8 +121,8 @@ impl LinkWalk {
 
 /// One CID for all spellings of `cid`.
 pub(crate) fn key_of(cid: &Cid) -> Cid {
-    let vertex = PinRoot::for_cid(cid).vertex();
-    Cid::v1(vertex.codec, vertex.multihash)
+    let dag_node = PinRoot::for_cid(cid).dag_node();
+    Cid::v1(dag_node.codec, dag_node.multihash)
 }
 
 /// Pushes the links of `cid`, each with `number`, so that the first is on top.

@@ -23,7 +23,7 @@ use crate::rpc::cid_text::CidText;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::readable_at;
 use crate::rpc::go_mode::GoMode;
-use crate::rpc::output::{StreamFormat, RpcOutput};
+use crate::rpc::output::{RpcOutput, StreamFormat};
 
 pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
     let lister = DirectoryLister {

@@ -100,7 +100,7 @@ pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     let (swarm, text) = (call.swarm()?, call.cid_text()?);
     let name = call.query.arguments().find(|name| !name.is_empty()).map_or_else(|| swarm.status().id, str::to_owned);
     let name = name.strip_prefix("/ipns/").unwrap_or(&name);
-    let patience = RequestDeadline::after(call.query.duration("dht-timeout")?.filter(|time| !time.is_zero()));
+    let timeout = RequestDeadline::after(call.query.duration("dht-timeout")?.filter(|time| !time.is_zero()));
     let (may_be_cached, is_stream) = (!call.query.flag("nocache", false)?, call.query.flag("stream", false)?);
     let path = if call.query.flag("offline", false)? || call.query.flag("local", false)? {
         let (name, rest) = name.split_at(name.find('/').unwrap_or(name.len()));
@@ -112,7 +112,7 @@ pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
             found => found?.path + rest,
         }
     } else {
-        patience.bound(resolved(&*swarm, name, may_be_cached)).await?
+        timeout.bound(resolved(&*swarm, name, may_be_cached)).await?
     };
     let root = path.strip_prefix("/ipfs/").and_then(|below| below.split('/').next());
     let respelled = root.and_then(|root| Some(path.replacen(root, &text.text(&root.parse().ok()?), 1)));

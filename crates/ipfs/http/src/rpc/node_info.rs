@@ -50,10 +50,11 @@ fn command_tree(name: &str, prefix: &str) -> Value {
         COMMANDS.keys().filter_map(|path| path.strip_prefix(prefix)?.split('/').next()).collect();
     let children = children.into_iter().map(|child| command_tree(child, &format!("{prefix}{child}/")));
     let rules = COMMANDS.get(prefix.trim_end_matches('/')).into_iter().flat_map(|signature| &signature.options);
-    let options = rules.filter(|rule| matches!(rule.treatment, OptionSupport::Honoured | OptionSupport::Inert)).map(|rule| {
-        let names = [&[rule.name], rule.aliases.as_slice()].concat();
-        json!({ "Names": names })
-    });
+    let options =
+        rules.filter(|rule| matches!(rule.support, OptionSupport::Honoured | OptionSupport::Inert)).map(|rule| {
+            let names = [&[rule.name], rule.aliases.as_slice()].concat();
+            json!({ "Names": names })
+        });
     json!({ "Name": name, "Subcommands": Vec::from_iter(children), "Options": Vec::from_iter(options) })
 }
 

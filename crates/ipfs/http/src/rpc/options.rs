@@ -18,7 +18,7 @@ pub(crate) struct CommandSignature {
 pub(crate) struct OptionRule {
     pub(crate) name: &'static str,
     pub(crate) aliases: Vec<&'static str>,
-    pub(crate) treatment: OptionSupport,
+    pub(crate) support: OptionSupport,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,14 +38,15 @@ impl CommandSignature {
     pub(crate) fn admit(&self, sent: &RpcQuery) -> Result<RpcQuery, RpcError> {
         let mut options = BTreeMap::new();
         for (name, value) in sent.pairs() {
-            let Some(OptionRule { name, treatment, .. }) = self.rule(name) else { continue };
-            match treatment {
+            let Some(OptionRule { name, support, .. }) = self.rule(name) else { continue };
+            match support {
                 OptionSupport::Honoured => {
                     if options.insert(*name, value).is_some_and(|before| before != value) {
                         return Err(RpcError::bad_request(format!("option {name} has several values; send one")));
                     }
                 }
-                OptionSupport::Refused(Some(harmless)) if harmless.split('|').any(|known| known.as_bytes() == value) => {}
+                OptionSupport::Refused(Some(harmless))
+                    if harmless.split('|').any(|known| known.as_bytes() == value) => {}
                 OptionSupport::Refused(None) if str::from_utf8(value).ok().and_then(truth) == Some(false) => {}
                 OptionSupport::Refused(_) => {
                     return Err(RpcError::bad_request(format!(
@@ -62,7 +63,7 @@ impl CommandSignature {
     pub(crate) fn ignored(&self, sent: &RpcQuery) -> Option<String> {
         // Reads need the network only to resolve a name.
         let has_name = sent.arguments().any(|path| path.starts_with("/ipns/"));
-        let has_no_effect = |rule: &OptionRule| match rule.treatment {
+        let has_no_effect = |rule: &OptionRule| match rule.support {
             OptionSupport::Ignored => true,
             OptionSupport::Inert => has_name && matches!(rule.name, "offline" | "local"),
             OptionSupport::Honoured => self.lacks_parent(rule.name, sent),
@@ -118,14 +119,14 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, CommandSignature>
         for word in words {
             let mut halves = word.trim_start_matches('+').split('=');
             let mut names = halves.next()?.split(',');
-            let treatment = match (kind, halves.next()) {
+            let support = match (kind, halves.next()) {
                 ("honoured", None) => OptionSupport::Honoured,
                 ("refused", harmless) => OptionSupport::Refused(harmless),
                 ("inert", None) => OptionSupport::Inert,
                 ("ignored", None) => OptionSupport::Ignored,
                 _ => return None,
             };
-            signature.options.push(OptionRule { name: names.next()?, aliases: names.collect(), treatment });
+            signature.options.push(OptionRule { name: names.next()?, aliases: names.collect(), support });
         }
     }
     for rule in commands.remove("*")?.options {

@@ -68,7 +68,7 @@ impl RpcOutput {
     }
 
     /// Leaves out the line if the client reads slowly, or not before the end of the upload.
-    pub(crate) fn line_if_room(&self, line: &impl Serialize) {
+    pub(crate) fn try_send_line(&self, line: &impl Serialize) {
         if let Ok(line) = line_of(line) {
             let _full = self.pieces.try_send(line.into());
         }
@@ -97,7 +97,8 @@ where
     // No trailer can follow an announced length.
     let late = if matches!(form, StreamFormat::Files(_)) { LateFailure::Break } else { late };
     let (sender, pieces) = mpsc::channel(PIECES_MAX);
-    let mut running = RunningCommand { command: Some(command(RpcOutput { pieces: sender }).boxed()), pieces, failure: None };
+    let mut running =
+        RunningCommand { command: Some(command(RpcOutput { pieces: sender }).boxed()), pieces, failure: None };
     let first = running.next().await.transpose()?;
     let rest = stream::unfold(Some(running), |running| async move {
         let mut running = running?;
@@ -146,7 +147,9 @@ where
             .into_iter()
             .map(|name| (name, HeaderValue::from(bytes)))
             .collect(),
-        StreamFormat::Lines | StreamFormat::Bytes(_) => HeaderMap::from_iter([(TRAILER, HeaderValue::from_static("X-Stream-Error"))]),
+        StreamFormat::Lines | StreamFormat::Bytes(_) => {
+            HeaderMap::from_iter([(TRAILER, HeaderValue::from_static("X-Stream-Error"))])
+        }
     };
     Ok((headers, ending, Body::new(StreamBody::new(frames))).into_response())
 }
@@ -201,7 +204,7 @@ mod tests {
     use blockraft_files::internal::MemoryBudget;
     use http_body_util::BodyExt;
 
-    use super::{StreamFormat, LateFailure, stream};
+    use super::{LateFailure, StreamFormat, stream};
 
     #[tokio::test]
     async fn a_client_that_does_not_read_holds_few_blocks() {

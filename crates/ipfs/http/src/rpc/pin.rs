@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, ORDER_NOTE, PinRoot, DagNodeId};
+use blockraft_catalog::{DagNodeId, Label, PIN_REQUEST_NOTE, PinRoot};
 use blockraft_files::internal::{CidMap, LinkStack};
 use blockraft_node::swarm::SHARED_PREFIX;
 use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, ReadError, UnpinExtents, UnpinOptions};
@@ -18,13 +18,13 @@ use tokio::time::sleep;
 use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{RpcCall, json};
 use crate::rpc::cid_text::{CidText, cid_of};
-use crate::rpc::link_walk::{LinkWalk, RepeatPolicy, key_of};
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::block_at;
-use crate::rpc::pins_by_cid::{PinsByCid, whole_graphs};
-use crate::rpc::output::{StreamFormat, RpcOutput};
+use crate::rpc::link_walk::{LinkWalk, RepeatPolicy, key_of};
+use crate::rpc::output::{RpcOutput, StreamFormat};
 use crate::rpc::pin_adder::PinAdder;
 use crate::rpc::pins;
+use crate::rpc::pins_by_cid::{PinsByCid, whole_dags};
 use crate::rpc::query::RpcQuery;
 
 pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
@@ -50,7 +50,7 @@ pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
                 loop {
                     sleep(PROGRESS_PERIOD).await;
                     let held = held_blocks(&set, &cid, &options).await;
-                    output.line_if_room(&json!({ "Progress": blocks + held }));
+                    output.try_send_line(&json!({ "Progress": blocks + held }));
                 }
             };
             let added = tokio::select! {
@@ -109,10 +109,10 @@ async fn renew_unnamed_request(
     options: &PinOptions,
 ) -> Result<bool, RpcError> {
     let own = own_pins(set, cid).await?;
-    if !own.iter().any(|pin| pin.name.as_str() == ORDER_NOTE && pin.expires.is_some()) {
+    if !own.iter().any(|pin| pin.name.as_str() == PIN_REQUEST_NOTE && pin.expires.is_some()) {
         return Ok(false);
     }
-    adder.add(cid, &options.clone().named(ORDER_NOTE)).await?;
+    adder.add(cid, &options.clone().named(PIN_REQUEST_NOTE)).await?;
     // Without an owner, the request may be that of another user, who can delete it.
     Ok(set.owner().is_some() && !own.iter().any(|pin| pin.name.as_str().is_empty()))
 }
@@ -143,8 +143,8 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     }
     let (options, mut seen) = (UnpinOptions::new(extents).exact_cid(), BTreeSet::new());
     for cid in &roots {
-        let is_repeated = !seen.insert(PinRoot::for_cid(cid).vertex());
-        match set.remove(cid, &options).await.map(|answer| answer.value) {
+        let is_repeated = !seen.insert(PinRoot::for_cid(cid).dag_node());
+        match set.remove(cid, &options).await.map(|response| response.value) {
             Ok(Some(_)) => {}
             Ok(None) | Err(PinError::Kept) if is_repeated => {}
             Ok(None) => return Err(not_pinned()),
@@ -193,7 +193,7 @@ pub(crate) async fn update(call: RpcCall) -> Result<Response, RpcError> {
     let (old, new) = (block_at(&access, old).await?, block_at(&access, new).await?);
     let mut before = own_pins(&set, &old).await?;
     before.retain(|pin| pin.name.kept_reference().is_none());
-    if !before.iter().any(PinInfo::keeps_graph) {
+    if !before.iter().any(PinInfo::keeps_dag) {
         return Err(RpcError::new("'from' cid was not recursively pinned already"));
     }
     before.retain(|pin| pin.extent == PinExtent::Recursive);
@@ -209,7 +209,7 @@ pub(crate) async fn update(call: RpcCall) -> Result<Response, RpcError> {
             let moved = UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(name).exact_cid();
             match set.clone().expiring(expires).remove(&old, &moved.if_pinned(new.clone())).await {
                 // The old pin is the new pin.
-                Err(PinError::NoSuccessor) if vertex_of(&old) == vertex_of(&new) => {}
+                Err(PinError::NoSuccessor) if dag_node_of(&old) == dag_node_of(&new) => {}
                 removed => removed.map(drop)?,
             }
         }
@@ -224,15 +224,15 @@ pub(crate) async fn verify(call: RpcCall) -> Result<Response, RpcError> {
     call.stream(StreamFormat::Lines, |output| async move {
         let mut pins = PinsByCid::new(&set);
         while let Some(page) = pins.next_page().await? {
-            for root in whole_graphs(page) {
-                let missing = node.missing_below(vertex_of(&root)).await?;
+            for root in whole_dags(page) {
+                let missing = node.missing_below(dag_node_of(&root)).await?;
                 if missing.is_empty() && !verbose {
                     continue;
                 }
                 let lost = if missing.is_empty() { Vec::new() } else { node.unrepairable_blocks() };
                 let bad = missing.iter().map(|missing| {
-                    let cid = cid_of(&missing.vertex);
-                    let multihash = missing.vertex.multihash;
+                    let cid = cid_of(&missing.dag_node);
+                    let multihash = missing.dag_node.multihash;
                     let failure = if lost.contains(&multihash) {
                         RpcError::from(ReadError::NoCopy { multihash })
                     } else {
@@ -363,7 +363,7 @@ impl PinLister {
                 // A CID has one type in a listing of all types.
                 if finds_indirect && (row.is_some() || pins.iter().any(|pin| pin.is_complete)) {
                     told.add(&key_of(root))?;
-                    if pins.iter().any(PinInfo::keeps_graph) {
+                    if pins.iter().any(PinInfo::keeps_dag) {
                         roots.push(root, &[], 0)?;
                     }
                 }
@@ -372,13 +372,13 @@ impl PinLister {
                 }
             }
         }
-        let mut descent = LinkWalk::new(self.node.clone(), RepeatPolicy::Skipped, u64::MAX);
+        let mut walk = LinkWalk::new(self.node.clone(), RepeatPolicy::Skipped, u64::MAX);
         // From one stack to another, so that the first root is on top.
         while let Some((root, ..)) = roots.pop()? {
-            descent.begin(&root)?;
+            walk.begin(&root)?;
             consume_budget().await;
         }
-        while let Some(found) = descent.next().await? {
+        while let Some(found) = walk.next().await? {
             if told.get(&key_of(&found.cid))?.is_none() {
                 lines.pin(&self.text.text(&found.cid), "indirect", "").await?;
             }
@@ -413,14 +413,18 @@ impl PinLister {
             RpcError::new(format!("path '/ipfs/{cid}' is not pinned{}", mark.unwrap_or_default()))
         };
         // For Kubo, a direct pin's root may be pinned indirectly too, and a recursive pin's root never.
-        if matches!(self.wanted, PinTypeFilter::Direct | PinTypeFilter::Recursive) || own.iter().any(PinInfo::keeps_graph) {
+        if matches!(self.wanted, PinTypeFilter::Direct | PinTypeFilter::Recursive) || own.iter().any(PinInfo::keeps_dag)
+        {
             return Err(not_pinned());
         }
         // As in Kubo, a pin of the other spelling doesn't count.
-        let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && vertex_of(root) != vertex_of(cid);
+        let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && dag_node_of(root) != dag_node_of(cid);
         let root = pins::root_above(&self.node, &self.set, cid, is_above).await?.ok_or_else(not_pinned)?;
         let name = self.row(&own).map(|row| row.name).unwrap_or_default();
-        Ok(self.names.take(&name).then(|| PinListRow { kind: format!("indirect through {}", self.text.text(&root)), name }))
+        Ok(self
+            .names
+            .take(&name)
+            .then(|| PinListRow { kind: format!("indirect through {}", self.text.text(&root)), name }))
     }
 }
 
@@ -458,8 +462,8 @@ impl PinListWriter {
 }
 
 /// The vertex that a pin of `cid` holds.
-fn vertex_of(cid: &Cid) -> DagNodeId {
-    PinRoot::for_cid(cid).vertex()
+fn dag_node_of(cid: &Cid) -> DagNodeId {
+    PinRoot::for_cid(cid).dag_node()
 }
 
 pub(crate) const fn name_of(extent: PinExtent) -> &'static str {

@@ -15,14 +15,14 @@ use crate::fetching::{awaited, request_of};
 use crate::rpc::call::RpcCall;
 use crate::rpc::deadline::RequestDeadline;
 use crate::rpc::error::RpcError;
-use crate::rpc::upload_factory::UploadFactory;
 use crate::rpc::pins::{explained, failure};
+use crate::rpc::upload_factory::UploadFactory;
 
 /// Sets pins for one call.
 #[derive(Clone)]
 pub(crate) struct PinAdder {
     set: PinSet,
-    payer: UploadFactory,
+    upload_factory: UploadFactory,
     /// `None` if the call fetches nothing.
     request: Option<FetchRequest>,
     deadline: RequestDeadline,
@@ -33,7 +33,12 @@ impl PinAdder {
         let fetches =
             call.node().fetches() && !call.query.flag("offline", false)? && !call.query.flag("local", false)?;
         let request = fetches.then(|| request_of(&call.caller));
-        Ok(Self { set: call.pins()?, payer: call.payer(true)?, request, deadline: call.deadline.clone() })
+        Ok(Self {
+            set: call.pins()?,
+            upload_factory: call.upload_factory(true)?,
+            request,
+            deadline: call.deadline.clone(),
+        })
     }
 
     pub(crate) fn expiring(self, time: Option<u64>) -> Self {
@@ -42,8 +47,8 @@ impl PinAdder {
 
     /// Waits until the pin is complete. A fetch goes on if the future is dropped.
     pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), RpcError> {
-        empty_directory::store(self.payer.upload(UploadKind::Unpinned), root).await?;
-        if let Some(account) = &self.payer.account {
+        empty_directory::store(self.upload_factory.upload(UploadKind::Unpinned), root).await?;
+        if let Some(account) = &self.upload_factory.account {
             account.pay_for_roots(std::slice::from_ref(root)).await?;
         }
         let pin = Some((root, options.extent));
@@ -66,7 +71,7 @@ impl PinAdder {
     }
 
     async fn fetch(&self, root: &Cid, options: &PinOptions, request: FetchRequest) -> Result<(), FetchError> {
-        let pin = self.set.order_fetch(root, options, request).await?;
+        let pin = self.set.request_fetch(root, options, request).await?;
         let fetched = tokio::select! {
             fetched = self.set.until_fetched(pin) => fetched,
             never = self.explain_timeout(root, pin) => match never {},

@@ -3,12 +3,12 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::settings_records::DENYLIST_PIN;
-use blockraft_catalog::{FOLDERS_PIN, DagNodeId};
+use blockraft_catalog::{DagNodeId, MFS_PIN};
 use blockraft_node::{Node, PinError, PinExtent, PinOptions, PinSet};
 
-use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
 use crate::rpc::error::RpcError;
-use crate::rpc::pins_by_cid::{PinsByCid, whole_graphs};
+use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
+use crate::rpc::pins_by_cid::{PinsByCid, whole_dags};
 
 /// The options for a pin by Kubo's rules.
 pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOptions, RpcError> {
@@ -16,7 +16,7 @@ pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOption
     if LABEL_BYTES_MAX < name.len() {
         return Err(RpcError::bad_request(format!("a pin's name has at most {LABEL_BYTES_MAX} bytes")));
     }
-    if [FOLDERS_PIN, DENYLIST_PIN].contains(&name) {
+    if [MFS_PIN, DENYLIST_PIN].contains(&name) {
         return Err(RpcError::bad_request(format!("the name {name:?} is taken; use another")));
     }
     Ok(PinOptions::new(extent).named(name).exact_cid().exclusive())
@@ -26,7 +26,7 @@ pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOption
 pub(crate) fn failure(cid: &Cid, error: PinError) -> RpcError {
     match &error {
         PinError::PinnedRecursively => RpcError::new(format!("pin: {cid} already pinned recursively")),
-        PinError::Incomplete { missing, .. } if missing.first().map(|first| first.vertex) == DagNodeId::of(cid) => {
+        PinError::Incomplete { missing, .. } if missing.first().map(|first| first.dag_node) == DagNodeId::of(cid) => {
             RpcError::absent(cid)
         }
         _ => error.into(),
@@ -64,14 +64,14 @@ pub(crate) async fn root_above(
             return Ok(found.map(|pin| pin.cid.clone()));
         }
     }
-    let (mut pins, mut descent) = (PinsByCid::new(pins), LinkWalk::new(node.clone(), RepeatPolicy::Skipped, u64::MAX));
+    let (mut pins, mut walk) = (PinsByCid::new(pins), LinkWalk::new(node.clone(), RepeatPolicy::Skipped, u64::MAX));
     while let Some(page) = pins.next_page().await? {
-        for root in whole_graphs(page) {
+        for root in whole_dags(page) {
             if !passes(&root, PinExtent::Recursive) {
                 continue;
             }
-            descent.begin(&root)?;
-            while let Some(found) = descent.next().await? {
+            walk.begin(&root)?;
+            while let Some(found) = walk.next().await? {
                 if found.cid.target() == cid.target() {
                     return Ok(Some(root));
                 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_catalog::{PinListPosition, PinQuery, DagNodeId};
+use blockraft_catalog::{DagNodeId, PinListPosition, PinQuery};
 use blockraft_node::{Consistency, PinInfo, PinSet};
 
 use crate::rpc::error::RpcError;
@@ -14,7 +14,7 @@ pub(crate) struct PinsByCid {
     pins: PinSet,
     after: Option<Multihash>,
     /// The place in the index of an owner.
-    place: Option<PinListPosition>,
+    cursor: Option<PinListPosition>,
     /// The listed roots that have pins on other pages of that index. Beyond [`ROOTS_MAX`], a root is listed again.
     listed: BTreeSet<DagNodeId>,
     is_over: bool,
@@ -25,7 +25,7 @@ pub(crate) type PinsByCidPage = BTreeMap<Cid, Vec<PinInfo>>;
 
 impl PinsByCid {
     pub(crate) fn new(pins: &PinSet) -> Self {
-        Self { pins: pins.clone(), after: None, place: None, listed: BTreeSet::new(), is_over: false }
+        Self { pins: pins.clone(), after: None, cursor: None, listed: BTreeSet::new(), is_over: false }
     }
 
     /// The next page, which may be empty; `None` behind the last.
@@ -44,12 +44,13 @@ impl PinsByCid {
     /// All pins of the next roots in the owner's index. The listing by root would read the pins of all owners.
     async fn next_of_owner(&mut self, limit: usize) -> Result<Vec<PinInfo>, RpcError> {
         let page =
-            self.pins.search(&PinQuery::default(), self.place.take(), limit, Consistency::default()).await?.value;
-        (self.is_over, self.place) = (page.next.is_none(), page.next);
-        let (ids, roots): (BTreeSet<_>, BTreeSet<_>) = page.items.iter().map(|pin| (pin.id, pin.root.vertex())).unzip();
+            self.pins.search(&PinQuery::default(), self.cursor.take(), limit, Consistency::default()).await?.value;
+        (self.is_over, self.cursor) = (page.next.is_none(), page.next);
+        let (ids, roots): (BTreeSet<_>, BTreeSet<_>) =
+            page.items.iter().map(|pin| (pin.id, pin.root.dag_node())).unzip();
         let pins = self.pins.of_roots(&roots - &self.listed).await?;
         if self.listed.len() < ROOTS_MAX {
-            self.listed.extend(pins.iter().filter(|pin| !ids.contains(&pin.id)).map(|pin| pin.root.vertex()));
+            self.listed.extend(pins.iter().filter(|pin| !ids.contains(&pin.id)).map(|pin| pin.root.dag_node()));
         }
         Ok(pins)
     }
@@ -64,8 +65,8 @@ fn by_cid(pins: Vec<PinInfo>) -> PinsByCidPage {
 }
 
 /// The CIDs with a complete recursive pin.
-pub(crate) fn whole_graphs(page: PinsByCidPage) -> Vec<Cid> {
-    page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_graph)).map(|(cid, _)| cid).collect()
+pub(crate) fn whole_dags(page: PinsByCidPage) -> Vec<Cid> {
+    page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_dag)).map(|(cid, _)| cid).collect()
 }
 
 /// The most roots that a listing remembers.

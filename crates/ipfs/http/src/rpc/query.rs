@@ -79,8 +79,9 @@ impl RpcQuery {
 
     /// An option such as `1m30s` or `2000ms`.
     pub(crate) fn duration(&self, name: &str) -> Result<Option<Duration>, RpcError> {
-        let read =
-            |text| duration::parse(text).map_err(|_| RpcError::bad_request(format!("{text:?} is not a valid duration")));
+        let read = |text| {
+            duration::parse(text).map_err(|_| RpcError::bad_request(format!("{text:?} is not a valid duration")))
+        };
         self.text(name).filter(|text| !text.is_empty()).map(read).transpose()
     }
 

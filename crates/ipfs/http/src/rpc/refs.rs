@@ -7,9 +7,9 @@ use serde_json::json;
 
 use crate::rpc::block::size_of;
 use crate::rpc::call::{RpcCall, json};
-use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{follow, readable_at};
+use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
 use crate::rpc::output::StreamFormat;
 
 pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
@@ -37,13 +37,13 @@ pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
         roots.push(root);
     }
     call.stream(StreamFormat::Lines, |output| async move {
-        let mut descent = LinkWalk::new(access.node, unique, depth_max).filtered(access.filter);
+        let mut walk = LinkWalk::new(access.node, unique, depth_max).filtered(access.filter);
         if form.contains(LINK_NAME) {
-            descent = descent.with_names();
+            walk = walk.with_names();
         }
         for root in roots {
-            descent.begin(&root)?;
-            while let Some(found) = descent.next().await? {
+            walk.begin(&root)?;
+            while let Some(found) = walk.next().await? {
                 let Some(parent) = found.parent else { continue };
                 let shown = form.replace("<src>", &text.text(&parent)).replace("<dst>", &text.text(&found.cid));
                 let shown = shown.replace(LINK_NAME, &String::from_utf8_lossy(&found.name));
@@ -79,9 +79,9 @@ pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     if path.starts_with("/ipns/") && call.node().swarm().is_some() && !call.query.flag("recursive", true)? {
         return Err(RpcError::bad_request("a name is always resolved to its end; leave the option recursive out"));
     }
-    let place = follow(&call.access(), path).await?;
-    let steps: String = place.steps.iter().flat_map(|step| ["/", step]).collect();
-    Ok(json(&json!({ "Path": format!("/ipfs/{}{steps}", call.cid_text()?.text(&place.cid)) })))
+    let target = follow(&call.access(), path).await?;
+    let steps: String = target.steps.iter().flat_map(|step| ["/", step]).collect();
+    Ok(json(&json!({ "Path": format!("/ipfs/{}{steps}", call.cid_text()?.text(&target.cid)) })))
 }
 
 const EDGES: &str = "<src> -> <dst>";

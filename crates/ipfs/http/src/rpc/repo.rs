@@ -42,7 +42,7 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
             let (sweep, removed) = match swept {
                 // The advice names the pin, which may belong to another owner.
                 Err(error @ CollectError::Pinning) if owner.is_none() => {
-                    let advice = node.collection_pause().await.unwrap_or_else(|| "ask again".to_owned());
+                    let advice = node.gc_pause().await.unwrap_or_else(|| "ask again".to_owned());
                     return Err(RpcError::new(format!("{error}; {advice}")));
                 }
                 swept => swept?,

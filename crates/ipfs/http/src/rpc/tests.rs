@@ -3,9 +3,9 @@
 mod add_options;
 mod blocks;
 mod client;
+mod dags;
 mod files;
 mod mfs;
-mod dags;
 mod mutated;
 mod network;
 mod options;

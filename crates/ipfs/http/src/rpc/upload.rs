@@ -22,8 +22,8 @@ use tokio::time::{Instant, timeout};
 use tokio_util::io::StreamReader;
 
 use crate::rpc::error::RpcError;
-use crate::rpc::upload_rate::paced;
 use crate::rpc::part_headers::{PartKind, PartStat, check_encoding, kind_of, path_and_stat_of};
+use crate::rpc::upload_rate::paced;
 
 /// The parts of a request's body.
 pub(crate) struct MultipartUpload {
@@ -113,8 +113,8 @@ impl UploadPart {
 }
 
 impl BodyChunks {
-    pub(crate) fn of(body: Body, patience: Duration) -> Self {
-        let body = paced(body.into_data_stream().map_err(io::Error::other), patience).boxed();
+    pub(crate) fn of(body: Body, wait_max: Duration) -> Self {
+        let body = paced(body.into_data_stream().map_err(io::Error::other), wait_max).boxed();
         let body = Arc::new(Mutex::new(body));
         Self { body, unread: Arc::default(), is_wanted: Arc::default(), has_given: false }
     }
@@ -147,8 +147,8 @@ impl BodyChunks {
         while let Ok(Some(Ok(piece))) = timeout(DRAINED_PAUSE_MAX, self.next()).await {
             self.unread.store(0, Ordering::Relaxed);
             bytes += piece.len();
-            let patience = REFUSED_PATIENCE + Duration::from_secs((bytes / DRAINED_RATE_MIN) as u64);
-            if DRAINED_BYTES_MAX < bytes || patience < began.elapsed() {
+            let wait_max = REFUSED_TIMEOUT + Duration::from_secs((bytes / DRAINED_RATE_MIN) as u64);
+            if DRAINED_BYTES_MAX < bytes || wait_max < began.elapsed() {
                 return;
             }
         }
@@ -162,7 +162,7 @@ pub(crate) async fn drain_refused(headers: &HeaderMap, body: Body) {
     if headers.contains_key(EXPECT) {
         return;
     }
-    let _late = timeout(REFUSED_PATIENCE, BodyChunks::of(body, REFUSED_PATIENCE).drain()).await;
+    let _late = timeout(REFUSED_TIMEOUT, BodyChunks::of(body, REFUSED_TIMEOUT).drain()).await;
 }
 
 /// The parser takes all pieces that are ready. After each piece none is ready for a moment, so memory holds few.
@@ -199,4 +199,4 @@ const DRAINED_PAUSE_MAX: Duration = Duration::from_millis(500);
 const DRAINED_RATE_MIN: usize = 64 << 10;
 
 /// The time for an upload that is refused as a whole.
-const REFUSED_PATIENCE: Duration = Duration::from_secs(10);
+const REFUSED_TIMEOUT: Duration = Duration::from_secs(10);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_node::internal::{Upload, UploadKind};
-use blockraft_node::{QuotaAccount, PinSet};
+use blockraft_node::{PinSet, QuotaAccount};
 
 /// Starts the uploads of a call.
 #[derive(Clone)]

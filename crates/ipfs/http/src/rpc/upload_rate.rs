@@ -9,14 +9,14 @@ use futures::{Stream, StreamExt, stream};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
-use crate::connections::timeouts::UPLOAD_RATE_MIN;
 use crate::connections::stall::StallError;
+use crate::connections::timeouts::UPLOAD_RATE_MIN;
 
 /// The client sends too little.
 #[derive(Debug, Error)]
-#[error("the upload was slower than {UPLOAD_RATE_MIN} bytes a second for {patience_max:?}")]
+#[error("the upload was slower than {UPLOAD_RATE_MIN} bytes a second for {wait_max:?}")]
 struct TooSlow {
-    patience_max: Duration,
+    wait_max: Duration,
 }
 
 /// Ends an upload that is too slow: an upload holds a place for a request, and delays collections.
@@ -25,21 +25,21 @@ struct TooSlow {
 /// doesn't count.
 pub(crate) fn paced(
     body: impl Stream<Item = io::Result<Bytes>> + Send + Unpin,
-    patience_max: Duration,
+    wait_max: Duration,
 ) -> impl Stream<Item = io::Result<Bytes>> + Send {
     let next = move |state: Option<(_, Duration)>| async move {
-        let (mut body, patience) = state?;
+        let (mut body, time_left) = state?;
         let asked = Instant::now();
-        let Ok(next) = timeout(patience, StreamExt::next(&mut body)).await else {
-            return Some((Err(io::Error::new(io::ErrorKind::TimedOut, TooSlow { patience_max })), None));
+        let Ok(next) = timeout(time_left, StreamExt::next(&mut body)).await else {
+            return Some((Err(io::Error::new(io::ErrorKind::TimedOut, TooSlow { wait_max })), None));
         };
         let piece: io::Result<Bytes> = next?;
         let bytes = piece.as_ref().map_or(0, Bytes::len);
         let restored = Duration::from_secs(bytes as u64) / UPLOAD_RATE_MIN;
-        let patience = patience.saturating_sub(asked.elapsed()) + restored;
-        Some((piece, Some((body, patience.min(patience_max)))))
+        let time_left = time_left.saturating_sub(asked.elapsed()) + restored;
+        Some((piece, Some((body, time_left.min(wait_max)))))
     };
-    stream::unfold(Some((body, patience_max)), next).fuse()
+    stream::unfold(Some((body, wait_max)), next).fuse()
 }
 
 /// Whether an error of [`paced`] is the direct cause, or the upload lost its slot in a stall.

@@ -16,7 +16,7 @@ use crate::tests::owners::{User, owned_token};
 use crate::tests::secure::{Secure, token, upload};
 use crate::tests::site::Site;
 use crate::tests::tls;
-use crate::{HttpConfig, TokenScope, Server, TokenName};
+use crate::{HttpConfig, Server, TokenName, TokenScope};
 
 /// Statuses for: no token, a wrong one, an ended one, and the scopes read, write, pin and admin.
 const COMMANDS: [(&str, [u16; 7]); 18] = [
@@ -57,10 +57,10 @@ async fn each_scope_allows_its_commands_and_no_others() {
             let headers: &[&str] = if token.is_empty() { &[] } else { &[&header] };
             let request = upload(command, headers, b"a file");
             let stream = secure.connect(secure.site.api, "http/1.1").await;
-            let answer = exchange(stream, "POST", &request).await;
-            assert_eq!(answer.status, status, "{command} with {token:?}: {}", answer.text());
+            let response = exchange(stream, "POST", &request).await;
+            assert_eq!(response.status, status, "{command} with {token:?}: {}", response.text());
             let now = secure.bytes().await;
-            assert!(answer.status == 200 || now == stored, "{command} with {token:?} wrote");
+            assert!(response.status == 200 || now == stored, "{command} with {token:?} wrote");
             stored = now;
         }
     }
@@ -89,7 +89,7 @@ async fn only_programs_on_this_machine_need_no_token() {
 }
 
 #[tokio::test]
-async fn a_refused_client_can_send_all_of_an_upload_before_the_answer() {
+async fn a_refused_client_can_send_all_of_an_upload_before_the_response() {
     let long = vec![0; 20 << 20];
     let upload_first = async |site: &Site, headers: &[&str]| {
         let mut stream = TcpStream::connect(site.api).await.unwrap();
@@ -237,20 +237,20 @@ async fn the_scope_write_pins_only_roots_that_it_uploads() {
     let whole = secure.post(&writer, &format!("dag/export?arg={cid}"), b"").await.body;
     let header = &whole[..=usize::from(whole[0])];
     for (token, car, is_pinned) in [(&writer, header, false), (&writer, &whole[..], true), (&pinner, header, true)] {
-        let answer = secure.post(token, "dag/import", car).await;
-        assert_eq!(answer.text().contains("scope pin"), !is_pinned, "{}", answer.text());
+        let response = secure.post(token, "dag/import", car).await;
+        assert_eq!(response.text().contains("scope pin"), !is_pinned, "{}", response.text());
         assert_eq!(secure.post(&pinner, &format!("pin/rm?arg={cid}"), b"").await.status == 200, is_pinned);
     }
 }
 
 #[tokio::test]
-async fn a_gateway_on_loopback_answers_other_names_only_if_it_is_open() {
+async fn a_gateway_on_loopback_serves_other_names_only_if_it_is_open() {
     for (public_reads, insecure, status) in [(false, false, 403), (true, false, 200), (false, true, 403)] {
         let mut config = HttpConfig::new("1.2.3");
         (config.public_reads, config.insecure) = (public_reads, insecure);
-        let answer = Site::of(1, config).await.get("/ipfs/bafkqaaa", &["Host: node.example"]).await;
-        assert_eq!(answer.status, status);
-        assert!(status == 200 || answer.text().contains(if insecure { "IP address" } else { "http_public_reads" }));
+        let response = Site::of(1, config).await.get("/ipfs/bafkqaaa", &["Host: node.example"]).await;
+        assert_eq!(response.status, status);
+        assert!(status == 200 || response.text().contains(if insecure { "IP address" } else { "http_public_reads" }));
     }
 }
 
@@ -270,7 +270,7 @@ async fn a_mistyped_or_misplaced_owners_token_is_refused_where_no_token_is_neede
     config.insecure = true;
     let site = Site::of(1, config).await;
     let token = owned_token(&site.access.node, "alice", "alice", OwnerUpdate::default()).await;
-    let mistakes = [
+    let bad_inputs = [
         format!("Authorization: Bearer bearer:{token}"),
         format!("Authorization: Bearer \"{token}\""),
         format!("Authorization: Bearer {token}\u{a0}"),
@@ -290,12 +290,12 @@ async fn a_mistyped_or_misplaced_owners_token_is_refused_where_no_token_is_neede
         for (method, path) in [("GET", "/pins"), ("POST", "/api/v0/pin/ls"), ("GET", "/references")] {
             assert_eq!(ask(site.api, method, path, &[sender]).await.status, 200);
             assert_eq!(ask(site.api, method, &format!("{path}?token={token}"), &[sender]).await.status, 401);
-            for mistake in &mistakes {
-                assert_eq!(ask(site.api, method, path, &[sender, mistake]).await.status, 401, "{path} {mistake}");
+            for bad_input in &bad_inputs {
+                assert_eq!(ask(site.api, method, path, &[sender, bad_input]).await.status, 401, "{path} {bad_input}");
             }
         }
     }
-    assert!(site.ask_api("/pins", &[&mistakes[0]]).await.text().contains("malformed"));
+    assert!(site.ask_api("/pins", &[&bad_inputs[0]]).await.text().contains("malformed"));
     assert_eq!(site.ask_api("/pins", &["Authorization: Basic YTpi"]).await.status, 200);
 }
 
@@ -306,8 +306,8 @@ async fn an_owner_names_a_pin_after_a_reference_only_with_the_grant() {
     let (alice, cid) = (User::new(&site, "alice", update).await, site.add_block(Codec::RAW, "here").await);
     for command in ["add?pin-name".to_owned(), format!("pin/add?arg={cid}&n")] {
         for (reference, status) in [("www", 403), ("blog", 200)] {
-            let answer = alice.call(&format!("{command}=blockraft/ref/{reference}"), b"file").await;
-            assert_eq!(answer.status, status, "{command}: {}", answer.text());
+            let response = alice.call(&format!("{command}=blockraft/ref/{reference}"), b"file").await;
+            assert_eq!(response.status, status, "{command}: {}", response.text());
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::tests::client::ask;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
-use crate::{ApiOrigin, HttpConfig, TokenScope, Server};
+use crate::{ApiOrigin, HttpConfig, Server, TokenScope};
 
 fn listing(origin: &str) -> HttpConfig {
     let mut config = HttpConfig::new("1.2.3");
@@ -15,20 +15,20 @@ fn listing(origin: &str) -> HttpConfig {
 async fn only_listed_origins_get_in_and_only_into_the_rpc() {
     let site = Site::of(1, listing("HTTPS://UI.example:443/")).await;
     for origin in ["https://ui.example", "chrome-extension://abc"] {
-        let answer = ask(site.api, "POST", "/api/v0/cat/bafkqaaa", &[&format!("Origin: {origin}")]).await;
-        assert_eq!((answer.status, answer.header(ALLOWED)), (200, Some(origin)));
-        assert!(answer.header("access-control-expose-headers").unwrap().contains("X-Stream-Output"));
+        let response = ask(site.api, "POST", "/api/v0/cat/bafkqaaa", &[&format!("Origin: {origin}")]).await;
+        assert_eq!((response.status, response.header(ALLOWED)), (200, Some(origin)));
+        assert!(response.header("access-control-expose-headers").unwrap().contains("X-Stream-Output"));
     }
     for origin in
         ["http://ui.example", "https://ui.example:1", "https://ui.example.org", "https://a.ui.example", "null"]
     {
         for method in ["POST", "OPTIONS"] {
-            let answer = ask(site.api, method, "/api/v0/cat/bafkqaaa", &[&format!("Origin: {origin}")]).await;
-            assert_eq!((answer.status, answer.header(ALLOWED)), (403, None), "{method} {origin}");
+            let response = ask(site.api, method, "/api/v0/cat/bafkqaaa", &[&format!("Origin: {origin}")]).await;
+            assert_eq!((response.status, response.header(ALLOWED)), (403, None), "{method} {origin}");
         }
     }
-    let answer = ask(site.api, "POST", "/pins", &[PAGE]).await;
-    assert_eq!((answer.status, answer.header(ALLOWED)), (403, None));
+    let response = ask(site.api, "POST", "/pins", &[PAGE]).await;
+    assert_eq!((response.status, response.header(ALLOWED)), (403, None));
 
     let mut config = listing("https://ui.example");
     config.gateway_url = Some("https://ui.example".parse().unwrap());
@@ -45,16 +45,17 @@ async fn a_listed_page_needs_a_token_like_a_program_but_its_preflight_does_not()
     let preflight =
         ask(site.api, "OPTIONS", "/api/v0/id", &[PAGE, "Access-Control-Request-Headers: authorization"]).await;
     assert_eq!((preflight.status, preflight.header("access-control-allow-headers")), (204, Some("authorization")));
-    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "ui", TokenScope::Read, None, None).await);
+    let bearer =
+        format!("Authorization: Bearer {}", token(&site.access.node, "ui", TokenScope::Read, None, None).await);
     for (command, header, status, words) in [
         ("id", "Accept: */*", 401, "a token is needed"),
         ("id", "Authorization: Basic YTpi", 401, "--api-auth bearer:"),
         ("repo/gc", &bearer, 403, "scope admin"),
         ("config/show", &bearer, 200, &format!("/ip4/127.0.0.1/tcp/{}", site.gateway.port())),
     ] {
-        let answer = ask(site.api, "POST", &format!("/api/v0/{command}"), &[PAGE, header]).await;
-        assert_eq!((answer.status, answer.header(ALLOWED)), (status, Some("https://ui.example")));
-        assert!(answer.text().contains(words), "{}", answer.text());
+        let response = ask(site.api, "POST", &format!("/api/v0/{command}"), &[PAGE, header]).await;
+        assert_eq!((response.status, response.header(ALLOWED)), (status, Some("https://ui.example")));
+        assert!(response.text().contains(words), "{}", response.text());
     }
 }
 

@@ -53,13 +53,13 @@ async fn each_removed_object_is_logged_with_its_token_and_outcome() {
 }
 
 #[tokio::test]
-async fn a_removed_order_is_logged_with_its_root_and_name() {
+async fn a_removed_pin_request_is_logged_with_its_root_and_name() {
     let (trace, _traced) = Trace::at(Level::INFO);
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "kept").await;
-    let order = json!({ "cid": cid.to_string(), "name": "photos" }).to_string();
-    let order = request("POST", "/pins", &[&format!("Content-Length: {}", order.len())]) + &order;
-    let placed = exchange(TcpStream::connect(site.api).await.unwrap(), "POST", order.as_bytes()).await;
+    let pin_request = json!({ "cid": cid.to_string(), "name": "photos" }).to_string();
+    let pin_request = request("POST", "/pins", &[&format!("Content-Length: {}", pin_request.len())]) + &pin_request;
+    let placed = exchange(TcpStream::connect(site.api).await.unwrap(), "POST", pin_request.as_bytes()).await;
     let placed: Value = serde_json::from_slice(&placed.body).unwrap();
     let path = format!("/pins/{}", placed["requestid"].as_str().unwrap());
     assert_eq!(ask(site.api, "DELETE", &path, &[]).await.status, 202);
@@ -76,8 +76,8 @@ async fn a_removal_names_the_owners_that_lost_pins() {
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
     node.pin_set().of_owner(alice).add(&cid, &PinOptions::default().named("a")).await.unwrap();
     let path = format!("/pins/{}", node.pin_set().of(&cid).await.unwrap()[0].id.unwrap());
-    let answer = ask(site.api, "DELETE", &format!("{path}?owner=alice"), &[]).await;
-    assert_eq!((answer.status, answer.header("blockraft-ignored")), (202, None));
+    let response = ask(site.api, "DELETE", &format!("{path}?owner=alice"), &[]).await;
+    assert_eq!((response.status, response.header("blockraft-ignored")), (202, None));
     let line = format!(r#"who="local" action="DELETE {path}" objects=["{cid}", "a"] outcome="done" owners=["alice"]"#);
     assert_eq!(trace.lines("audited"), [line]);
 }

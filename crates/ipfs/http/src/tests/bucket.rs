@@ -124,16 +124,16 @@ async fn only_administrators_see_the_address_and_the_failures() {
     assert_eq!(cold.site.ask_api("/overview", &[]).await.status, 401);
     for (scope, sees) in [(TokenScope::Read, false), (TokenScope::Pin, false), (TokenScope::Admin, true)] {
         let token = token(cold.node(), &format!("of-{scope}"), scope, None, None).await;
-        let answer = cold.site.ask_api("/overview", &[&format!("Authorization: Bearer {token}")]).await;
-        let text = answer.text();
+        let response = cold.site.ask_api("/overview", &[&format!("Authorization: Bearer {token}")]).await;
+        let text = response.text();
         assert!(text.contains("Node 1 has trouble with the bucket"), "{text}");
         assert_eq!([text.contains(ADDRESS), text.contains(CAUSE)], [sees; 2], "{text}");
     }
 }
 
 #[test]
-fn each_trouble_comes_with_its_cure() {
-    let cures = |change: fn(&mut BucketStatus)| {
+fn each_problem_comes_with_its_advice() {
+    let advice = |change: fn(&mut BucketStatus)| {
         let mut status = BucketStatus::default();
         (status.phase, status.local_bytes, status.local_bytes_max) = (BucketPhase::Attached, Some(75), Some(100));
         status.members = vec![BucketMember::new(NodeId(1), true, None)];
@@ -141,10 +141,12 @@ fn each_trouble_comes_with_its_cure() {
         let problems = describe(&status, &Caller::Local).unwrap()["problems"].take();
         problems.as_array().unwrap().iter().map(|problem| problem[1].as_str().unwrap()).collect::<String>()
     };
-    assert_eq!(cures(|_| {}), "");
-    assert!(cures(|status| status.members[0].trouble = Some("no key".to_owned())).contains("blockraft bucket status"));
-    assert!(cures(|status| status.damaged_packs = 2).contains("blockraft scrub"));
-    assert!(cures(|status| status.local_bytes = Some(76)).contains("uploads"));
-    assert!(cures(|status| (status.phase, status.local_bytes) = (BucketPhase::Detaching, Some(76))).contains("detach"));
-    assert!(cures(|status| status.awaits_adoption = true).contains("blockraft bucket adopt"));
+    assert_eq!(advice(|_| {}), "");
+    assert!(advice(|status| status.members[0].trouble = Some("no key".to_owned())).contains("blockraft bucket status"));
+    assert!(advice(|status| status.damaged_packs = 2).contains("blockraft scrub"));
+    assert!(advice(|status| status.local_bytes = Some(76)).contains("uploads"));
+    assert!(
+        advice(|status| (status.phase, status.local_bytes) = (BucketPhase::Detaching, Some(76))).contains("detach")
+    );
+    assert!(advice(|status| status.awaits_adoption = true).contains("blockraft bucket adopt"));
 }

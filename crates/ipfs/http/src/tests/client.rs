@@ -28,7 +28,11 @@ pub(crate) async fn ask(address: SocketAddr, method: &str, target: &str, headers
 }
 
 /// Sends a request as it is.
-pub(crate) async fn exchange(mut stream: impl AsyncRead + AsyncWrite + Unpin, method: &str, request: &[u8]) -> TestResponse {
+pub(crate) async fn exchange(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    method: &str,
+    request: &[u8],
+) -> TestResponse {
     // The server may refuse a request before its end.
     let _refused = stream.write_all(request).await;
     let _flushed = stream.flush().await;
@@ -54,18 +58,18 @@ impl TestResponse {
             (name.to_ascii_lowercase(), value.trim().to_owned())
         });
         let (headers, body, trailers) = (headers.collect(), Vec::new(), String::new());
-        let mut answer = Self { status, headers, body, ending: Ending::Whole, trailers };
+        let mut response = Self { status, headers, body, ending: Ending::Whole, trailers };
         let sent = &bytes[end + 4..];
         if method == "HEAD" {
             assert!(sent.is_empty(), "an answer to HEAD has no body");
-        } else if answer.header("transfer-encoding") == Some("chunked") {
-            answer.read_chunks(sent);
+        } else if response.header("transfer-encoding") == Some("chunked") {
+            response.read_chunks(sent);
         } else {
-            answer.body = sent.to_vec();
-            let length = answer.header("content-length").map_or(sent.len(), |length| length.parse().unwrap());
-            answer.ending = if sent.len() == length { Ending::Whole } else { Ending::CutOff };
+            response.body = sent.to_vec();
+            let length = response.header("content-length").map_or(sent.len(), |length| length.parse().unwrap());
+            response.ending = if sent.len() == length { Ending::Whole } else { Ending::CutOff };
         }
-        answer
+        response
     }
 
     fn read_chunks(&mut self, mut sent: &[u8]) {

@@ -69,7 +69,7 @@ impl ColdSite {
         self.objects.cut_at(0, false);
     }
 
-    pub(crate) fn mend(&self) {
+    pub(crate) fn repair(&self) {
         self.objects.cut_at(u64::MAX, false);
     }
 

@@ -12,7 +12,7 @@ use crate::tests::owners::User;
 use crate::tests::pinning::read;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
-use crate::{HttpConfig, TokenScope, TokenName};
+use crate::{HttpConfig, TokenName, TokenScope};
 
 const ADMIN_ROUTES: [(&str, &str); 3] =
     [("GET", "/page/tokens"), ("PUT", "/page/quota?owner=ann&quota=1"), ("DELETE", "/page/tokens?name=ann")];

@@ -22,7 +22,7 @@ async fn a_file_has_a_type_by_name_or_by_its_bytes() {
     let names = ["style.css", "app.js", "photo.JPG", "data.json", "page.html", "notes"];
     let mut entries: Vec<Entry> = names.map(|name| text.clone().into_entry(name)).into();
     entries.push(png.clone().into_entry("picture"));
-    let folder = site.add_directory(SMALL, entries).await.cid;
+    let dir = site.add_directory(SMALL, entries).await.cid;
     for (name, media_type) in [
         ("style.css", "text/css; charset=utf-8"),
         ("app.js", "text/javascript; charset=utf-8"),
@@ -32,7 +32,7 @@ async fn a_file_has_a_type_by_name_or_by_its_bytes() {
         ("notes", "text/plain; charset=utf-8"),
         ("picture", "image/png"),
     ] {
-        let path = format!("/ipfs/{folder}/{name}");
+        let path = format!("/ipfs/{dir}/{name}");
         let cid = if name == "picture" { &png.cid } else { &text.cid };
         let expected = [
             ("content-type", media_type),
@@ -41,7 +41,7 @@ async fn a_file_has_a_type_by_name_or_by_its_bytes() {
             ("cache-control", "public, max-age=29030400, immutable"),
             ("accept-ranges", "bytes"),
             ("x-ipfs-path", &path),
-            ("x-ipfs-roots", &format!("{folder},{cid}")),
+            ("x-ipfs-roots", &format!("{dir},{cid}")),
         ];
         let got = site.get(&path, &["Accept: application/json, */*"]).await;
         assert_eq!((got.status, got.ending, got.body.len()), (200, Ending::Whole, 45), "{name}");
@@ -50,7 +50,7 @@ async fn a_file_has_a_type_by_name_or_by_its_bytes() {
     }
     let named = site.get(&format!("/ipfs/{}?filename=a.svg", png.cid), &[]).await;
     named.assert_headers(&[("content-type", "image/svg+xml"), ("content-disposition", "inline; filename=\"a.svg\"")]);
-    let download = site.get(&format!("/ipfs/{folder}/notes?download=true"), &[]).await;
+    let download = site.get(&format!("/ipfs/{dir}/notes?download=true"), &[]).await;
     download.assert_headers(&[("content-disposition", "attachment; filename=\"notes\"")]);
 }
 
@@ -164,8 +164,8 @@ async fn names_in_a_listing_stay_text() {
     let names = names.map(|name| name.iter().copied().filter(|byte| *byte != b'/').collect::<Bytes>());
     for profile in [SMALL, SHARDED] {
         let entries = names.iter().map(|name| file.clone().into_entry(name.clone())).collect();
-        let folder = site.add_directory(profile, entries).await.cid;
-        let got = site.get(&format!("/ipfs/{folder}/"), &[]).await;
+        let dir = site.add_directory(profile, entries).await.cid;
+        let got = site.get(&format!("/ipfs/{dir}/"), &[]).await;
         assert_eq!((got.status, got.ending), (200, Ending::Whole));
         let policy = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
         got.assert_headers(&[
@@ -178,17 +178,17 @@ async fn names_in_a_listing_stay_text() {
         assert!(got.text().contains(r">a\u{202e}b\u{200b}\u{20}<") && got.text().contains(">grün<"), "{}", got.text());
         let links: Vec<&str> = got
             .text()
-            .split(&format!("<td><a href=\"/ipfs/{folder}/"))
+            .split(&format!("<td><a href=\"/ipfs/{dir}/"))
             .skip(1)
             .filter_map(|rest| rest.split('"').next())
             .collect();
         assert_eq!(links.len(), names.len());
         for link in links {
-            let linked = site.get(&format!("/ipfs/{folder}/{link}"), &[]).await;
+            let linked = site.get(&format!("/ipfs/{dir}/{link}"), &[]).await;
             assert_eq!((linked.status, linked.text()), (200, "hello"), "{link}");
         }
         let etag = got.header("etag").unwrap();
-        assert_eq!(site.get(&format!("/ipfs/{folder}/"), &[&format!("If-None-Match: {etag}")]).await.status, 304);
+        assert_eq!(site.get(&format!("/ipfs/{dir}/"), &[&format!("If-None-Match: {etag}")]).await.status, 304);
     }
     let empty = site.add_directory(SMALL, Vec::new()).await.cid;
     assert_eq!(site.get(&format!("/ipfs/{empty}/"), &[]).await.status, 200);
@@ -199,12 +199,12 @@ async fn symbolic_links_are_shown_and_never_followed() {
     let site = Site::new().await;
     let link = symlink(&SMALL, "../../etc/passwd");
     site.put(link.blocks.iter().map(|named| named.block.clone()).collect()).await;
-    let folder = site.add_directory(SMALL, vec![link.into_entry("link")]).await.cid;
-    let got = site.get(&format!("/ipfs/{folder}/link"), &[]).await;
+    let dir = site.add_directory(SMALL, vec![link.into_entry("link")]).await.cid;
+    let got = site.get(&format!("/ipfs/{dir}/link"), &[]).await;
     assert_eq!((got.status, got.text()), (200, "../../etc/passwd"));
     got.assert_headers(&[("content-type", "inode/symlink")]);
-    assert_eq!(site.get(&format!("/ipfs/{folder}/link/more"), &[]).await.status, 404);
-    assert_eq!(site.get(&format!("/ipfs/{folder}/link?format=car"), &[]).await.status, 200);
+    assert_eq!(site.get(&format!("/ipfs/{dir}/link/more"), &[]).await.status, 404);
+    assert_eq!(site.get(&format!("/ipfs/{dir}/link?format=car"), &[]).await.status, 200);
 }
 
 #[tokio::test]
@@ -227,6 +227,6 @@ async fn no_service_worker_takes_over_the_gateway() {
     let cid = site.add(b"self.onfetch = null").await.cid;
     let worker = "Service-Worker: script";
     assert_eq!(site.get(&format!("/ipfs/{cid}"), &[worker]).await.status, 400);
-    let folder = site.add_directory(SMALL, vec![site.add(b"x").await.into_entry("worker.js")]).await.cid;
-    assert_eq!(site.get(&format!("/ipfs/{folder}/worker.js"), &[worker]).await.status, 200);
+    let dir = site.add_directory(SMALL, vec![site.add(b"x").await.into_entry("worker.js")]).await.cid;
+    assert_eq!(site.get(&format!("/ipfs/{dir}/worker.js"), &[worker]).await.status, 200);
 }

@@ -69,8 +69,8 @@ async fn identity_cids_are_denied_like_others() {
         let map = site.add_block(Codec::DAG_JSON, format!(r#"{{"a":{{"/":"{cid}"}}}}"#)).await;
         let mut page = site.add(b"no").await.into_entry("index.html");
         page.cid = cid.clone();
-        let folder = site.add_directory(Profile::default(), vec![page]).await.cid;
-        for path in [cid.to_string(), format!("{map}/a"), format!("{folder}/")] {
+        let dir = site.add_directory(Profile::default(), vec![page]).await.cid;
+        for path in [cid.to_string(), format!("{map}/a"), format!("{dir}/")] {
             assert_eq!(site.get(&format!("/ipfs/{path}"), &[]).await.status, 410, "{rule}: {path}");
         }
         assert_eq!(site.get("/ipfs/bafkqaaa", &[]).await.status, 200);
@@ -109,7 +109,7 @@ fn empty_content_is_never_denied() {
 }
 
 #[test]
-fn a_name_is_denied_in_every_spelling() {
+fn a_name_is_denied_in_every_notation() {
     let cid = [&[1, 0x72, 0, 36, 8, 1, 18, 32][..], &[7; 32]].concat();
     let [base32, base36] = [Base::Base32Lower, Base::Base36Upper].map(|base| multibase::encode(base, &cid));
     let peer = Base::Base58Btc.encode(&cid[2..]);
@@ -131,7 +131,7 @@ async fn rules_for_a_name_apply_on_every_route() {
     let mut config = HttpConfig::new("1.2.3");
     config.public_reads = true;
     let site = Site::of(1, config).await;
-    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("a", "a"), ("b", "b")]).await);
+    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_text_files(&[("a", "a"), ("b", "b")]).await);
     let value = ResolvedIpnsName::new(format!("/ipfs/{root}"), std::time::Duration::ZERO);
     swarm.state.lock().names.insert("a.test".to_owned(), Ok(value));
     for (rule, others) in [("/ipns/a.test", 410), ("/ipns/a.test/a", 200)] {

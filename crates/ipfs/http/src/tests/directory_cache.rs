@@ -75,7 +75,7 @@ async fn a_cached_directory_stays_hidden_below_a_direct_pin() {
     let mut config = HttpConfig::new("1.2.3");
     config.public_shared = true;
     let site = Site::of(1, config).await;
-    let root = site.add_folder(&[("inner/a.txt", "text")]).await;
+    let root = site.add_text_files(&[("inner/a.txt", "text")]).await;
     let (pins, path) = (site.access.node.pin_set(), format!("/ipfs/{root}/inner/absent.txt"));
     let shared = |extent| PinOptions::new(extent).named("public/a");
     pins.add(&root, &shared(PinExtent::Recursive)).await.unwrap();

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use crate::caller::AddressScope;
 use crate::connections::drain::ConnectionDrain;
 use crate::connections::{ListenerKind, serve};
-use crate::tests::client::{TestResponse, Ending};
+use crate::tests::client::{Ending, TestResponse};
 use crate::tests::secure::{certificate, connect};
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
@@ -34,7 +34,10 @@ async fn echo_server(tls: Option<TlsCertificate>) -> (SocketAddr, ConnectionDrai
     let (listener, drain) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), ConnectionDrain::default());
     let address = listener.local_addr().unwrap();
     let router = Router::new().route("/", post(|body: Body| async move { body }));
-    let door = ListenerKind { tls, ..ListenerKind::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()) };
+    let door = ListenerKind {
+        tls,
+        ..ListenerKind::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default())
+    };
     tokio::spawn(serve(listener, door, router, drain.clone()));
     (address, drain)
 }

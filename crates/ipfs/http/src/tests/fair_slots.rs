@@ -10,7 +10,7 @@ use tokio::time::{advance, timeout};
 
 use crate::HttpConfig;
 use crate::caller::AddressScope;
-use crate::connections::timeouts::HEADER_PATIENCE;
+use crate::connections::timeouts::HEADER_TIMEOUT;
 use crate::tests::client::{exchange, request};
 use crate::tests::secure::upload;
 use crate::tests::settle::WATCHDOG;
@@ -30,7 +30,7 @@ async fn ten_thousand_idle_connections_crowd_out_no_honest_client() {
         for number in 0..count {
             if number == count / 2 {
                 // From now on, an address may also replace its own older connections.
-                advance(HEADER_PATIENCE / 2).await;
+                advance(HEADER_TIMEOUT / 2).await;
             }
             // The honest client has another address.
             idle.push(connect_from([127, 0, 1, (number % 8) as u8 + 1].into(), site.gateway).await);

@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_node::Node;
 use blockraft_node::swarm::{
-    BlockSource, FetchedBlock, Publishing, ResolvedIpnsName, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmPeer,
-    SwarmStatus,
+    BlockSource, FetchedBlock, Publishing, ResolvedIpnsName, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey,
+    SwarmPeer, SwarmStatus,
 };
 use multibase::Base;
 use parking_lot::Mutex;

@@ -15,7 +15,7 @@ use crate::TokenScope;
 use crate::tests::client::exchange;
 use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::machine::Machine;
-use crate::tests::pinning::{get, order, outlast, read, send, with_body};
+use crate::tests::pinning::{get, outlast, read, request_pin, send, with_body};
 use crate::tests::secure::{Secure, token};
 use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
@@ -43,13 +43,13 @@ async fn until(site: &Site, pin: &Value, passes: impl Fn(&Value) -> bool) -> Val
 }
 
 #[tokio::test]
-async fn an_order_is_fetched_and_every_member_tells_how_far() {
+async fn a_pin_request_is_fetched_and_every_member_tells_how_far() {
     let (network, machines) = (Network::new(), [1, 2, 3].map(Machine::new));
     let (site, other) = (machines[0].start(&network, 1).await, machines[1].start(&network, 1).await);
     outlast(&site, "GET", "/pins", &Value::Null, 503).await;
     let (swarm, cid) = (FakeSwarm::attach(&site.access.node), remote("far").to_string());
     swarm.state.lock().status.addresses = (0..21).map(|port| format!("/ip4/192.0.2.1/tcp/{port}")).collect();
-    let first = order(&site, json!({ "cid": cid, "origins": [ORIGIN] })).await;
+    let first = request_pin(&site, json!({ "cid": cid, "origins": [ORIGIN] })).await;
     assert!(["queued", "pinning"].contains(&first["status"].as_str().unwrap()), "{first}");
     assert!(first["info"]["ignored"].is_null(), "{first}");
     assert_eq!(first["delegates"][0], "/ip4/192.0.2.1/tcp/0/p2p/Own");
@@ -74,21 +74,21 @@ async fn a_bad_origin_opens_no_pin_and_present_blocks_need_no_fetch() {
         assert!(refused.status == 400 && refused.text().contains("origins"), "{}", refused.text());
     }
     assert_eq!(get(&site, "/pins?status=queued,pinning,pinned,failed").await["count"], 0);
-    until(&site, &order(&site, json!({ "cid": cid })).await, |told| told["status"] == "pinned").await;
-    assert_eq!(order(&site, json!({ "cid": cid, "origins": [ORIGIN] })).await["status"], "pinned");
+    until(&site, &request_pin(&site, json!({ "cid": cid })).await, |told| told["status"] == "pinned").await;
+    assert_eq!(request_pin(&site, json!({ "cid": cid, "origins": [ORIGIN] })).await["status"], "pinned");
     assert_eq!(site.access.node.fetch_counts().blocks, 0);
     assert_eq!(swarm.origins(), [""; 0]);
 }
 
 #[tokio::test]
-async fn an_order_names_the_first_origins_that_its_fetch_has_no_room_for() {
+async fn a_pin_request_names_the_first_origins_that_its_fetch_has_no_capacity_for() {
     let site = Site::new().await;
     let _swarm = FakeSwarm::attach(&site.access.node);
     let origin = |port: usize| format!("/ip4/192.0.2.7/tcp/{port}/p2p/Alice");
     let ignored = async |count: usize, other: Value| {
         let origins: Vec<String> = (0..count).chain(0..count).map(origin).collect();
         let pin = json!({ "cid": remote("far").to_string(), "origins": origins, "other": other });
-        order(&site, pin).await["info"]["ignored"].as_str().map(str::to_owned)
+        request_pin(&site, pin).await["info"]["ignored"].as_str().map(str::to_owned)
     };
     assert_eq!(ignored(20, Value::Null).await, None);
     let reason = "too many origins for one fetch";
@@ -98,28 +98,28 @@ async fn an_order_names_the_first_origins_that_its_fetch_has_no_room_for() {
 }
 
 #[tokio::test]
-async fn a_swarm_that_does_not_fetch_changes_no_order() {
+async fn a_swarm_that_does_not_fetch_changes_no_pin_request() {
     let site = Site::new().await;
     let _swarm = FakeSwarm::attach_with(&site.access.node, |config| config.fetch = false);
-    let told = order(&site, json!({ "cid": remote("far").to_string(), "origins": ["nonsense"] })).await;
+    let told = request_pin(&site, json!({ "cid": remote("far").to_string(), "origins": ["nonsense"] })).await;
     assert_eq!((&told["status"], &told["delegates"]), (&json!("failed"), &json!([])));
     assert!(details(&told).contains("swarm_fetch") && told["info"]["ignored"].is_string(), "{told}");
 }
 
 #[tokio::test]
-async fn a_failed_fetch_tells_its_reason_and_the_same_order_restarts_it() {
+async fn a_failed_fetch_tells_its_reason_and_the_same_pin_request_restarts_it() {
     let (site, is_denied) = (Site::new().await, Arc::new(AtomicBool::new(true)));
     let flag = Arc::clone(&is_denied);
     let swarm = FakeSwarm::attach_with(&site.access.node, |config| {
         config.is_denied = Arc::new(move |_| flag.load(Ordering::Relaxed));
     });
     let pin = json!({ "cid": remote("far").to_string() });
-    let first = order(&site, pin.clone()).await;
+    let first = request_pin(&site, pin.clone()).await;
     let failed = until(&site, &first, |told| told["status"] == "failed").await;
     assert!(details(&failed).contains("is on the denylist"), "{failed}");
     assert_eq!(get(&site, "/pins?status=failed").await["results"], json!([failed]));
     is_denied.store(false, Ordering::Relaxed);
-    assert_eq!(order(&site, pin).await["status"], "pinning");
+    assert_eq!(request_pin(&site, pin).await["status"], "pinning");
     swarm.supply("far");
     until(&site, &first, |told| told["status"] == "pinned").await;
 }
@@ -128,7 +128,7 @@ async fn a_failed_fetch_tells_its_reason_and_the_same_order_restarts_it() {
 async fn a_replaced_pin_goes_soon_after_the_fetch_without_a_request() {
     let site = Site::new().await;
     let (swarm, old) = (FakeSwarm::attach(&site.access.node), site.add_block(Codec::RAW, "here").await);
-    let first = order(&site, json!({ "cid": old.to_string() })).await;
+    let first = request_pin(&site, json!({ "cid": old.to_string() })).await;
     let pins = site.access.node.pin_set();
     let id: PinId = pins.of(&old).await.unwrap()[0].id.unwrap();
     let second = read(&send(&site, "POST", &target(&first), &json!({ "cid": remote("far").to_string() })).await, 202);
@@ -145,7 +145,7 @@ async fn a_replaced_pin_without_a_block_goes_at_once_unless_it_is_the_new_one() 
     let site = Site::new().await;
     let _swarm = FakeSwarm::attach(&site.access.node);
     let [one, two] = ["one", "two"].map(|text| json!({ "cid": remote(text).to_string() }));
-    let first = order(&site, one.clone()).await;
+    let first = request_pin(&site, one.clone()).await;
     assert_eq!(target(&read(&send(&site, "POST", &target(&first), &one).await, 202)), target(&first));
     let second = read(&send(&site, "POST", &target(&first), &two).await, 202);
     assert_eq!(send(&site, "GET", &target(&first), &Value::Null).await.status, 404);
@@ -158,7 +158,7 @@ async fn going_back_to_a_pin_that_still_fetches_ends_its_replacement() {
     let swarm = FakeSwarm::attach(&site.access.node);
     let root = site.add_block(Codec::DAG_JSON, format!(r#"{{"/":"{}"}}"#, remote("one"))).await;
     let (one, two) = (json!({ "cid": root.to_string() }), json!({ "cid": remote("two").to_string() }));
-    let first = order(&site, one.clone()).await;
+    let first = request_pin(&site, one.clone()).await;
     let second = read(&send(&site, "POST", &target(&first), &two).await, 202);
     assert_eq!(target(&read(&send(&site, "POST", &target(&second), &one).await, 202)), target(&first));
     assert_eq!(send(&site, "GET", &target(&second), &Value::Null).await.status, 404);

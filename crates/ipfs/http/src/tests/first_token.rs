@@ -1,7 +1,7 @@
 //! Loopback before and after the cluster's first token, and the host names that work without a token.
 
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_node::{Consistency, Node, OwnerUpdate};
 use blockraft_transport::Network;
 use blockraft_types::NodeId;
@@ -13,7 +13,7 @@ use crate::tests::machine::Machine;
 use crate::tests::owners::owned_token;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
-use crate::{HttpConfig, TokenScope, TokenName};
+use crate::{HttpConfig, TokenName, TokenScope};
 
 /// A read through each front end: the RPC, the pinning service, the console, the metrics and the gateway.
 async fn reads(site: &Site, headers: &[&str]) -> [u16; 5] {
@@ -70,7 +70,9 @@ async fn the_marker_keeps_a_new_server_closed_after_the_last_token_is_revoked() 
     let node = Site::new().await.access.node;
     let former = bearer(&token(&node, "former", TokenScope::Admin, None, None).await);
     let name = Label::new(Reserved::TokensRequired.prefix()).unwrap();
-    node.change_reference(ReferenceChange { name, expected: None, target: Some(ReferenceTarget(cid_of(&()))) }).await.unwrap();
+    node.change_reference(ReferenceChange { name, expected: None, target: Some(ReferenceTarget(cid_of(&()))) })
+        .await
+        .unwrap();
     revoke(&node, "former").await;
     catch_up(&node).await;
     let site = Site::of_node(node).await;
@@ -109,7 +111,7 @@ async fn a_member_that_missed_the_first_token_reveals_nothing_newer_and_changes_
 }
 
 #[tokio::test]
-async fn without_tokens_no_route_with_data_is_served_under_a_strangers_name() {
+async fn without_tokens_no_route_with_data_is_served_under_an_unknown_host_name() {
     let mut config = HttpConfig::new("1.2.3");
     config.insecure = true;
     config.gateway_url = Some("http://own.example:8080".parse().unwrap());

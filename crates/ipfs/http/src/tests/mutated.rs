@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use crate::caller::Caller;
 use crate::hosts::HostTarget;
-use crate::rpc::guard::distrust;
+use crate::rpc::guard::cross_origin_reason;
 use crate::{AddDefaults, ApiOrigin, Denylist, GatewayUrl, VirtualHosts, expiry};
 
 /// The headers in lines such as `range: bytes=0-1`, unless HTTP forbids one of them.
@@ -113,7 +113,7 @@ fn mutated_host_and_origin_headers_are_trusted_only_with_a_loopback_host() {
         let Some(headers) = headers(bytes) else { return false };
         let mut request = Request::new(()).into_parts().0;
         request.headers = headers;
-        if distrust(&request, &Caller::Local).is_some() {
+        if cross_origin_reason(&request, &Caller::Local).is_some() {
             return false;
         }
         let host = request.headers["host"].to_str().unwrap().parse::<Authority>().unwrap().host().to_ascii_lowercase();

@@ -59,7 +59,7 @@ fn parse(text: &str) -> BTreeMap<String, f64> {
     let (mut family, mut kind) = ("", "");
     let is_name = |name: &str| {
         let is_letter = |byte: u8| byte.is_ascii_alphabetic() || byte == b'_';
-        name.bytes().enumerate().all(|(place, byte)| is_letter(byte) || (0 < place && byte.is_ascii_digit()))
+        name.bytes().enumerate().all(|(index, byte)| is_letter(byte) || (0 < index && byte.is_ascii_digit()))
     };
     assert!(text.ends_with('\n'));
     for line in text.lines() {
@@ -92,7 +92,7 @@ fn parse(text: &str) -> BTreeMap<String, f64> {
 }
 
 #[tokio::test]
-async fn the_api_answers_to_names_of_this_machine_only() {
+async fn the_api_responds_to_names_of_this_machine_only() {
     let site = Site::new().await;
     for host in ["localhost", "LOCALHOST:5001", "127.0.0.1:5001", "127.1.2.3", "[::1]:5001"] {
         assert_eq!(site.ask_api("/health", &[&format!("Host: {host}")]).await.status, 200, "{host}");

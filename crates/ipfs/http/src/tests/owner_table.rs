@@ -34,7 +34,7 @@ impl<'a> Fixture<'a> {
         read(&alice.call("block/put", b"leaf").await, 200);
         let put = read(&alice.call("dag/put", json!([{ "/": leaf }]).to_string().as_bytes()).await, 200);
         let root = put["Cid"]["/"].as_str().unwrap().to_owned();
-        let id = alice.order(&json!({ "cid": root, "name": "secret", "meta": { "secret": "1" } })).await;
+        let id = alice.request_pin(&json!({ "cid": root, "name": "secret", "meta": { "secret": "1" } })).await;
         alice.until(&id, "\"pinned\"").await;
         read(&alice.send("PUT", &format!("/references/secret?cid={root}"), &Value::Null).await, 200);
         for list in ["/pins", "/references", "/page/pins"] {
@@ -63,7 +63,7 @@ impl<'a> Fixture<'a> {
     async fn attempt(&self, user: &User<'_>, line: &str) -> (TestResponse, Option<&'static str>) {
         let before = self.state().await;
         let line = line.replace("ROOT", &self.root).replace("LEAF", &self.leaf).replace("ID", &self.id);
-        let answer = match line.split_once(' ') {
+        let response = match line.split_once(' ') {
             Some((method, target)) if target.starts_with("/ip") || target.starts_with("/routing") => {
                 ask(user.site.gateway, method, target, &[&user.bearer]).await
             }
@@ -73,9 +73,9 @@ impl<'a> Fixture<'a> {
             None if line == "dag/import" => user.call(&line, &self.car).await,
             None => user.call(&line, b"1").await,
         };
-        let told = format!("{:?} {} {}", answer.headers, String::from_utf8_lossy(&answer.body), answer.trailers);
+        let told = format!("{:?} {} {}", response.headers, String::from_utf8_lossy(&response.body), response.trailers);
         let tells = ["alice", "secret", &self.root].iter().any(|word| told.contains(word) && !line.contains(word));
-        (answer, if self.state().await == before { tells.then_some("told") } else { Some("changed") })
+        (response, if self.state().await == before { tells.then_some("told") } else { Some("changed") })
     }
 }
 
@@ -84,12 +84,12 @@ async fn an_owner_neither_sees_nor_changes_the_things_of_others() {
     let mut config = HttpConfig::new("1.2.3");
     config.tokens_on_loopback = true;
     let site = Site::of(1, config).await;
-    let (scene, bob) = (Fixture::new(&site).await, User::new(&site, "bob", OwnerUpdate::default()).await);
+    let (fixture, bob) = (Fixture::new(&site).await, User::new(&site, "bob", OwnerUpdate::default()).await);
     let mut faults = Vec::new();
     let mut check = async |line: &str, statuses: &[u16]| {
-        let (answer, fault) = scene.attempt(&bob, line).await;
-        if fault.is_some() || !statuses.contains(&answer.status) {
-            faults.push(format!("{line}: {fault:?} {} {}", answer.status, String::from_utf8_lossy(&answer.body)));
+        let (response, fault) = fixture.attempt(&bob, line).await;
+        if fault.is_some() || !statuses.contains(&response.status) {
+            faults.push(format!("{line}: {fault:?} {} {}", response.status, String::from_utf8_lossy(&response.body)));
         }
     };
     for (line, status) in COMMANDS {
@@ -104,9 +104,10 @@ async fn an_owner_neither_sees_nor_changes_the_things_of_others() {
     assert_eq!(faults, [""; 0]);
 
     // The same root and name make a second pin, whatever the metadata.
-    let (before, id) = (scene.state().await, bob.order(&json!({ "cid": scene.root, "name": "secret" })).await);
+    let (before, id) =
+        (fixture.state().await, bob.request_pin(&json!({ "cid": fixture.root, "name": "secret" })).await);
     assert_eq!(bob.send("DELETE", &format!("/pins/{id}"), &Value::Null).await.status, 202);
-    assert_eq!(scene.state().await, before);
+    assert_eq!(fixture.state().await, before);
 
     // The control: a token without an owner.
     for line in [
@@ -118,13 +119,13 @@ async fn an_owner_neither_sees_nor_changes_the_things_of_others() {
         "pin/ls",
         "files/ls",
     ] {
-        assert_eq!(scene.attempt(&scene.admin, line).await.1, Some("told"), "{line}");
+        assert_eq!(fixture.attempt(&fixture.admin, line).await.1, Some("told"), "{line}");
     }
     for line in ["DELETE /pins/ID", "DELETE /pins/ID?owner=bob", "pin/rm?arg=ROOT"] {
-        assert_ne!(scene.attempt(&scene.admin, line).await.1, Some("changed"), "{line}");
+        assert_ne!(fixture.attempt(&fixture.admin, line).await.1, Some("changed"), "{line}");
     }
     for line in ["DELETE /pins/ID?owner=alice", "files/mkdir?arg=/a", "PUT /references/secret?cid=LEAF"] {
-        assert_eq!(scene.attempt(&scene.admin, line).await.1, Some("changed"), "{line}");
+        assert_eq!(fixture.attempt(&fixture.admin, line).await.1, Some("changed"), "{line}");
     }
 }
 

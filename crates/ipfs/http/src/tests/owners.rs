@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{Label, ReferenceChange};
-use blockraft_node::{QuotaAccount, Consistency, Node, Owner, OwnerError, OwnerUpdate};
+use blockraft_node::{Consistency, Node, Owner, OwnerError, OwnerUpdate, QuotaAccount};
 use bytes::Bytes;
 use futures::FutureExt;
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ use crate::tests::pinning::{read, with_body};
 use crate::tests::secure::upload;
 use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
-use crate::{TokenScope, Token, TokenName};
+use crate::{Token, TokenName, TokenScope};
 
 /// Makes or changes an owner, and returns the text of a new token with the scope `pin`.
 pub(crate) async fn owned_token(node: &Node, name: &str, owner: &str, update: OwnerUpdate) -> String {
@@ -56,7 +56,7 @@ impl<'a> User<'a> {
     }
 
     /// Orders a pin, and returns its id.
-    pub(super) async fn order(&self, pin: &Value) -> String {
+    pub(super) async fn request_pin(&self, pin: &Value) -> String {
         read(&self.send("POST", "/pins", pin).await, 202)["requestid"].as_str().unwrap().to_owned()
     }
 
@@ -79,7 +79,7 @@ fn quota(bytes: u64) -> OwnerUpdate {
 }
 
 #[tokio::test]
-async fn room_returns_after_an_unpin_and_the_usage_outlasts_a_token() {
+async fn space_returns_after_an_unpin_and_the_usage_outlasts_a_token() {
     let site = Site::new().await;
     let alice = User::new(&site, "alice", quota(10)).await;
     read(&alice.call("block/put?pin=true", b"sixsix").await, 200);
@@ -155,8 +155,8 @@ async fn the_oldest_garbage_is_deleted_unless_somebody_else_has_stored_it() {
 
 /// Uploads, pins and unpins a block of ten bytes.
 async fn leave_garbage(user: &User<'_>, number: usize) {
-    let answer = user.call("block/put", format!("{number:10}").as_bytes()).await;
-    let cid = read(&answer, 200)["Key"].as_str().unwrap().to_owned();
+    let response = user.call("block/put", format!("{number:10}").as_bytes()).await;
+    let cid = read(&response, 200)["Key"].as_str().unwrap().to_owned();
     read(&user.call(&format!("pin/add?arg={cid}&recursive=false"), b"").await, 200);
     read(&user.call(&format!("pin/rm?arg={cid}"), b"").await, 200);
 }
@@ -246,10 +246,10 @@ async fn the_gc_of_an_owner_deletes_only_the_unpinned_uploads_that_it_alone_has_
 }
 
 #[tokio::test]
-async fn an_order_beyond_the_quota_fails_and_goes_on_when_there_is_room() {
+async fn a_pin_request_beyond_the_quota_fails_and_goes_on_when_there_is_space() {
     let site = Site::new().await;
     let alice = User::new(&site, "alice", quota(4)).await;
-    let id = alice.order(&json!({ "cid": site.add_block(Codec::RAW, "five!").await.to_string() })).await;
+    let id = alice.request_pin(&json!({ "cid": site.add_block(Codec::RAW, "five!").await.to_string() })).await;
     alice.until(&id, "quota has no room for the pin (it needs at least 5 B, and 0 B of 4 B are used)").await;
     alice.until(&id, "\"failed\"").await;
     site.access.node.set_owner(None, "alice".parse().unwrap(), quota(5)).await.unwrap();
@@ -310,12 +310,12 @@ async fn sharing_needs_the_right() {
         let mut update = OwnerUpdate::default();
         update.may_share = Some(may_share);
         let user = User::new(&site, owner, update).await;
-        let answers = [
+        let responses = [
             user.call("add?pin-name=public/a", b"file").await,
             user.call(&format!("pin/add?arg={cid}&name=public/b"), b"").await,
             user.send("POST", "/pins", &json!({ "cid": cid, "name": "public/c" })).await,
         ];
-        assert_eq!(answers.map(|answer| answer.status), statuses, "{owner}");
+        assert_eq!(responses.map(|response| response.status), statuses, "{owner}");
     }
 }
 
@@ -339,9 +339,9 @@ async fn an_import_of_stored_blocks_reports_the_quota_for_each_root() {
     let (alice, bob) = (User::new(&site, "alice", quota(10)).await, User::new(&site, "bob", quota(5)).await);
     read(&alice.call("block/put?pin=true", b"sixsix").await, 200);
     let car = alice.call(&format!("dag/export?arg={}", remote("sixsix")), b"").await.body;
-    let answer = bob.call("dag/import", &car).await;
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    let line: Value = serde_json::from_slice(&answer.body).unwrap();
+    let response = bob.call("dag/import", &car).await;
+    assert_eq!(response.status, 200, "{}", response.text());
+    let line: Value = serde_json::from_slice(&response.body).unwrap();
     assert!(line["Root"]["PinErrorMsg"].as_str().unwrap().contains("quota"), "{line}");
     assert_eq!(bob.used().await, 0);
 }

@@ -70,7 +70,7 @@ async fn the_overview_tells_of_members_and_space() {
     assert_eq!(connected, [true, false, false]);
     assert_eq!((&overview["health"]["verdict"], &overview["health"]["tolerates"]), (&"no quorum".into(), &0.into()));
     assert!(overview["health"]["next_step"].as_str().unwrap().contains("blockraft recover"), "{overview}");
-    let [own, silent] = [0, 1].map(|place| &overview["members"][place]);
+    let [own, silent] = [0, 1].map(|index| &overview["members"][index]);
     assert_eq!((&own["report"]["store"], &own["error"]), (&"working".into(), &Value::Null));
     assert!(silent["report"].is_null() && silent["error"].as_str().unwrap().starts_with("does not respond"));
 }
@@ -102,7 +102,7 @@ async fn files_are_saved_under_their_names_and_never_shown_by_the_api() {
 }
 
 #[tokio::test]
-async fn a_long_folder_is_listed_from_an_offset() {
+async fn a_long_directory_is_listed_from_an_offset() {
     let site = Site::new().await;
     let file = site.add(b"one").await;
     let names = ["a", "b", "c"];
@@ -111,8 +111,8 @@ async fn a_long_folder_is_listed_from_an_offset() {
         cid: file.cid.clone(),
         total_size: file.total_size,
     };
-    let folder = site.add_directory(SMALL, names.iter().map(entry).collect()).await;
-    let listed = ask(site.api, "POST", &format!("/api/v0/ls?arg={}&offset=2", folder.cid), &[]).await;
+    let dir = site.add_directory(SMALL, names.iter().map(entry).collect()).await;
+    let listed = ask(site.api, "POST", &format!("/api/v0/ls?arg={}&offset=2", dir.cid), &[]).await;
     let listed: Value = serde_json::from_slice(&listed.body).unwrap();
     let links = listed["Objects"][0]["Links"].as_array().unwrap();
     assert_eq!(links.iter().map(|link| &link["Name"]).collect::<Vec<_>>(), ["c"]);

@@ -3,22 +3,22 @@
 use blockraft_blocks::Codec;
 use serde_json::{Value, json};
 
-use crate::tests::pinning::{get, order, send};
+use crate::tests::pinning::{get, request_pin, send};
 use crate::tests::site::Site;
 
 #[tokio::test]
 async fn pins_are_paged_counted_searched_and_removed_one_by_one() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "kept").await.to_string();
-    let mut orders = Vec::new();
+    let mut pin_requests = Vec::new();
     for number in 0..51 {
-        orders.push(order(&site, json!({ "cid": cid, "name": format!("Pin-{number}.") })).await);
+        pin_requests.push(request_pin(&site, json!({ "cid": cid, "name": format!("Pin-{number}.") })).await);
     }
     let absent = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy";
-    order(&site, json!({ "cid": absent, "name": "lost" })).await;
+    request_pin(&site, json!({ "cid": absent, "name": "lost" })).await;
 
-    let deep = get(&site, &format!("/pins?limit=2&before={}", orders[40]["created"].as_str().unwrap())).await;
-    assert_eq!((&deep["count"], &deep["results"][1]["requestid"]), (&json!(40), &orders[38]["requestid"]));
+    let deep = get(&site, &format!("/pins?limit=2&before={}", pin_requests[40]["created"].as_str().unwrap())).await;
+    assert_eq!((&deep["count"], &deep["results"][1]["requestid"]), (&json!(40), &pin_requests[38]["requestid"]));
     assert_eq!(get(&site, "/pins?limit=1&status=pinned,failed").await["count"], 52);
 
     let names = |page: &Value| Value::from_iter(page["pins"].as_array().unwrap().iter().map(|pin| pin["name"].clone()));

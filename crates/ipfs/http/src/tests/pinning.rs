@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{DagCommand, DagOutcome, Label, Notes, PinId, PinMode, DagNodeId};
+use blockraft_catalog::{DagCommand, DagNodeId, DagOutcome, Label, Notes, PinId, PinMode};
 use blockraft_node::PinOptions;
 use blockraft_transport::Network;
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::TokenScope;
-use crate::tests::client::{TestResponse, Ending, exchange, request};
+use crate::tests::client::{Ending, TestResponse, exchange, request};
 use crate::tests::machine::Machine;
 use crate::tests::secure::{Secure, token};
 use crate::tests::settle::WATCHDOG;
@@ -20,7 +20,7 @@ use crate::tests::site::Site;
 /// Opens a pin by the command of release 0.1.0, which records no time.
 pub(super) async fn open_old_pin(site: &Site, root: &Cid, name: Label, notes: Notes) -> PinId {
     let command = DagCommand::OpenPin { root: DagNodeId::of(root).unwrap(), mode: PinMode::Recursive, name, notes };
-    match site.access.node.submit(None, command.into()).await.unwrap().graph {
+    match site.access.node.submit(None, command.into()).await.unwrap().dag {
         Some(DagOutcome::PinOpened { pin }) => pin,
         other => panic!("{other:?}"),
     }
@@ -44,12 +44,12 @@ pub(super) fn with_body(method: &str, target: &str, headers: &[&str], body: &Val
 }
 
 #[track_caller]
-pub(super) fn read(answer: &TestResponse, status: u16) -> Value {
-    assert_eq!(answer.status, status, "{}", answer.text());
-    serde_json::from_slice(&answer.body).unwrap()
+pub(super) fn read(response: &TestResponse, status: u16) -> Value {
+    assert_eq!(response.status, status, "{}", response.text());
+    serde_json::from_slice(&response.body).unwrap()
 }
 
-pub(super) async fn order(site: &Site, pin: Value) -> Value {
+pub(super) async fn request_pin(site: &Site, pin: Value) -> Value {
     read(&send(site, "POST", "/pins", &pin).await, 202)
 }
 
@@ -69,7 +69,7 @@ async fn names(site: &Site, query: &str) -> (Vec<String>, u64) {
 async fn the_longest_identity_cid_is_ordered_replaced_and_listed() {
     let site = Site::new().await;
     let [old, new] = [1, 2].map(|byte| Cid::from_bytes(&[&[1, 0x55, 0, 0x80, 1][..], &[byte; 128]].concat()).unwrap());
-    let first = order(&site, json!({ "cid": old.to_string() })).await;
+    let first = request_pin(&site, json!({ "cid": old.to_string() })).await;
     assert_eq!((&first["status"], &first["pin"]["cid"]), (&json!("pinned"), &json!(old.to_string())));
     let target = format!("/pins/{}", first["requestid"].as_str().unwrap());
     let second = read(&send(&site, "POST", &target, &json!({ "cid": new.to_string() })).await, 202);
@@ -83,12 +83,12 @@ async fn a_pin_is_ordered_told_listed_and_removed() {
     let site = Site::new().await;
     let file = site.add(b"a file of more than ten bytes, in several blocks").await;
     let pin = json!({ "cid": file.cid.to_string(), "name": "file", "meta": { "app_id": "x" } });
-    let ordered = order(&site, pin.clone()).await;
+    let ordered = request_pin(&site, pin.clone()).await;
     assert_eq!((&ordered["status"], &ordered["pin"]), (&json!("pinned"), &pin));
     let id = ordered["requestid"].as_str().unwrap();
     assert_eq!(get(&site, &format!("/pins/{id}")).await, ordered);
     assert_eq!(get(&site, "/pins").await, json!({ "count": 1, "results": [ordered] }));
-    assert_eq!(order(&site, pin.clone()).await, ordered, "the same order is the same pin");
+    assert_eq!(request_pin(&site, pin.clone()).await, ordered, "the same order is the same pin");
     let conflict = send(&site, "POST", "/pins", &json!({ "cid": file.cid.to_string(), "name": "file" })).await;
     assert!(read(&conflict, 400)["error"]["details"].as_str().unwrap().contains(id));
 
@@ -109,7 +109,7 @@ async fn a_pin_without_its_blocks_fails_until_they_are_uploaded() {
     let site = Site::new().await;
     let block = Block::hash(HashCode::Sha2_256, b"uploaded later".to_vec());
     let cid = block.cid(Codec::RAW).to_string();
-    let failed = order(&site, json!({ "cid": cid })).await;
+    let failed = request_pin(&site, json!({ "cid": cid })).await;
     assert_eq!((&failed["status"], &failed["info"]["missing"]), (&json!("failed"), &json!(cid)));
     assert!(failed["info"]["status_details"].as_str().unwrap().starts_with("1 blocks are missing"));
     assert_eq!(get(&site, "/pins").await["count"], 0, "only pinned ones are listed by default");
@@ -126,9 +126,9 @@ async fn clients_of_kubo_see_the_mark_of_an_incomplete_pin() {
     let site = Site::new().await;
     let list = async |query: &str| send(&site, "POST", &format!("/api/v0/pin/ls?{query}"), &Value::Null).await;
     let cid = Block::hash(HashCode::Sha2_256, b"never uploaded".to_vec()).cid(Codec::RAW).to_string();
-    order(&site, json!({ "cid": cid, "name": "x" })).await;
+    request_pin(&site, json!({ "cid": cid, "name": "x" })).await;
     assert_eq!(read(&list("names").await, 200)["Keys"], json!({}));
-    order(&site, json!({ "cid": cid, "name": "public/x" })).await;
+    request_pin(&site, json!({ "cid": cid, "name": "public/x" })).await;
     assert_eq!(read(&list("names").await, 200)["Keys"][&cid], json!({ "Type": "incomplete", "Name": "public/x" }));
     assert_eq!(read(&list("type=recursive&names").await, 200)["Keys"], json!({}));
     assert!(read(&list(&format!("arg={cid}")).await, 500)["Message"].to_string().contains("public/x"));
@@ -142,7 +142,7 @@ async fn a_pin_without_its_blocks_is_none_for_clients_of_kubo() {
     let partial = site.add(b"a file with one block missing").await.cid;
     site.delete(&Block::hash(HashCode::Sha2_256, b"a file wit".to_vec()).cid(Codec::RAW)).await;
     for (cid, name) in [(absent.clone(), ""), (absent.clone(), "x"), (partial.to_string(), "")] {
-        assert_eq!(order(&site, json!({ "cid": cid, "name": name })).await["status"], "failed");
+        assert_eq!(request_pin(&site, json!({ "cid": cid, "name": name })).await["status"], "failed");
     }
     let file = site.add(b"a file").await.cid.to_string();
     read(&ask(&format!("pin/add?arg={file}")).await, 200);
@@ -168,8 +168,11 @@ async fn filters_choose_pins_and_pages_end() {
     for (number, name) in ["Alpha", "alpha", "alphabet", "beta", "gamma"].into_iter().enumerate() {
         let cid = site.add_block(Codec::RAW, name).await;
         pins.push(
-            order(&site, json!({ "cid": cid.to_string(), "name": name, "meta": { "odd": (number % 2).to_string() } }))
-                .await,
+            request_pin(
+                &site,
+                json!({ "cid": cid.to_string(), "name": name, "meta": { "odd": (number % 2).to_string() } }),
+            )
+            .await,
         );
     }
     let created: BTreeSet<&str> = pins.iter().map(|pin| pin["created"].as_str().unwrap()).collect();
@@ -218,7 +221,7 @@ async fn ten_pins_are_a_page_by_default() {
     let site = Site::new().await;
     for number in 0..12 {
         let cid = site.add_block(Codec::RAW, vec![number]).await;
-        order(&site, json!({ "cid": cid.to_string() })).await;
+        request_pin(&site, json!({ "cid": cid.to_string() })).await;
     }
     let page = get(&site, "/pins").await;
     assert_eq!((&page["count"], page["results"].as_array().unwrap().len()), (&json!(12), 10));
@@ -229,7 +232,7 @@ async fn a_replacement_has_a_new_id_and_the_old_pin_goes() {
     let site = Site::new().await;
     let (old, new) =
         (site.add(b"the old file, with many bytes").await.cid, site.add(b"the new file, with many bytes").await.cid);
-    let known = order(&site, json!({ "cid": old.to_string(), "name": "site" })).await;
+    let known = request_pin(&site, json!({ "cid": old.to_string(), "name": "site" })).await;
     let mut pin = json!({ "cid": new.to_string(), "name": "site", "meta": {} });
     let mut replaced = read(&send(&site, "POST", &address_of(&known), &pin).await, 202);
     assert_eq!((&replaced["status"], &replaced["pin"]), (&json!("pinned"), &pin));
@@ -251,7 +254,7 @@ async fn a_replacement_has_a_new_id_and_the_old_pin_goes() {
 async fn a_replacement_without_its_blocks_leaves_the_old_pin() {
     let site = Site::new().await;
     let old = site.add(b"the old file, with many bytes").await.cid;
-    let known = order(&site, json!({ "cid": old.to_string() })).await;
+    let known = request_pin(&site, json!({ "cid": old.to_string() })).await;
     let id = known["requestid"].as_str().unwrap();
     let absent = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy";
     let ordered = read(&send(&site, "POST", &format!("/pins/{id}"), &json!({ "cid": absent })).await, 202);
@@ -269,7 +272,10 @@ async fn cids_come_back_as_they_were_and_pins_of_other_commands_are_listed() {
     site.put(vec![block.clone()]).await;
     let (v0, v1) = (Cid::v0(*block.multihash()).unwrap(), block.cid(Codec::DAG_PB));
     for (cid, name) in [(&v0, "v0"), (&v1, "v1")] {
-        assert_eq!(order(&site, json!({ "cid": cid.to_string(), "name": name })).await["pin"]["cid"], cid.to_string());
+        assert_eq!(
+            request_pin(&site, json!({ "cid": cid.to_string(), "name": name })).await["pin"]["cid"],
+            cid.to_string()
+        );
     }
     let raw = site.add_block(Codec::RAW, "x").await;
     site.access.node.pin_set().add(&raw, &PinOptions::default().named("other")).await.unwrap();
@@ -353,7 +359,9 @@ async fn other_machines_need_a_token_with_the_right_scope() {
         refused.assert_headers(&[("www-authenticate", "Bearer"), ("content-type", "application/json")]);
         assert_eq!(read(&refused, 401)["error"]["reason"], "UNAUTHORIZED");
     }
-    for (scope, changes) in [(TokenScope::Read, 403), (TokenScope::Write, 403), (TokenScope::Pin, 202), (TokenScope::Admin, 202)] {
+    for (scope, changes) in
+        [(TokenScope::Read, 403), (TokenScope::Write, 403), (TokenScope::Pin, 202), (TokenScope::Admin, 202)]
+    {
         let token = token(node, &scope.to_string(), scope, None, None).await;
         assert_eq!(ask("GET", "/pins", &token).await.status, 200);
         let ordered = ask("POST", "/pins", &token).await;
@@ -376,7 +384,7 @@ async fn all_nodes_tell_the_same_pin_also_after_a_restart() {
     let pin = json!({ "cid": cid.to_string(), "name": "x" });
     // Until all members are connected, a member could be too old for the command.
     outlast(&sites[0], "POST", "/pins", &pin, 503).await;
-    let ordered = order(&sites[0], pin).await;
+    let ordered = request_pin(&sites[0], pin).await;
     let target = format!("/pins/{}", ordered["requestid"].as_str().unwrap());
     for site in &sites {
         assert_eq!(get(site, &target).await, ordered);
@@ -389,10 +397,10 @@ async fn all_nodes_tell_the_same_pin_also_after_a_restart() {
 }
 
 #[tokio::test]
-async fn an_order_outlasts_a_failed_pin_of_the_same_root() {
+async fn a_pin_request_outlasts_a_failed_pin_of_the_same_root() {
     let site = Site::new().await;
     let absent = Block::hash(HashCode::Sha2_256, b"never uploaded".to_vec()).cid(Codec::DAG_PB).to_string();
-    let ordered = order(&site, json!({ "cid": absent })).await;
+    let ordered = request_pin(&site, json!({ "cid": absent })).await;
     assert_eq!(send(&site, "POST", &format!("/api/v0/pin/add?arg={absent}"), &Value::Null).await.status, 500);
     assert_eq!(get(&site, &format!("/pins/{}", ordered["requestid"].as_str().unwrap())).await, ordered);
 }
@@ -402,13 +410,13 @@ fn address_of(pin: &Value) -> String {
 }
 
 #[tokio::test]
-async fn an_order_without_a_name_leaves_the_pin_of_the_operator_alone() {
+async fn a_pin_request_without_a_name_leaves_the_pin_of_the_operator_alone() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "x").await;
     let pins = site.access.node.pin_set();
     pins.add(&cid, &PinOptions::default()).await.unwrap();
     let own = pins.of(&cid).await.unwrap().remove(0).id.unwrap();
-    let ordered = order(&site, json!({ "cid": cid.to_string() })).await;
+    let ordered = request_pin(&site, json!({ "cid": cid.to_string() })).await;
     assert!(ordered["pin"]["name"].is_null());
     assert_eq!(get(&site, "/pins?status=queued,pinning,pinned").await["count"], 1);
     assert_eq!(send(&site, "DELETE", &address_of(&ordered), &Value::Null).await.status, 202);
@@ -419,7 +427,7 @@ async fn an_order_without_a_name_leaves_the_pin_of_the_operator_alone() {
 #[tokio::test]
 async fn replaced_pins_go_when_the_blocks_of_the_last_replacement_come() {
     let site = Site::new().await;
-    let old = order(&site, json!({ "cid": site.add_block(Codec::RAW, "old").await.to_string() })).await;
+    let old = request_pin(&site, json!({ "cid": site.add_block(Codec::RAW, "old").await.to_string() })).await;
     let mut pins = vec![address_of(&old)];
     for bytes in ["never", "later"] {
         let pin = json!({ "cid": Block::hash(HashCode::Sha2_256, bytes).cid(Codec::RAW).to_string() });
@@ -435,10 +443,10 @@ async fn replaced_pins_go_when_the_blocks_of_the_last_replacement_come() {
 }
 
 #[tokio::test]
-async fn an_order_of_a_malformed_block_is_listed_as_failed() {
+async fn a_pin_request_of_a_malformed_block_is_listed_as_failed() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::DAG_PB, "no protobuf").await;
-    assert_eq!(order(&site, json!({ "cid": cid.to_string() })).await["status"], "failed");
+    assert_eq!(request_pin(&site, json!({ "cid": cid.to_string() })).await["status"], "failed");
     assert_eq!(get(&site, "/pins?status=failed").await["count"], 1);
     assert_eq!(get(&site, "/pins?status=queued,pinning").await["count"], 0);
 }
@@ -448,7 +456,7 @@ async fn a_pin_that_is_ordered_again_outlasts_its_replacement() {
     let site = Site::new().await;
     let first = json!({ "cid": site.add_block(Codec::RAW, "old").await.to_string() });
     let second = json!({ "cid": Block::hash(HashCode::Sha2_256, "later").cid(Codec::RAW).to_string() });
-    let old = address_of(&order(&site, first.clone()).await);
+    let old = address_of(&request_pin(&site, first.clone()).await);
     let new = address_of(&read(&send(&site, "POST", &old, &second).await, 202));
     for address in ["/pins", &old] {
         assert_eq!(address_of(&read(&send(&site, "POST", address, &first).await, 202)), old);
@@ -464,7 +472,7 @@ async fn a_pin_that_is_ordered_again_outlasts_its_replacement() {
 async fn a_failed_pin_gets_other_metadata() {
     let site = Site::new().await;
     let cid = Block::hash(HashCode::Sha2_256, "absent").cid(Codec::RAW).to_string();
-    let old = order(&site, json!({ "cid": cid, "name": "x" })).await;
+    let old = request_pin(&site, json!({ "cid": cid, "name": "x" })).await;
     let pin = json!({ "cid": cid, "name": "x", "meta": { "version": "2" } });
     assert_eq!(read(&send(&site, "POST", &address_of(&old), &pin).await, 202)["pin"], pin);
     let alone = async { while names(&site, "status=queued,pinning,failed").await.0 != ["x"] {} };

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::Codec;
 use blockraft_catalog::{Label, Notes};
 use blockraft_input::date;
-use blockraft_node::ORDER_NOTE;
+use blockraft_node::PIN_REQUEST_NOTE;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use crate::tests::pinning::{get, open_old_pin, order, send};
+use crate::tests::pinning::{get, open_old_pin, request_pin, send};
 use crate::tests::site::Site;
 
 /// Pages like a client that keeps whole milliseconds. Returns the length of each page.
@@ -34,7 +34,7 @@ async fn stored_pins_with_equal_times_or_without_a_time_are_all_listed() {
     // The largest times are equal to the nanosecond.
     let (early, late, last) = (Some(1_600_000_000_000), Some(1_600_000_000_001), Some(u64::MAX));
     for (number, time) in [early, last, None, early, late, None, last, early, None].into_iter().enumerate() {
-        let note = time.map(|time| (label(ORDER_NOTE.to_owned()), label(format!("{time} {cid}"))));
+        let note = time.map(|time| (label(PIN_REQUEST_NOTE.to_owned()), label(format!("{time} {cid}"))));
         let notes = Notes::new(note.into_iter().collect::<BTreeMap<_, _>>()).unwrap();
         open_old_pin(&site, &cid, label(number.to_string()), notes).await;
     }
@@ -44,10 +44,10 @@ async fn stored_pins_with_equal_times_or_without_a_time_are_all_listed() {
 }
 
 #[tokio::test]
-async fn simultaneous_orders_at_one_node_fill_pages_exactly() {
+async fn simultaneous_pin_requests_at_one_node_fill_pages_exactly() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "x").await.to_string();
-    join_all((0..20).map(|number| order(&site, json!({ "cid": cid, "name": number.to_string() })))).await;
+    join_all((0..20).map(|number| request_pin(&site, json!({ "cid": cid, "name": number.to_string() })))).await;
     assert_eq!(pages(&site, 2).await, [2; 10]);
 }
 
@@ -55,15 +55,15 @@ async fn simultaneous_orders_at_one_node_fill_pages_exactly() {
 async fn fields_without_effect_are_named() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "x").await.to_string();
-    let ordered = order(&site, json!({ "cid": cid, "origins": ["/ip4/127.0.0.1/tcp/4001"], "nmae": "x" })).await;
+    let ordered = request_pin(&site, json!({ "cid": cid, "origins": ["/ip4/127.0.0.1/tcp/4001"], "nmae": "x" })).await;
     assert!(ordered["info"]["ignored"].as_str().unwrap().starts_with("nmae, origins: "), "{ordered}");
-    assert!(order(&site, json!({ "cid": cid, "origins": [] })).await["info"]["ignored"].is_null());
+    assert!(request_pin(&site, json!({ "cid": cid, "origins": [] })).await["info"]["ignored"].is_null());
 }
 
 #[tokio::test]
 async fn no_filter_is_dropped_or_misread() {
     let site = Site::new().await;
-    order(&site, json!({ "cid": site.add_block(Codec::RAW, "x").await.to_string(), "name": "a" })).await;
+    request_pin(&site, json!({ "cid": site.add_block(Codec::RAW, "x").await.to_string(), "name": "a" })).await;
     assert_eq!(send(&site, "GET", "/pins?name=b&name=a", &Value::Null).await.status, 400);
     for (query, count) in [("name=a&name=a", 1), ("before=9999-01-01T00:00:00Z", 1), ("after=9999-01-01T00:00:00Z", 0)]
     {
@@ -75,6 +75,6 @@ async fn no_filter_is_dropped_or_misread() {
 async fn the_query_parameters_of_a_change_are_reported_as_ignored() {
     let site = Site::new().await;
     let pin = json!({ "cid": site.add_block(Codec::RAW, "x").await.to_string() });
-    let answer = send(&site, "POST", "/pins?expire-in=1h", &pin).await;
-    assert_eq!((answer.status, answer.header("blockraft-ignored")), (202, Some("expire-in")));
+    let response = send(&site, "POST", "/pins?expire-in=1h", &pin).await;
+    assert_eq!((response.status, response.header("blockraft-ignored")), (202, Some("expire-in")));
 }

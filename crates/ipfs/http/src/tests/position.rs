@@ -17,13 +17,13 @@ async fn put(site: &Site, position: &str, bytes: &[u8]) -> TestResponse {
     exchange(stream, "POST", &upload("block/put", &[&header], bytes)).await
 }
 
-fn position(answer: &TestResponse) -> (u64, u64) {
-    let (term, index) = answer.header("blockraft-position").expect("a position").split_once('.').unwrap();
+fn position(response: &TestResponse) -> (u64, u64) {
+    let (term, index) = response.header("blockraft-position").expect("a position").split_once('.').unwrap();
     (term.parse().unwrap(), index.parse().unwrap())
 }
 
 #[tokio::test]
-async fn a_follower_answers_as_of_the_position_that_a_client_saw() {
+async fn a_follower_responds_as_of_the_position_that_a_client_saw() {
     let (network, machines) = (Network::new(), [1, 2, 3].map(Machine::new));
     let [first, second, third] = &machines;
     let sites = [first.start(&network, 1).await, second.start(&network, 1).await, third.start(&network, 1).await];

@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, Codec, HashCode};
 use tokio::net::TcpStream;
 
-use crate::tests::client::{TestResponse, Ending, ask, exchange, request};
+use crate::tests::client::{Ending, TestResponse, ask, exchange, request};
 use crate::tests::secure::{token, upload};
 use crate::tests::site::Site;
 use crate::{HttpConfig, TokenScope};
@@ -18,8 +18,8 @@ async fn post(site: &Site, request: &[u8]) -> TestResponse {
     exchange(TcpStream::connect(site.api).await.unwrap(), "POST", request).await
 }
 
-fn looks_complete(answer: &TestResponse) -> bool {
-    answer.status == 200 && answer.ending == Ending::Whole
+fn looks_complete(response: &TestResponse) -> bool {
+    response.status == 200 && response.ending == Ending::Whole
 }
 
 #[tokio::test]
@@ -48,18 +48,18 @@ async fn a_whole_download_arrives_and_a_broken_download_never_looks_complete() {
     for target in &targets {
         let expected = download(&site, target, "HTTP/1.1", &[&bearer]).await.body;
         for (version, headers) in clients {
-            let answer = download(&site, target, version, headers).await;
-            assert!(looks_complete(&answer) && answer.body == expected, "{target} {version} {headers:?}");
-            assert!(version == "HTTP/1.1" || answer.header("content-length").is_some(), "{target}");
+            let response = download(&site, target, version, headers).await;
+            assert!(looks_complete(&response) && response.body == expected, "{target} {version} {headers:?}");
+            assert!(version == "HTTP/1.1" || response.header("content-length").is_some(), "{target}");
         }
     }
     site.delete(&Block::hash(HashCode::Sha2_256, "last").cid(Codec::RAW)).await;
     site.delete(&linked).await;
     for target in &targets {
         for (version, headers) in clients {
-            let answer = download(&site, target, version, headers).await;
-            assert!(!looks_complete(&answer), "{target} {version} {headers:?}");
-            assert!(answer.status == 200 || answer.header("etag").is_none(), "{target}");
+            let response = download(&site, target, version, headers).await;
+            assert!(!looks_complete(&response), "{target} {version} {headers:?}");
+            assert!(response.status == 200 || response.header("etag").is_none(), "{target}");
         }
     }
 }
@@ -69,31 +69,33 @@ async fn a_failed_write_over_http_1_0_tells_the_finished_part() {
     let site = Site::new().await;
     let two = b"1\r\n--line\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\nno JSON";
     let request = String::from_utf8(upload("dag/put", &[], two)).unwrap().replace("HTTP/1.1", "HTTP/1.0");
-    let answer = post(&site, request.as_bytes()).await;
-    assert_eq!(answer.ending, Ending::CutOff);
-    assert!(answer.text().contains("\"Cid\"") && answer.text().contains("\"error\""), "{}", answer.text());
+    let response = post(&site, request.as_bytes()).await;
+    assert_eq!(response.ending, Ending::CutOff);
+    assert!(response.text().contains("\"Cid\"") && response.text().contains("\"error\""), "{}", response.text());
 }
 
 #[tokio::test]
-async fn only_a_forwarded_upload_is_answered_as_a_whole() {
+async fn only_a_forwarded_upload_gets_a_buffered_response() {
     let site = Site::new().await;
-    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", TokenScope::Write, None, None).await);
+    let bearer =
+        format!("Authorization: Bearer {}", token(&site.access.node, "a", TokenScope::Write, None, None).await);
     for headers in [&[bearer.as_str()][..], &["X-Forwarded-For: 192.0.2.1", bearer.as_str()]] {
-        let answer = post(&site, &upload("add?progress", headers, b"x")).await;
-        assert!(looks_complete(&answer));
-        assert_eq!(answer.header("content-length").is_none(), headers.len() == 1);
+        let response = post(&site, &upload("add?progress", headers, b"x")).await;
+        assert!(looks_complete(&response));
+        assert_eq!(response.header("content-length").is_none(), headers.len() == 1);
     }
 }
 
 #[tokio::test]
-async fn an_upload_with_the_order_of_headers_of_nginx_is_answered_as_a_whole() {
+async fn an_upload_with_the_order_of_headers_of_nginx_gets_a_buffered_response() {
     let site = Site::new().await;
     let request = String::from_utf8(upload("add?progress", &[], b"x")).unwrap();
     let agent = "\r\nUser-Agent: go-ipfs-cmds/http\r\n";
     for (line_end, is_whole) in [("\r\n", false), ("\r\n\r\n", true)] {
-        let answer = post(&site, request.replacen(line_end, &format!("{agent}{}", &line_end[2..]), 1).as_bytes()).await;
-        assert!(looks_complete(&answer));
-        assert_eq!(answer.header("content-length").is_some(), is_whole);
+        let response =
+            post(&site, request.replacen(line_end, &format!("{agent}{}", &line_end[2..]), 1).as_bytes()).await;
+        assert!(looks_complete(&response));
+        assert_eq!(response.header("content-length").is_some(), is_whole);
     }
 }
 
@@ -111,8 +113,8 @@ async fn a_setting_demands_tokens_on_loopback() {
         (site.api, "GET", "/health", [200, 200]),
         (site.gateway, "GET", "/ipfs/bafkqaaa", [401, 200]),
     ] {
-        let answers = [ask(address, method, target, &[]).await, ask(address, method, target, &[&bearer]).await];
-        assert_eq!(answers.map(|answer| answer.status), expected, "{target}");
+        let responses = [ask(address, method, target, &[]).await, ask(address, method, target, &[&bearer]).await];
+        assert_eq!(responses.map(|response| response.status), expected, "{target}");
     }
 }
 
@@ -120,6 +122,6 @@ async fn a_setting_demands_tokens_on_loopback() {
 async fn a_browser_can_save_a_value_under_a_name() {
     let site = Site::new().await;
     let value = site.add_block(Codec::DAG_JSON, "1").await;
-    let answer = site.get(&format!("/ipfs/{value}?download=true&filename=a.json"), &[]).await;
-    answer.assert_headers(&[("content-disposition", "attachment; filename=\"a.json\"")]);
+    let response = site.get(&format!("/ipfs/{value}?download=true&filename=a.json"), &[]).await;
+    response.assert_headers(&[("content-disposition", "attachment; filename=\"a.json\"")]);
 }

@@ -14,7 +14,7 @@ use crate::tests::cold_site::until;
 use crate::tests::pinning::with_body;
 use crate::tests::secure::{Secure, token, upload};
 use crate::tests::settle::WATCHDOG;
-use crate::{TokenScope, Token, TokenName};
+use crate::{Token, TokenName, TokenScope};
 
 /// What the cluster remembers as stored with the token.
 async fn used(secure: &Secure, name: &str) -> u64 {
@@ -53,8 +53,8 @@ async fn the_stand_in_of_an_inlined_root_is_charged() {
     }
     let hello = "bafkqablimvwgy3y";
     assert_eq!(secure.post(&ci, &format!("pin/add?arg={hello}"), b"").await.status, 507);
-    let order = with_body("POST", "/pins", &[&format!("Authorization: Bearer {ci}")], &json!({ "cid": hello }));
-    assert_eq!(exchange(secure.connect(secure.site.api, "http/1.1").await, "POST", &order).await.status, 507);
+    let pin_request = with_body("POST", "/pins", &[&format!("Authorization: Bearer {ci}")], &json!({ "cid": hello }));
+    assert_eq!(exchange(secure.connect(secure.site.api, "http/1.1").await, "POST", &pin_request).await.status, 507);
     assert_eq!((secure.bytes().await, used(&secure, "ci").await), (20, 20));
 }
 
@@ -74,8 +74,8 @@ async fn the_removal_of_a_token_ends_its_stalled_upload_and_the_import() {
     let expected = node.reference(name.clone(), Consistency::Local).await.unwrap().value.map(|known| known.target);
     node.change_reference(ReferenceChange { name, expected, target: None }).await.unwrap();
     timeout(Duration::from_secs(15), until_imports(0)).await.expect("the import ends");
-    let answer = exchange(stream, "POST", b"").await;
-    assert!(answer.text().contains("token was removed"), "{}", answer.text());
+    let response = exchange(stream, "POST", b"").await;
+    assert!(response.text().contains("token was removed"), "{}", response.text());
 }
 
 #[tokio::test]
@@ -135,7 +135,7 @@ async fn concurrent_calls_share_one_quota() {
 }
 
 #[tokio::test]
-async fn the_mutable_folders_obey_scopes_and_quotas() {
+async fn mfs_obeys_scopes_and_quotas() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
     let reader = token(node, "reader", TokenScope::Read, None, None).await;

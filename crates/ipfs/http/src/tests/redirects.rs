@@ -2,13 +2,13 @@
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 
-use crate::gateway::redirects::redirects_mistakes;
+use crate::gateway::redirects::redirects_problems;
 use crate::site_check::redirects_warnings;
 use crate::tests::site::Site;
 
 async fn with_rules(site: &Site, rules: &str) -> Cid {
     let files = [("_redirects", rules), ("index.html", "home"), ("sorry.html", "sorry"), ("docs/index.html", "docs")];
-    site.add_folder(&[files.as_slice(), &[("bare/a", "a")]].concat()).await
+    site.add_text_files(&[files.as_slice(), &[("bare/a", "a")]].concat()).await
 }
 
 fn raw(text: &str) -> Cid {
@@ -16,9 +16,9 @@ fn raw(text: &str) -> Cid {
 }
 
 #[test]
-fn mistakes_are_told_with_their_lines() {
-    for sound in ["", "\u{feff}# a\r\n/a/:x /b/:x#c 302\r\n/* /index.html 200", &"#".repeat(65_536)] {
-        assert_eq!(redirects_mistakes(sound.as_bytes()), [""; 0]);
+fn problems_are_told_with_their_lines() {
+    for valid in ["", "\u{feff}# a\r\n/a/:x /b/:x#c 302\r\n/* /index.html 200", &"#".repeat(65_536)] {
+        assert_eq!(redirects_problems(valid.as_bytes()), [""; 0]);
     }
     let wide: Vec<u8> = "\u{feff}/a /b\r\n/c /d\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     for (file, told) in [
@@ -30,8 +30,8 @@ fn mistakes_are_told_with_their_lines() {
         (b"/a /b\r/c /d\r", "line 1: end the lines"),
         (b"/a /b\n/c https://a.example 200", "line 2: the gateway can't proxy"),
     ] {
-        let mistakes = redirects_mistakes(file);
-        assert!(mistakes.len() == 1 && mistakes[0].starts_with(told), "{told}: {mistakes:?}");
+        let problems = redirects_problems(file);
+        assert!(problems.len() == 1 && problems[0].starts_with(told), "{told}: {problems:?}");
     }
 }
 
@@ -66,7 +66,7 @@ async fn the_first_matching_rule_redirects() {
 }
 
 #[tokio::test]
-async fn a_rule_answers_with_another_page_only_for_absent_paths() {
+async fn a_rule_responds_with_another_page_only_for_absent_paths() {
     let site = Site::new().await;
     let rules =
         "/404 /sorry.html 404\n/410 /sorry.html 410\n/451 /sorry.html 451\n/v1/* /:splat 200\n/* /index.html 200";
@@ -112,7 +112,7 @@ async fn a_file_that_cannot_be_used_is_an_error_for_absent_paths() {
         assert!(got.status == 500 && got.text().contains(cause), "{cause}: {} {}", got.status, got.text());
         assert_eq!(site.visit(&root, "/", &[]).await.text(), "home");
     }
-    let root = site.add_folder(&[("_redirects/a", "a")]).await;
+    let root = site.add_text_files(&[("_redirects/a", "a")]).await;
     assert!(site.visit(&root, "/a", &[]).await.text().contains("not a file"));
     let root = with_rules(&site, &format!("/* /{}", ":splat".repeat(100))).await;
     assert!(site.visit(&root, &"/a".repeat(1000), &[]).await.text().contains("too long"));

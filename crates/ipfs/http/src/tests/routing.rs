@@ -54,8 +54,8 @@ async fn clients_find_the_gateway_for_blocks_that_are_here() {
 
 /// The addresses in an answer about the empty block, in order.
 async fn named(gateway: SocketAddr, headers: &[&str]) -> Vec<String> {
-    let answer = ask(gateway, "GET", "/routing/v1/providers/bafkqaaa", headers).await;
-    let found: Value = serde_json::from_str(answer.text()).unwrap();
+    let response = ask(gateway, "GET", "/routing/v1/providers/bafkqaaa", headers).await;
+    let found: Value = serde_json::from_str(response.text()).unwrap();
     let providers = found["Providers"].as_array().unwrap();
     providers.iter().map(|provider| provider["Addrs"][0].as_str().unwrap().to_owned()).collect()
 }
@@ -86,9 +86,9 @@ async fn every_members_gateway_is_named_to_clients_that_can_use_it() {
     until_named(first, &[], &[&own, public, closed]).await;
     until_named(second, &[], &[public, &own, closed]).await;
     // A stranger on another machine reaches no loopback address, and has no token.
-    let stranger = ["Host: one.example", "X-Forwarded-For: 192.0.2.1"];
-    assert_eq!(named(first, &stranger).await, ["/dns/one.example/tcp/80/http", public]);
-    assert_eq!(named(second, &stranger).await, [public]);
+    let remote_headers = ["Host: one.example", "X-Forwarded-For: 192.0.2.1"];
+    assert_eq!(named(first, &remote_headers).await, ["/dns/one.example/tcp/80/http", public]);
+    assert_eq!(named(second, &remote_headers).await, [public]);
 
     // A gateway that is switched off is withdrawn, and a new address replaces the old one.
     third.shutdown().await;
@@ -111,11 +111,11 @@ async fn every_members_gateway_is_named_to_clients_that_can_use_it() {
 #[test]
 fn the_url_of_a_gateway_has_a_scheme_a_host_and_no_more() {
     let longest = format!("https://{}:65535", "a".repeat(120));
-    for sound in ["https://a.example", "http://192.0.2.1:8080/", "HTTP://[::1]", &longest] {
-        let url: GatewayUrl = sound.parse().unwrap();
+    for valid in ["https://a.example", "http://192.0.2.1:8080/", "HTTP://[::1]", &longest] {
+        let url: GatewayUrl = valid.parse().unwrap();
         assert!(
             blockraft_catalog::ReferenceTarget::of_record(&(url.host, url.port, url.has_tls, true)).is_ok(),
-            "{sound} fits into a record"
+            "{valid} fits into a record"
         );
     }
     let long = format!("https://{}", "a".repeat(121));

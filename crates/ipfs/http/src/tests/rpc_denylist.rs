@@ -16,14 +16,14 @@ async fn no_caller_reads_a_denied_block() {
     site.denylist.replace(format!("/ipfs/{file}").parse().unwrap());
     let commands = READS.map(|command| format!("{command}?arg={file}"));
     for command in &commands {
-        let answer = ask(site.api, "POST", &format!("/api/v0/{command}"), &[]).await;
-        assert!(answer.status == 500 && answer.text().contains(BLOCKED), "{command}: {}", answer.text());
+        let response = ask(site.api, "POST", &format!("/api/v0/{command}"), &[]).await;
+        assert!(response.status == 500 && response.text().contains(BLOCKED), "{command}: {}", response.text());
     }
     let operator = User::with(&site, &token(&site.access.node, "ops", TokenScope::Admin, None, None).await);
     for user in [operator, User::new(&site, "alice", OwnerUpdate::default()).await] {
         for command in &commands {
-            let answer = user.call(command, b"").await;
-            assert!(answer.status == 500 && answer.text().contains(BLOCKED), "{command}: {}", answer.text());
+            let response = user.call(command, b"").await;
+            assert!(response.status == 500 && response.text().contains(BLOCKED), "{command}: {}", response.text());
         }
     }
 }
@@ -31,7 +31,7 @@ async fn no_caller_reads_a_denied_block() {
 #[tokio::test]
 async fn a_denied_path_is_refused_and_the_rest_of_its_directory_is_read() {
     let site = Site::new().await;
-    let root = site.add_folder(&[("denied.txt", "one"), ("other.txt", "two")]).await;
+    let root = site.add_text_files(&[("denied.txt", "one"), ("other.txt", "two")]).await;
     site.denylist.replace(format!("/ipfs/{root}/denied.txt").parse().unwrap());
     let call = async |command: String| ask(site.api, "POST", &format!("/api/v0/{command}"), &[]).await;
     for command in READS.into_iter().chain(["resolve", "dag/resolve", "files/stat"]) {
@@ -56,8 +56,8 @@ async fn denied_content_in_mfs_is_not_read_but_can_be_removed() {
     site.denylist.replace(format!("/ipfs/{file}").parse().unwrap());
     assert!(call("files/read?arg=/a".to_owned()).await.text().contains(BLOCKED));
     for command in ["files/ls?long=true".to_owned(), "files/rm?arg=/a".to_owned(), format!("pin/rm?arg={file}")] {
-        let answer = call(command).await;
-        assert_eq!(answer.status, 200, "{}", answer.text());
+        let response = call(command).await;
+        assert_eq!(response.status, 200, "{}", response.text());
     }
 }
 

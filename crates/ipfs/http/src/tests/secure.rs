@@ -16,7 +16,7 @@ use tokio_rustls::client::TlsStream;
 use crate::caller::AddressScope;
 use crate::tests::client::{TestResponse, exchange, request};
 use crate::tests::site::Site;
-use crate::{HttpConfig, TokenScope, TlsCertificate, Token, TokenName};
+use crate::{HttpConfig, TlsCertificate, Token, TokenName, TokenScope};
 
 pub(crate) struct Secure {
     pub(crate) site: Site,

@@ -41,8 +41,8 @@ impl Site {
     }
 
     /// A node on loopback addresses that may count as addresses for other machines.
-    pub(crate) async fn reached_from(reach: AddressScope, voters: u8, config: HttpConfig) -> Self {
-        Self::serve(node(voters).await, reach, config).await
+    pub(crate) async fn reached_from(address_scope: AddressScope, voters: u8, config: HttpConfig) -> Self {
+        Self::serve(node(voters).await, address_scope, config).await
     }
 
     /// A server for a node that the test started.
@@ -50,11 +50,11 @@ impl Site {
         Self::serve(node, AddressScope::Loopback, HttpConfig::new("1.2.3")).await
     }
 
-    pub(crate) async fn serve(node: Node, reach: AddressScope, mut config: HttpConfig) -> Self {
+    pub(crate) async fn serve(node: Node, address_scope: AddressScope, mut config: HttpConfig) -> Self {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
         (config.api, config.gateway) = (Some(loopback), Some(loopback));
         config.response_timeouts = COMPLETE_RESPONSES;
-        let server = Server::bind_as(node.clone(), config, |_| reach).await.unwrap();
+        let server = Server::bind_as(node.clone(), config, |_| address_scope).await.unwrap();
         let (api, gateway) = (server.api_address().unwrap(), server.gateway_address().unwrap());
         let denylist = server.denylist();
         tokio::spawn(server.run());
@@ -89,14 +89,12 @@ impl Site {
     }
 
     /// Adds a folder with files and their texts. A name may have one folder in front.
-    pub(crate) async fn add_folder(&self, files: &[(&str, &str)]) -> Cid {
+    pub(crate) async fn add_text_files(&self, files: &[(&str, &str)]) -> Cid {
         let mut entries = Vec::new();
         for (path, text) in files {
             let file = add(&self.access, text.as_bytes(), Profile::KUBO_CID_V1, &|_| {}).await.unwrap();
             let (name, entry) = match path.split_once('/') {
-                Some((folder, name)) => {
-                    (folder, self.add_directory(SMALL, vec![file.into_entry(name.to_owned())]).await)
-                }
+                Some((dir, name)) => (dir, self.add_directory(SMALL, vec![file.into_entry(name.to_owned())]).await),
                 None => (*path, file.into_entry("")),
             };
             entries.push(Entry { name: name.to_owned().into(), ..entry });

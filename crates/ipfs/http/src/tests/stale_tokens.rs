@@ -13,7 +13,7 @@ use crate::tests::cold_site::until;
 use crate::tests::machine::Machine;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
-use crate::{HttpConfig, TokenScope, TokenName};
+use crate::{HttpConfig, TokenName, TokenScope};
 
 /// Three members. The third serves HTTP and requires tokens.
 struct Cluster {

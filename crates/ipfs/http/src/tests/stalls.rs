@@ -9,7 +9,7 @@ use tokio::time::advance;
 
 use crate::HttpConfig;
 use crate::connections::timeouts::{STALL_GRACE, STALL_TIMEOUT};
-use crate::tests::client::{TestResponse, Ending, ask, exchange, request};
+use crate::tests::client::{Ending, TestResponse, ask, exchange, request};
 use crate::tests::secure::{Secure, upload};
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;

@@ -22,7 +22,7 @@ fn inline(bytes: u8) -> Cid {
 #[tokio::test]
 async fn a_subdomain_of_localhost_serves_its_root_and_nothing_else() {
     let site = Site::new().await;
-    let root = site.add_folder(&[("index.html", "home"), ("ipfs/a b.txt", "inner")]).await;
+    let root = site.add_text_files(&[("index.html", "home"), ("ipfs/a b.txt", "inner")]).await;
     assert_eq!(site.visit(&root, "/", &[]).await.text(), "home");
     let inner = site.visit(&root, "/ipfs/a%20b.txt", &[]).await;
     assert_eq!(inner.text(), "inner");
@@ -48,7 +48,7 @@ async fn a_subdomain_of_localhost_serves_its_root_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_page_under_a_subdomain_is_a_stranger_to_the_api() {
+async fn a_page_under_a_subdomain_is_cross_origin_to_the_api() {
     let site = with_domain(false).await;
     for host in ["bafkqaaa.ipfs.localhost", "bafkqaaa.ipfs.gateway.example", "gateway.example"] {
         let (own, origin) = (format!("Host: {host}"), format!("Origin: http://{host}"));
@@ -115,7 +115,7 @@ async fn no_host_name_and_no_header_brings_other_content_under_the_origin_of_a_r
 #[tokio::test]
 async fn a_site_keeps_formats_of_its_own_and_the_links_of_its_listings_behind_a_proxy() {
     let open = with_domain(true).await;
-    let root = open.add_folder(&[("page", "text")]).await;
+    let root = open.add_text_files(&[("page", "text")]).await;
     assert_eq!(open.visit(&root, "/page?format=pdf", &[]).await.text(), "text");
     let listing = open.get("/", &[&format!("X-Forwarded-Host: {root}.ipfs.gateway.example")]).await;
     assert!(listing.text().contains("//gateway.example/ipfs/"), "{}", listing.text());
@@ -161,7 +161,7 @@ async fn cors_needs_a_setting_which_admits_no_further_host() {
 #[tokio::test]
 async fn a_browser_is_redirected_from_a_path_on_localhost_to_the_subdomain() {
     let site = Site::new().await;
-    let root = site.add_folder(&[("page.html", "page")]).await;
+    let root = site.add_text_files(&[("page.html", "page")]).await;
     let target = format!("/ipfs/{root}/page.html?a=1");
     for browser in ["User-Agent: Mozilla/5.0", "Sec-Fetch-Dest: document"] {
         let moved = site.get(&target, &["Host: localhost:8080", browser]).await;

@@ -19,7 +19,7 @@ fn point(swarm: &FakeSwarm, name: &str, path: String, seconds: u64) {
 #[tokio::test]
 async fn the_gateway_follows_a_name_for_its_ttl() {
     let site = Site::new().await;
-    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("100%/a.txt", "hello")]).await);
+    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_text_files(&[("100%/a.txt", "hello")]).await);
     point(&swarm, "top", format!("/ipfs/{root}"), 0);
     point(&swarm, "sub", format!("/ipfs/{root}/100%"), 42);
     let file = site.get("/ipns/sub/a.txt", &[]).await;
@@ -29,8 +29,8 @@ async fn the_gateway_follows_a_name_for_its_ttl() {
     assert_eq!((again.status, again.header("cache-control")), (304, Some("public, max-age=42")));
     site.get("/ipns/top/100%25/a.txt", &[]).await.assert_headers(&[("cache-control", "public, no-cache")]);
     for format in ["raw", "car", "tar"] {
-        let answer = site.get(&format!("/ipns/sub/a.txt?format={format}"), &[]).await;
-        assert_eq!((answer.status, answer.header("cache-control")), (200, Some("public, max-age=42")), "{format}");
+        let response = site.get(&format!("/ipns/sub/a.txt?format={format}"), &[]).await;
+        assert_eq!((response.status, response.header("cache-control")), (200, Some("public, max-age=42")), "{format}");
     }
     assert_eq!(read_car(&site.get("/ipns/top?format=car", &[]).await.body).0, std::slice::from_ref(&root));
 
@@ -55,10 +55,10 @@ async fn the_record_of_a_name_is_served_by_format_by_media_type_and_by_routing()
     for (target, accept) in
         [("/ipns/n?format=ipns-record", "Accept: */*"), ("/ipns/n", &accept), ("/routing/v1/ipns/n", &accept)]
     {
-        let answer = site.get(target, &[accept]).await;
-        answer.assert_headers(&[("content-type", media), ("cache-control", "public, max-age=42")]);
-        assert_eq!(answer.text(), "signed");
-        let known = format!("If-None-Match: {}", answer.header("etag").unwrap());
+        let response = site.get(target, &[accept]).await;
+        response.assert_headers(&[("content-type", media), ("cache-control", "public, max-age=42")]);
+        assert_eq!(response.text(), "signed");
+        let known = format!("If-None-Match: {}", response.header("etag").unwrap());
         assert_eq!(site.get(target, &[accept, &known]).await.status, 304);
     }
     assert_eq!(site.get("/ipns/n/a", &[&accept]).await.status, 400);
@@ -70,10 +70,11 @@ async fn a_linked_domain_and_a_record_show_public_content_alone() {
     let mut config = HttpConfig::new("1.2.3");
     config.public_shared = true;
     let (site, host) = (Site::of(1, config).await, ["Host: a.test"]);
-    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("d/a", "hello"), ("b", "")]).await);
+    let (swarm, root) =
+        (FakeSwarm::attach(&site.access.node), site.add_text_files(&[("d/a", "hello"), ("b", "")]).await);
     let told = async || {
-        let answers = [site.get("/d/a", &host).await, site.get("/routing/v1/ipns/a.test", &[]).await];
-        answers.map(|answer| (answer.status, answer.text().to_owned()))
+        let responses = [site.get("/d/a", &host).await, site.get("/routing/v1/ipns/a.test", &[]).await];
+        responses.map(|response| (response.status, response.text().to_owned()))
     };
     let unlinked = told().await;
     assert!(unlinked[0].1.contains("http_sites"), "{unlinked:?}");
@@ -97,7 +98,7 @@ async fn health_checks_hide_no_page_of_a_linked_domain() {
         let mut config = HttpConfig::new("1.2.3");
         config.public_reads = public_reads;
         let site = Site::of(1, config).await;
-        let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("health", "a page")]).await);
+        let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_text_files(&[("health", "a page")]).await);
         point(&swarm, "a.test", format!("/ipfs/{root}"), 1);
         swarm.state.lock().names.insert("b.test".to_owned(), Err(SwarmErrorKind::Absent));
         for (host, text) in [("Host: a.test", linked), ("Host: b.test", "alive\n")] {
@@ -122,13 +123,13 @@ async fn the_status_tells_why_a_name_does_not_resolve_and_no_cache_reuses_it() {
     let swarm = FakeSwarm::attach(&site.access.node);
     for (kind, status) in [(Invalid, 400), (Absent, 404), (Off, 501), (Failed, 503), (Unreachable, 504)] {
         swarm.state.lock().names.insert("name".to_owned(), Err(kind));
-        let answer = site.get("/ipns/name/a", &[]).await;
-        assert_eq!((answer.status, answer.text()), (status, "no record of name\n"));
-        answer.assert_headers(&[("cache-control", "public, no-cache")]);
+        let response = site.get("/ipns/name/a", &[]).await;
+        assert_eq!((response.status, response.text()), (status, "no record of name\n"));
+        response.assert_headers(&[("cache-control", "public, no-cache")]);
     }
     point(&swarm, "name", "/ipfs/nonsense".to_owned(), 1);
-    let answer = site.get("/ipns/name", &[]).await;
-    assert_eq!((answer.status, answer.header("cache-control")), (502, Some("public, no-cache")));
+    let response = site.get("/ipns/name", &[]).await;
+    assert_eq!((response.status, response.header("cache-control")), (502, Some("public, no-cache")));
 }
 
 #[tokio::test]
@@ -138,12 +139,12 @@ async fn a_domain_with_subdomains_serves_no_name_under_its_own_origin() {
     let site = Site::of(1, config).await;
     let swarm = FakeSwarm::attach(&site.access.node);
     point(&swarm, "name", "/ipfs/bafkqaaa/a b".to_owned(), 5);
-    let answer = site.get("/ipns/name/c?d", &[]).await;
-    assert_eq!((answer.status, answer.header("location")), (302, Some("/ipfs/bafkqaaa/a%20b/c?d")));
+    let response = site.get("/ipns/name/c?d", &[]).await;
+    assert_eq!((response.status, response.header("location")), (302, Some("/ipfs/bafkqaaa/a%20b/c?d")));
 }
 
 #[tokio::test]
-async fn routing_names_the_peer_for_shared_blocks_and_hides_private_addresses_from_strangers() {
+async fn routing_names_the_peer_for_shared_blocks_and_hides_private_addresses_from_anonymous_clients() {
     let mut config = HttpConfig::new("1.2.3");
     config.public_reads = true;
     let site = Site::of(1, config).await;
@@ -151,8 +152,8 @@ async fn routing_names_the_peer_for_shared_blocks_and_hides_private_addresses_fr
     let all = ["/ip4/127.0.0.1/tcp/1", "/ip4/10.0.0.1/tcp/1", "/ip6/fd00::1/tcp/1", "/ip4/192.0.2.1/tcp/1"];
     swarm.state.lock().status.addresses = all.map(str::to_owned).to_vec();
     let peer = async |query: &str, headers: &[&str]| {
-        let answer = site.get(&format!("/routing/v1/providers/{cid}?{query}"), headers).await;
-        let told: Value = serde_json::from_slice(&answer.body).unwrap();
+        let response = site.get(&format!("/routing/v1/providers/{cid}?{query}"), headers).await;
+        let told: Value = serde_json::from_slice(&response.body).unwrap();
         told["Providers"].as_array().unwrap().iter().find(|provider| provider["ID"] == "Own").cloned()
     };
     assert_eq!(peer("", &[]).await, None);
@@ -166,15 +167,19 @@ async fn routing_names_the_peer_for_shared_blocks_and_hides_private_addresses_fr
 }
 
 #[tokio::test]
-async fn keys_connections_and_the_texts_of_troubles_need_an_administrator() {
+async fn keys_connections_and_the_texts_of_problems_need_an_administrator() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
     let (pin, admin) =
         (token(node, "a", TokenScope::Pin, None, None).await, token(node, "b", TokenScope::Admin, None, None).await);
     let closed = ["key/gen", "key/rename", "key/rm", "name/publish", "swarm/connect", "swarm/disconnect"];
     for command in closed.iter().chain(&["name/resolve"]) {
-        let answer = secure.post(&pin, command, b"").await;
-        assert!(answer.status == 501 && answer.text().contains("docs/use/swarm.md"), "{command}: {}", answer.text());
+        let response = secure.post(&pin, command, b"").await;
+        assert!(
+            response.status == 501 && response.text().contains("docs/use/swarm.md"),
+            "{command}: {}",
+            response.text()
+        );
     }
     let swarm = FakeSwarm::attach(node);
     for command in closed.iter().chain(&["key/list", "key/ls"]) {
@@ -182,7 +187,7 @@ async fn keys_connections_and_the_texts_of_troubles_need_an_administrator() {
     }
     assert_eq!(secure.post(&pin, "swarm/peers", b"").await.status, 200);
     assert_eq!(secure.post(&admin, "key/ls", b"").await.status, 200);
-    swarm.state.lock().status.troubles.push("No peer of the DHT answers.".to_owned());
+    swarm.state.lock().status.problems.push("No peer of the DHT answers.".to_owned());
     for (token, is_told) in [(pin, false), (admin, true)] {
         let told = secure.ask(secure.site.api, "GET", "/overview", &[&format!("Authorization: Bearer {token}")]).await;
         assert!(told.text().contains("trouble on the IPFS network"), "{}", told.text());

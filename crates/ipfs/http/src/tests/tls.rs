@@ -22,7 +22,7 @@ use crate::connections::drain::ConnectionDrain;
 use crate::connections::timeouts::STALL_TIMEOUT;
 use crate::connections::{ListenerKind, serve};
 use crate::tests::secure::{Secure, certificate, connect, token};
-use crate::{HttpConfig, TokenScope, TlsCertificate};
+use crate::{HttpConfig, TlsCertificate, TokenScope};
 
 pub(crate) type Connection = JoinHandle<Result<(), h2::Error>>;
 
@@ -51,14 +51,14 @@ async fn kubo_finds_an_open_gateway_with_its_probe() {
     let (client, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
     let mut request = asked("/ipfs/bafkqaaa");
     request.headers_mut().insert("accept", "application/vnd.ipld.raw".parse().unwrap());
-    let answer = ask(&client, request).await.unwrap();
-    assert_eq!(answer.status(), StatusCode::OK);
-    assert_eq!(answer.headers()["content-type"], "application/vnd.ipld.raw");
+    let response = ask(&client, request).await.unwrap();
+    assert_eq!(response.status(), StatusCode::OK);
+    assert_eq!(response.headers()["content-type"], "application/vnd.ipld.raw");
 
     let cid = secure.site.add_block(blockraft_blocks::Codec::RAW, vec![7; 1 << 20]).await;
-    let mut answer = ask(&client, asked(&format!("/ipfs/{cid}?format=raw"))).await.unwrap();
-    assert_eq!(answer.headers()["content-length"], "1048576");
-    let (mut bytes, body) = (0, answer.body_mut());
+    let mut response = ask(&client, asked(&format!("/ipfs/{cid}?format=raw"))).await.unwrap();
+    assert_eq!(response.headers()["content-length"], "1048576");
+    let (mut bytes, body) = (0, response.body_mut());
     while let Some(piece) = body.data().await {
         let piece = piece.unwrap();
         body.flow_control().release_capacity(piece.len()).unwrap();
@@ -83,7 +83,7 @@ async fn long_headers_are_refused_behind_tls() {
     let mut long = asked("/ipfs/bafkqaaa");
     long.headers_mut().insert("x-long", "x".repeat(17 << 10).parse().unwrap());
     let refused = ask(&client, long).await;
-    assert!(refused.is_err() || refused.is_ok_and(|answer| answer.status() == 431));
+    assert!(refused.is_err() || refused.is_ok_and(|response| response.status() == 431));
     assert_eq!(ask(&client, asked("/ipfs/bafkqaaa")).await.unwrap().status(), 200);
 }
 
@@ -98,9 +98,9 @@ async fn two_clients_behind_one_address_dont_get_in_each_others_way() {
     for _ in 0..2 {
         let (client, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
         for _ in 0..64 {
-            let answer = ask(&client, asked(&target)).await.unwrap();
-            assert_eq!(answer.status(), StatusCode::OK);
-            unread.push(answer);
+            let response = ask(&client, asked(&target)).await.unwrap();
+            assert_eq!(response.status(), StatusCode::OK);
+            unread.push(response);
         }
         clients.push(client);
     }
@@ -125,13 +125,13 @@ async fn an_error_behind_the_first_line_arrives_before_the_reset() {
         .header("content-type", "multipart/form-data; boundary=line")
         .body(())
         .unwrap();
-    let (answer, mut upload) = client.ready().await.unwrap().send_request(request, false).unwrap();
+    let (response, mut upload) = client.ready().await.unwrap().send_request(request, false).unwrap();
     upload.send_data(body.into(), true).unwrap();
-    let mut answer = answer.await.unwrap();
-    assert_eq!(answer.status(), StatusCode::OK);
+    let mut response = response.await.unwrap();
+    assert_eq!(response.status(), StatusCode::OK);
     let mut text = Vec::new();
     let is_cut_off = loop {
-        match answer.body_mut().data().await {
+        match response.body_mut().data().await {
             Some(Ok(piece)) => text.extend_from_slice(&piece),
             Some(Err(_)) => break true,
             None => break false,
@@ -183,7 +183,10 @@ async fn new_clients_see_a_renewed_certificate() {
 async fn behind_tls(router: Router) -> (std::net::SocketAddr, rustls_pki_types::CertificateDer<'static>) {
     let (trusted, certificate, key) = certificate();
     let tls = Some(TlsCertificate::new(&certificate, &key).unwrap());
-    let door = ListenerKind { tls, ..ListenerKind::new(AddressScope::Elsewhere, &HttpConfig::new("1.2.3"), MemoryBudget::default()) };
+    let door = ListenerKind {
+        tls,
+        ..ListenerKind::new(AddressScope::Elsewhere, &HttpConfig::new("1.2.3"), MemoryBudget::default())
+    };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(serve(listener, door, router, ConnectionDrain::default()));
@@ -220,7 +223,7 @@ async fn idle_clients_lose_their_connections() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_nobody_takes_is_dropped_and_doesnt_look_whole() {
+async fn a_response_that_nobody_takes_is_dropped_and_doesnt_look_whole() {
     const LENGTH: usize = 16 << 20;
     let (sender, mut dropped) = mpsc::channel::<()>(1);
     let sender = Arc::new(Mutex::new(Some(sender)));

@@ -8,7 +8,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use crate::HttpConfig;
-use crate::tests::client::{TestResponse, Ending, request};
+use crate::tests::client::{Ending, TestResponse, request};
 use crate::tests::site::{SHARDED, SMALL, Site, read_car};
 
 const CAR: &str = "application/vnd.ipld.car; version=1; order=dfs; dups=n";
@@ -65,8 +65,8 @@ async fn the_header_accept_chooses_a_form_and_the_query_wins() {
 async fn a_car_file_has_all_headers_and_its_etag_tells_choices_apart() {
     let site = Site::new().await;
     let file = site.add(&[7; 95]).await;
-    let folder = site.add_directory(SMALL, vec![file.clone().into_entry("a"), file.into_entry("b")]).await;
-    let (path, cid) = (format!("/ipfs/{}", folder.cid), folder.cid);
+    let dir = site.add_directory(SMALL, vec![file.clone().into_entry("a"), file.into_entry("b")]).await;
+    let (path, cid) = (format!("/ipfs/{}", dir.cid), dir.cid);
     let got = site.get(&format!("{path}?format=car"), &[]).await;
     assert_eq!((got.status, got.ending), (200, Ending::Whole));
     got.assert_headers(&[
@@ -119,8 +119,8 @@ async fn a_car_file_has_the_way_first_and_then_as_much_as_the_scope_says() {
     assert_eq!(entity, whole);
     let block = car(&site, &format!("/ipfs/{outer}/in/file?format=car&dag-scope=block")).await;
     assert_eq!(block, whole[..3]);
-    let folder = car(&site, &format!("/ipfs/{outer}/in?format=car&dag-scope=entity")).await;
-    assert_eq!(folder, [outer.clone(), inner.clone()]);
+    let dir = car(&site, &format!("/ipfs/{outer}/in?format=car&dag-scope=entity")).await;
+    assert_eq!(dir, [outer.clone(), inner.clone()]);
     assert_eq!(car(&site, &format!("/ipfs/{outer}?format=car")).await, whole);
 
     // Each leaf has a node, a node and the root above.
@@ -193,7 +193,7 @@ async fn a_range_of_a_raw_block_is_sent_alone() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "hello world").await;
     let target = format!("/ipfs/{cid}?format=raw");
-    for (range, text, place) in [
+    for (range, text, content_range) in [
         ("bytes=6-", "world", "bytes 6-10/11"),
         ("bytes=0-4", "hello", "bytes 0-4/11"),
         ("bytes=0-1,3-4", "he", "bytes 0-1/11"),
@@ -202,7 +202,7 @@ async fn a_range_of_a_raw_block_is_sent_alone() {
     ] {
         let part = site.get(&target, &[&format!("Range: {range}")]).await;
         assert_eq!((part.status, part.text()), (206, text), "{range}");
-        part.assert_headers(&[("content-range", place), ("content-length", &text.len().to_string())]);
+        part.assert_headers(&[("content-range", content_range), ("content-length", &text.len().to_string())]);
     }
     for range in ["bytes=11-", "bytes=-0"] {
         let nothing = site.get(&target, &[&format!("Range: {range}")]).await;
@@ -270,7 +270,7 @@ async fn malformed_requests_are_refused() {
 }
 
 #[tokio::test]
-async fn a_missing_child_cuts_the_answer_off() {
+async fn a_missing_child_cuts_the_response_off() {
     let site = Site::new().await;
     let bytes: Vec<u8> = (0..95).collect();
     let file = site.add(&bytes).await.cid;
@@ -301,7 +301,7 @@ async fn blocks_are_never_converted() {
 }
 
 #[tokio::test]
-async fn the_probe_is_answered_without_a_block() {
+async fn the_probe_is_served_without_a_block() {
     let site = Site::new().await;
     let raw = site.get("/ipfs/bafkqaaa?format=raw", &[]).await;
     assert_eq!((raw.status, raw.body.len()), (200, 0));
@@ -331,30 +331,30 @@ async fn denied_content_is_gone() {
     let list = format!("/ipfs/{}\n/ipfs/{} gateway_status=451\n", hello.cid(Codec::DAG_CBOR), secret.cid(Codec::RAW));
     config.denylist = list.parse().unwrap();
     let site = Site::of(1, config).await;
-    let folder = vec![site.add(b"hello").await.into_entry("a"), site.add(b"open").await.into_entry("b")];
-    let folder = site.add_directory(SMALL, folder).await.cid;
-    for target in [format!("/ipfs/{}?format=raw", hello.cid(Codec::RAW)), format!("/ipfs/{folder}/a")] {
+    let dir = vec![site.add(b"hello").await.into_entry("a"), site.add(b"open").await.into_entry("b")];
+    let dir = site.add_directory(SMALL, dir).await.cid;
+    for target in [format!("/ipfs/{}?format=raw", hello.cid(Codec::RAW)), format!("/ipfs/{dir}/a")] {
         assert_eq!(site.get(&target, &[]).await.status, 410, "{target}");
         assert_eq!(site.head(&target, &[]).await.status, 410, "{target}");
     }
     assert_eq!(site.get(&format!("/ipfs/{}?format=car", secret.cid(Codec::RAW)), &[]).await.status, 451);
-    assert_eq!(site.get(&format!("/ipfs/{folder}/b"), &[]).await.status, 200);
-    assert_eq!(site.get(&format!("/ipfs/{folder}?format=car"), &[]).await.ending, Ending::CutOff);
+    assert_eq!(site.get(&format!("/ipfs/{dir}/b"), &[]).await.status, 200);
+    assert_eq!(site.get(&format!("/ipfs/{dir}?format=car"), &[]).await.ending, Ending::CutOff);
 }
 
 #[tokio::test]
-async fn an_index_page_that_is_denied_by_path_is_gone_from_its_folder_too() {
-    let folder = async |site: &Site| {
+async fn an_index_page_that_is_denied_by_path_is_gone_from_its_directory_too() {
+    let dir = async |site: &Site| {
         let page = site.add(b"<p>hello</p>").await.into_entry("index.html");
         site.add_directory(SMALL, vec![page]).await.cid
     };
     let open = Site::new().await;
-    let cid = folder(&open).await;
+    let cid = dir(&open).await;
     assert_eq!(open.get(&format!("/ipfs/{cid}/"), &[]).await.status, 200);
     let mut config = HttpConfig::new("1.2.3");
     config.denylist = format!("/ipfs/{cid}/index.html\n").parse().unwrap();
     let site = Site::of(1, config).await;
-    folder(&site).await;
+    dir(&site).await;
     for target in [format!("/ipfs/{cid}/"), format!("/ipfs/{cid}/index.html")] {
         assert_eq!(site.get(&target, &[]).await.status, 410, "{target}");
     }

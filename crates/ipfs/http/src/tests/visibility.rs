@@ -7,11 +7,11 @@ use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::swarm::{ResolvedIpnsName, SwarmErrorKind};
 use blockraft_node::{PinExtent, PinOptions, UnpinExtents, UnpinOptions};
 
-use crate::tests::client::{TestResponse, Ending, ask};
+use crate::tests::client::{Ending, TestResponse, ask};
 use crate::tests::fake_swarm::FakeSwarm;
 use crate::tests::secure::{Secure, token};
 use crate::tests::site::Site;
-use crate::{HttpConfig, TokenScope, Server};
+use crate::{HttpConfig, Server, TokenScope};
 
 fn config() -> HttpConfig {
     let mut config = HttpConfig::new("1.2.3");
@@ -36,15 +36,19 @@ fn raw(text: &str) -> Cid {
     Block::hash(HashCode::Sha2_256, text.to_owned()).cid(Codec::RAW)
 }
 
-fn timeless(mut answer: TestResponse) -> TestResponse {
-    answer.headers.retain(|(name, _)| name != "date" && name != "blockraft-position");
-    answer
+fn timeless(mut response: TestResponse) -> TestResponse {
+    response.headers.retain(|(name, _)| name != "date" && name != "blockraft-position");
+    response
 }
 
 /// The answers to each way of asking for a folder with the file `a`.
-async fn answers(site: &Site, swarm: &FakeSwarm, root: &Cid, caller: &[&str]) -> Vec<TestResponse> {
-    swarm.state.lock().names.insert("n".to_owned(), Ok(ResolvedIpnsName::new(format!("/ipfs/{root}"), Duration::from_secs(9))));
-    let mut answers = Vec::new();
+async fn responses(site: &Site, swarm: &FakeSwarm, root: &Cid, caller: &[&str]) -> Vec<TestResponse> {
+    swarm
+        .state
+        .lock()
+        .names
+        .insert("n".to_owned(), Ok(ResolvedIpnsName::new(format!("/ipfs/{root}"), Duration::from_secs(9))));
+    let mut responses = Vec::new();
     for (host, start) in [
         ("Host: localhost".to_owned(), format!("/ipfs/{root}")),
         (format!("Host: {root}.ipfs.localhost"), String::new()),
@@ -65,38 +69,41 @@ async fn answers(site: &Site, swarm: &FakeSwarm, root: &Cid, caller: &[&str]) ->
             ("HEAD", "/a", Some("Cache-Control: only-if-cached")),
         ] {
             let headers = [&[host.as_str()], header.as_slice(), caller].concat();
-            answers.push(timeless(ask(site.gateway, method, &format!("{start}{rest}"), &headers).await));
+            responses.push(timeless(ask(site.gateway, method, &format!("{start}{rest}"), &headers).await));
         }
     }
-    answers
+    responses
 }
 
 #[tokio::test]
 async fn without_a_mark_stored_content_is_refused_exactly_as_absent_content() {
     let (site, bearer) = gateway().await;
     let swarm = FakeSwarm::attach(&site.access.node);
-    let root = site.add_folder(&[("a", "secret"), ("_redirects", "/* /a 200")]).await;
+    let root = site.add_text_files(&[("a", "secret"), ("_redirects", "/* /a 200")]).await;
     pin(&site, &root, PinExtent::Recursive, "publications/a").await;
     let routing = async |cid: &Cid| timeless(site.get(&format!("/routing/v1/providers/{cid}"), &[]).await);
-    let refused = answers(&site, &swarm, &raw("absent"), &[]).await;
-    for answer in &refused {
-        assert_eq!(answer.status, 401);
-        answer.assert_headers(&[("cache-control", "no-store"), ("www-authenticate", "Bearer")]);
+    let refused = responses(&site, &swarm, &raw("absent"), &[]).await;
+    for response in &refused {
+        assert_eq!(response.status, 401);
+        response.assert_headers(&[("cache-control", "no-store"), ("www-authenticate", "Bearer")]);
     }
-    assert_eq!(answers(&site, &swarm, &root, &[]).await, refused);
+    assert_eq!(responses(&site, &swarm, &root, &[]).await, refused);
     assert_eq!(site.visit(&root, "/rewritten", &[]).await.status, 401);
     assert_eq!(routing(&root).await, routing(&raw("absent")).await);
     swarm.state.lock().names.insert("none".to_owned(), Err(SwarmErrorKind::Absent));
     assert_eq!(timeless(site.get("/ipns/none", &[]).await), timeless(site.get("/ipns/n", &[]).await));
 
-    for answer in answers(&site, &swarm, &root, &[&bearer]).await {
-        assert!(answer.status < 400 && answer.header("cache-control").unwrap().starts_with("private"), "{answer:?}");
+    for response in responses(&site, &swarm, &root, &[&bearer]).await {
+        assert!(
+            response.status < 400 && response.header("cache-control").unwrap().starts_with("private"),
+            "{response:?}"
+        );
     }
     site.get(&format!("/ipfs/{root}"), &[&bearer]).await.assert_headers(&[("cache-control", "private")]);
 
     pin(&site, &root, PinExtent::Recursive, "public/a").await;
-    for answer in answers(&site, &swarm, &root, &[]).await {
-        assert!(answer.status < 400 && (answer.status == 304 || answer.ending == Ending::Whole), "{answer:?}");
+    for response in responses(&site, &swarm, &root, &[]).await {
+        assert!(response.status < 400 && (response.status == 304 || response.ending == Ending::Whole), "{response:?}");
     }
     assert_eq!(site.visit(&root, "/rewritten", &[]).await.text(), "secret");
     assert_eq!(site.get(&format!("/ipfs/{}", raw("secret")), &[]).await.text(), "secret");
@@ -106,17 +113,17 @@ async fn without_a_mark_stored_content_is_refused_exactly_as_absent_content() {
 
     let mark = UnpinOptions::new(UnpinExtents::Both).named("public/a");
     site.access.node.pin_set().remove(&root, &mark).await.unwrap();
-    assert_eq!(answers(&site, &swarm, &root, &[]).await, refused);
+    assert_eq!(responses(&site, &swarm, &root, &[]).await, refused);
 }
 
 #[tokio::test]
 async fn a_direct_pin_shares_nothing_below_its_block() {
     let (site, bearer) = gateway().await;
-    let root = site.add_folder(&[("index.html", "secret")]).await;
+    let root = site.add_text_files(&[("index.html", "secret")]).await;
     pin(&site, &root, PinExtent::Direct, "public/a").await;
     assert_eq!(site.visit(&root, "/?format=raw", &[]).await.status, 200);
     for target in ["/", "/index.html", "/index.html?format=raw", "/?format=car", "/?format=tar"] {
-        let tells = |answer: TestResponse| String::from_utf8_lossy(&answer.body).contains("secret");
+        let tells = |response: TestResponse| String::from_utf8_lossy(&response.body).contains("secret");
         assert!(!tells(site.visit(&root, target, &[]).await), "{target}");
         assert!(tells(site.visit(&root, target, &[&bearer]).await), "{target}");
     }
@@ -137,9 +144,12 @@ async fn a_site_is_public_under_its_host_and_leads_to_no_other_root() {
     let (site, _) = gateway().await;
     let (other, host) = (site.add_block(Codec::RAW, "secret").await, "Host: www.example.org");
     let rules = format!("/app /index.html 200\n/a /ipfs/{other} 200\n/b /../{other} 200\n/c ipfs://{other} 200");
-    let root = site.add_folder(&[("index.html", "home"), ("_redirects", &rules)]).await;
-    let change =
-        ReferenceChange { name: Label::new("www").unwrap(), expected: None, target: Some(ReferenceTarget(root.clone())) };
+    let root = site.add_text_files(&[("index.html", "home"), ("_redirects", &rules)]).await;
+    let change = ReferenceChange {
+        name: Label::new("www").unwrap(),
+        expected: None,
+        target: Some(ReferenceTarget(root.clone())),
+    };
     site.access.node.change_reference(change).await.unwrap();
     for target in ["/", "/app"] {
         assert_eq!(site.get(target, &[host, "X-Forwarded-For: 192.0.2.1"]).await.text(), "home");

@@ -26,12 +26,12 @@ async fn deploy(site: &Site, before: Option<&Cid>, root: &Cid) {
 }
 
 #[tokio::test]
-async fn a_site_follows_its_reference_and_no_answer_is_kept_unasked() {
+async fn a_site_follows_its_reference_and_no_response_is_kept_unasked() {
     let site = Site::of(1, config()).await;
     let empty = site.get("/", &[HOST]).await;
     assert!(empty.status == 404 && empty.text().contains("--ref www"), "{}", empty.text());
-    let old = site.add_folder(&[("index.html", "old")]).await;
-    let new = site.add_folder(&[("index.html", "new"), ("_redirects", "/a /")]).await;
+    let old = site.add_text_files(&[("index.html", "old")]).await;
+    let new = site.add_text_files(&[("index.html", "new"), ("_redirects", "/a /")]).await;
     deploy(&site, None, &old).await;
     let first = site.get("/", &[HOST]).await;
     let known = format!("If-None-Match: {}", first.header("etag").unwrap());
@@ -44,8 +44,8 @@ async fn a_site_follows_its_reference_and_no_answer_is_kept_unasked() {
     site.denylist.replace(format!("/ipfs/{new}/index.html").parse().unwrap());
     let denied = site.get("/", &[HOST]).await;
     assert_eq!(denied.status, 410);
-    for answer in [empty, first, unchanged, second, moved, denied] {
-        answer.assert_headers(&[("cache-control", "public, no-cache")]);
+    for response in [empty, first, unchanged, second, moved, denied] {
+        response.assert_headers(&[("cache-control", "public, no-cache")]);
     }
 }
 
@@ -54,7 +54,7 @@ async fn a_domain_for_subdomains_can_have_a_site_and_keeps_the_paths_of_the_gate
     let mut config = config();
     config.hosts.add_domain("www.example.org").unwrap();
     let site = Site::of(1, config).await;
-    let root = site.add_folder(&[("health", "a page"), ("index.html", "home")]).await;
+    let root = site.add_text_files(&[("health", "a page"), ("index.html", "home")]).await;
     deploy(&site, None, &root).await;
     assert_eq!(site.get("/", &[HOST]).await.text(), "home");
     assert_eq!(site.get("/health", &[HOST]).await.text(), "a page");
@@ -80,9 +80,10 @@ async fn clients_on_other_machines_need_a_token_unless_reads_are_public() {
         let mut config = config();
         config.public_reads = public_reads;
         let site = Site::of(1, config).await;
-        deploy(&site, None, &site.add_folder(&[("index.html", "home")]).await).await;
+        deploy(&site, None, &site.add_text_files(&[("index.html", "home")]).await).await;
         assert_eq!(site.get("/", &[HOST, forwarded]).await.status, status);
-        let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", TokenScope::Read, None, None).await);
+        let bearer =
+            format!("Authorization: Bearer {}", token(&site.access.node, "a", TokenScope::Read, None, None).await);
         site.get("/", &[HOST, forwarded, &bearer]).await.assert_headers(&[("cache-control", "private, no-cache")]);
     }
 }
@@ -95,7 +96,7 @@ async fn all_nodes_serve_a_deployment_at_once_and_the_last_one_without_a_majorit
     }
     let mut before = None;
     for (round, writer) in sites.iter().cycle().take(6).enumerate() {
-        let root = writer.add_folder(&[("index.html", &round.to_string())]).await;
+        let root = writer.add_text_files(&[("index.html", &round.to_string())]).await;
         deploy(writer, before.as_ref(), &root).await;
         before = Some(root);
         for reader in &sites {
@@ -116,7 +117,7 @@ async fn the_gateway_responds_to_health_checks_unless_the_host_has_content() {
     config.public_reads = true;
     config.hosts.add_domain("gateway.example").unwrap();
     let site = Site::of(1, config).await;
-    let root = site.add_folder(&[("ready", "a page")]).await;
+    let root = site.add_text_files(&[("ready", "a page")]).await;
     deploy(&site, None, &root).await;
     let subdomain = format!("Host: {root}.ipfs.gateway.example");
     for host in [HOST, &subdomain, "X-Forwarded-Host: www.example.org"] {

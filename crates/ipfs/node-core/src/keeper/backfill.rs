@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_catalog::DagCommand;
 use tracing::debug;
 
-use crate::keeper::host::{PinKeeperHost, KeeperError, KeeperCatalog, read};
+use crate::keeper::host::{KeeperCatalog, KeeperError, PinKeeperHost, read};
 
 /// Ends when the index is complete.
 pub(crate) async fn backfill(host: &dyn PinKeeperHost) {
@@ -37,7 +37,7 @@ const PAUSE_PER_STEP: u32 = 3;
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{Codec, HashCode, Multihash};
-    use blockraft_catalog::{ClusterVersion, DagCommand, Label, Notes, PinMode, PinQuery, RequestCommand, DagNodeId};
+    use blockraft_catalog::{ClusterVersion, DagCommand, DagNodeId, Label, Notes, PinMode, PinQuery, RequestCommand};
     use futures::FutureExt;
 
     use super::backfill;

@@ -16,7 +16,7 @@ use futures::future::join_all;
 use tracing::debug;
 
 use crate::keeper::clock_jump::ClockJumpDetector;
-use crate::keeper::host::{PinKeeperHost, KeeperError, KeeperCatalog, read};
+use crate::keeper::host::{KeeperCatalog, KeeperError, PinKeeperHost, read};
 
 /// A running member with a wall clock, which may be wrong.
 #[async_trait]
@@ -44,25 +44,25 @@ pub trait ClockHost: PinKeeperHost {
 /// Reports the wall clock whenever a further pin is due by it, or the last report is ahead of it. Every member runs this
 /// future, which never ends.
 pub async fn report_clock(host: Arc<dyn ClockHost>) {
-    let mut doubt = ClockJumpDetector::new(host.now(), host.wall_clock(), host.doubt_time());
+    let mut clock_jumps = ClockJumpDetector::new(host.now(), host.wall_clock(), host.doubt_time());
     loop {
         host.sleep(BEAT).await;
-        if let Err(error) = report(&*host, &mut doubt).await {
+        if let Err(error) = report(&*host, &mut clock_jumps).await {
             debug!(%error, "clock_not_reported");
         }
     }
 }
 
-pub(crate) async fn report(host: &dyn ClockHost, doubt: &mut ClockJumpDetector) -> Result<(), KeeperError> {
+pub(crate) async fn report(host: &dyn ClockHost, clock_jumps: &mut ClockJumpDetector) -> Result<(), KeeperError> {
     let (node, time) = (host.id(), host.wall_clock());
-    doubt.note(host.now(), time);
+    clock_jumps.note(host.now(), time);
     let (reported, due) = read(host, move |rows| {
         let reported = rows.clocks()?.and_then(|clocks| clocks.of(node, rows.state().position.term));
         let due = due_pins(rows, reported.map_or(0, |time| time.saturating_add(1))..=time, 1)?;
         Ok((reported, due.first().map(|(expiry, _)| *expiry)))
     })
     .await?;
-    let has_news = Some(time) < reported || due.is_some_and(|expiry| doubt.allows(host.now(), expiry));
+    let has_news = Some(time) < reported || due.is_some_and(|expiry| clock_jumps.allows(host.now(), expiry));
     if has_news && host.membership().is_voter(node) {
         host.commit(LifetimeCommand::ReportClock { node, time }.into()).await?;
     }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{GradualPin, PinId, PinMode, PinPhase, RowError, DagNodeId};
+use blockraft_catalog::{DagNodeId, GradualPin, PinId, PinMode, PinPhase, RowError};
 use parking_lot::Mutex;
 
-use crate::keeper::host::{KeeperError, KeeperReplica, KeeperCatalog, read};
+use crate::keeper::host::{KeeperCatalog, KeeperError, KeeperReplica, read};
 use crate::keeper::progress::{PinProgress, is_stuck};
 use crate::keeper::scan::page;
 
@@ -96,14 +96,14 @@ impl GcGuard {
             for (pin, need) in moving {
                 match need {
                     ProtectedBlocks::Block(name) => drop(garbage.remove(&name)),
-                    ProtectedBlocks::Graph(root) if large != Some(pin) => match spare_graph(replica, root, garbage).await {
+                    ProtectedBlocks::Dag(root) if large != Some(pin) => match spare_dag(replica, root, garbage).await {
                         Ok(true) => {}
                         walk => {
                             *self.large.lock() = walk.ok().map(|_| pin);
                             return Ok(Some(GcPause { pin }));
                         }
                     },
-                    ProtectedBlocks::Graph(_) | ProtectedBlocks::Unknown => return Ok(Some(GcPause { pin })),
+                    ProtectedBlocks::Dag(_) | ProtectedBlocks::Unknown => return Ok(Some(GcPause { pin })),
                 }
             }
         }
@@ -112,27 +112,27 @@ impl GcGuard {
 }
 
 /// Takes the blocks below `root` out of `garbage`. Returns false if the graph is too large.
-async fn spare_graph(
+async fn spare_dag(
     replica: &dyn KeeperReplica,
     root: DagNodeId,
     garbage: &mut BTreeSet<Multihash>,
 ) -> Result<bool, KeeperError> {
     let (mut met, mut ahead, mut reads) = (BTreeSet::from([root]), vec![root], 0);
-    while let Some(vertex) = ahead.pop() {
-        garbage.remove(&vertex.multihash);
-        if vertex.is_raw() {
+    while let Some(dag_node) = ahead.pop() {
+        garbage.remove(&dag_node.multihash);
+        if dag_node.is_raw() {
             continue;
         }
         reads += 1;
         if READS_MAX < reads {
             return Ok(false);
         }
-        let links = match read(replica, move |rows| rows.links(&vertex)).await?.value {
+        let links = match read(replica, move |rows| rows.links(&dag_node)).await?.value {
             Some(links) => links,
-            None => replica.read_links(vertex).await?,
+            None => replica.read_links(dag_node).await?,
         };
         ahead.extend(links.as_slice().iter().filter(|link| met.insert(**link)));
-        if VERTICES_MAX < met.len() as u64 {
+        if DAG_NODES_MAX < met.len() as u64 {
             return Ok(false);
         }
     }
@@ -142,7 +142,7 @@ async fn spare_graph(
 /// What a pin may yet take hold of.
 enum ProtectedBlocks {
     Block(Multihash),
-    Graph(DagNodeId),
+    Dag(DagNodeId),
     Unknown,
 }
 
@@ -200,8 +200,8 @@ impl IncompletePins {
         now: Duration,
         hindered: Option<Duration>,
     ) -> Result<Vec<(PinId, ProtectedBlocks)>, RowError> {
-        let is_hindered = hindered.is_some_and(|then| now.saturating_sub(then) < PATIENCE);
-        let counts = |progress: &PinProgress| is_hindered || progress.standstill(now) < PATIENCE;
+        let is_hindered = hindered.is_some_and(|then| now.saturating_sub(then) < STALL_TIMEOUT);
+        let counts = |progress: &PinProgress| is_hindered || progress.standstill(now) < STALL_TIMEOUT;
         let forgotten = self.forgotten.filter(|(_, progress)| counts(progress));
         let mut moving = Vec::from_iter(forgotten.map(|(id, _)| (id, ProtectedBlocks::Unknown)));
         let ids = self.known.iter().filter(|(_, progress)| self.has_missed || counts(progress)).map(|(id, _)| *id);
@@ -210,13 +210,13 @@ impl IncompletePins {
             self.note(id, pin.as_ref(), now);
             let Some(pin) = pin.filter(|_| self.known.get(&id).is_some_and(counts)) else { continue };
             // The import of a small change of the mutable folders protects its blocks, and such changes may never end.
-            let is_small_change = pin.is_of_folders() && pin.vertices <= SMALL_CHANGE_MAX;
-            if is_small_change || (pin.frontier.lacking <= VERTICES_MAX && is_stuck(rows, id, VERTICES_MAX)?) {
+            let is_small_change = pin.is_mfs_pin() && pin.vertices <= SMALL_CHANGE_MAX;
+            if is_small_change || (pin.frontier.lacking <= DAG_NODES_MAX && is_stuck(rows, id, DAG_NODES_MAX)?) {
                 continue;
             }
             moving.push(match pin.mode {
                 PinMode::Direct => (id, ProtectedBlocks::Block(pin.root.multihash)),
-                PinMode::Recursive => (id, ProtectedBlocks::Graph(pin.root)),
+                PinMode::Recursive => (id, ProtectedBlocks::Dag(pin.root)),
             });
         }
         self.has_missed = false;
@@ -225,11 +225,11 @@ impl IncompletePins {
 }
 
 /// How long a pin may take for a step before it no longer counts: longer than links are read between two steps.
-const PATIENCE: Duration = Duration::from_secs(120);
+const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The largest graph that is spared without a pause: its blocks that aren't raw, and all its vertices.
 const READS_MAX: usize = 256;
-const VERTICES_MAX: u64 = 65_536;
+const DAG_NODES_MAX: u64 = 65_536;
 
 const ROUNDS_MAX: usize = 4;
 

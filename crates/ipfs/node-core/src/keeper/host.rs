@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::{CatalogReader, DagCommand, DagOutcome, DagLinks, PinId, RowError, Table, DagNodeId};
+use blockraft_catalog::{CatalogReader, DagCommand, DagLinks, DagNodeId, DagOutcome, PinId, RowError, Table};
 use futures::channel::oneshot;
 use thiserror::Error;
 
@@ -25,7 +25,7 @@ pub trait KeeperReplica: Send + Sync {
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
 
     /// Reads the links from a block. An absent or malformed block has none.
-    async fn read_links(&self, vertex: DagNodeId) -> Result<DagLinks, KeeperError>;
+    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, KeeperError>;
 }
 
 /// A running member.

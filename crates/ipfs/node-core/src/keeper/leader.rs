@@ -10,27 +10,27 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tracing::{debug, warn};
 
-use crate::keeper::pin_queue::PinQueue;
 use crate::keeper::backfill::backfill;
-use crate::keeper::tasks::{PinTask, NextRun};
-use crate::keeper::host::{PinKeeperHost, KeeperError, read};
+use crate::keeper::host::{KeeperError, PinKeeperHost, read};
+use crate::keeper::pin_queue::PinQueue;
 use crate::keeper::refunds::refund_lost_uploads;
-use crate::keeper::scan::{ScannedPins, PinScan};
+use crate::keeper::scan::{PinScan, ScannedPins};
+use crate::keeper::tasks::{NextRun, PinTask};
 
 /// The chores of a leader. Never ends: drop the future when the member no longer leads.
 ///
 /// The call reads all pins once, and then only the pins that change, unless it has missed changes.
 pub async fn lead(host: Arc<dyn PinKeeperHost>) {
-    let lanes = PinTask::ALL.map(|chore| TaskQueue { chore, agenda: Mutex::default() });
+    let task_queues = PinTask::ALL.map(|task| TaskQueue { task, pin_queue: Mutex::default() });
     join3(
-        join(follow(&*host, &lanes), backfill(&*host)),
-        join_all(lanes.iter().map(|lane| join(lane.run(&host), lane.refill(&*host)))),
-        join(tidy_fetches(&*host, &lanes), refund_lost_uploads(&*host)),
+        join(follow(&*host, &task_queues), backfill(&*host)),
+        join_all(task_queues.iter().map(|task_queue| join(task_queue.run(&host), task_queue.refill(&*host)))),
+        join(tidy_fetches(&*host, &task_queues), refund_lost_uploads(&*host)),
     )
     .await;
 }
 
-async fn follow(host: &dyn PinKeeperHost, lanes: &[TaskQueue]) {
+async fn follow(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
     let (mut seen, mut scan) = (None, PinScan::default());
     loop {
         let changes = host.rows().changed_pins(seen);
@@ -49,8 +49,8 @@ async fn follow(host: &dyn PinKeeperHost, lanes: &[TaskQueue]) {
             rest = if page.is_ok() { PAGE_PAUSE } else { FAILURE_REST };
             pins.extend(page.unwrap_or_default());
         }
-        for lane in lanes {
-            lane.offer(&pins, host.now());
+        for task_queue in task_queues {
+            task_queue.offer(&pins, host.now());
         }
         host.sleep(rest).await;
     }
@@ -58,15 +58,15 @@ async fn follow(host: &dyn PinKeeperHost, lanes: &[TaskQueue]) {
 
 /// A chore with its own queue, so that no chore delays another.
 struct TaskQueue {
-    chore: PinTask,
-    agenda: Mutex<PinQueue>,
+    task: PinTask,
+    pin_queue: Mutex<PinQueue>,
 }
 
 impl TaskQueue {
     fn offer(&self, pins: &[(PinId, GradualPin)], now: Duration) {
-        let mut agenda = self.agenda.lock();
-        for (id, _) in pins.iter().filter(|(_, pin)| self.chore.is_needed_by(pin)) {
-            agenda.add(*id, now + self.chore.delay());
+        let mut pin_queue = self.pin_queue.lock();
+        for (id, _) in pins.iter().filter(|(_, pin)| self.task.is_needed_by(pin)) {
+            pin_queue.add(*id, now + self.task.delay());
         }
     }
 
@@ -75,8 +75,8 @@ impl TaskQueue {
         let mut scan = PinScan::default();
         loop {
             host.sleep(REFILL_PERIOD).await;
-            scan.is_wanted |= core::mem::take(&mut self.agenda.lock().has_overflowed);
-            if scan.goes_on() && self.agenda.lock().has_room() {
+            scan.is_wanted |= core::mem::take(&mut self.pin_queue.lock().has_overflowed);
+            if scan.goes_on() && self.pin_queue.lock().has_capacity() {
                 let page = scan.next(host).await.inspect_err(report);
                 self.offer(&page.unwrap_or_default(), host.now());
             }
@@ -84,25 +84,25 @@ impl TaskQueue {
     }
 
     async fn run(&self, host: &Arc<dyn PinKeeperHost>) {
-        let mut turns = FuturesUnordered::new();
+        let mut rounds = FuturesUnordered::new();
         loop {
             let mut beat = host.sleep(BEAT);
             loop {
-                while turns.len() < self.chore.width() {
-                    let Some((pin, mut memory)) = self.agenda.lock().take(host.now()) else { break };
-                    turns.push(async move {
-                        let next = self.chore.turn(host, pin, &mut memory).await.unwrap_or_else(|error| {
-                            debug!(%pin, chore = ?self.chore, %error, "pin_not_finished");
+                while rounds.len() < self.task.width() {
+                    let Some((pin, mut memory)) = self.pin_queue.lock().take(host.now()) else { break };
+                    rounds.push(async move {
+                        let next = self.task.run_round(host, pin, &mut memory).await.unwrap_or_else(|error| {
+                            debug!(%pin, chore = ?self.task, %error, "pin_not_finished");
                             NextRun::Stuck(FAILURE_REST)
                         });
-                        self.agenda.lock().settle(pin, memory, next, host.now());
+                        self.pin_queue.lock().settle(pin, memory, next, host.now());
                     });
                 }
-                if turns.is_empty() {
+                if rounds.is_empty() {
                     beat.await;
                     break;
                 }
-                if let Either::Left(_) = select(&mut beat, turns.next()).await {
+                if let Either::Left(_) = select(&mut beat, rounds.next()).await {
                     break;
                 }
             }
@@ -111,12 +111,14 @@ impl TaskQueue {
 }
 
 /// Only incomplete pins get records of fetches, so this chore rests while there are neither.
-async fn tidy_fetches(host: &dyn PinKeeperHost, lanes: &[TaskQueue]) {
+async fn tidy_fetches(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
     let (mut seen, mut has_records) = (None, true);
     loop {
         host.sleep(FETCH_PERIOD).await;
         let before = seen.replace(host.rows().changed_pins(None).seen);
-        let is_filling = lanes.iter().any(|lane| lane.chore == PinTask::Fill && !lane.agenda.lock().is_empty());
+        let is_filling = task_queues
+            .iter()
+            .any(|task_queue| task_queue.task == PinTask::Fill && !task_queue.pin_queue.lock().is_empty());
         if has_records || is_filling || before != seen {
             has_records = host.tidy_fetches().await;
         }

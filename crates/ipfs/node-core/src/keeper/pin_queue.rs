@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::PinId;
 
-use crate::keeper::tasks::{PinTaskState, NextRun};
+use crate::keeper::tasks::{NextRun, PinTaskState};
 
 #[derive(Debug, Default)]
 pub(crate) struct PinQueue {
@@ -37,7 +37,7 @@ impl PinQueue {
         let rest = match next {
             NextRun::After(rest) => rest,
             NextRun::Done if self.pins.get(&pin) == Some(&true) => Duration::ZERO,
-            NextRun::Stuck(rest) if self.has_room() => rest.max(TIME_PER_STUCK_PIN * self.pins.len() as u32),
+            NextRun::Stuck(rest) if self.has_capacity() => rest.max(TIME_PER_STUCK_PIN * self.pins.len() as u32),
             NextRun::Stuck(_) | NextRun::Done => {
                 self.has_overflowed |= next != NextRun::Done;
                 self.pins.remove(&pin);
@@ -48,7 +48,7 @@ impl PinQueue {
     }
 
     /// Whether stuck pins may stay, and a scan may add pins. The other places are for pins that change.
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         self.pins.len() <= PINS_MAX / 2
     }
 
@@ -66,48 +66,48 @@ const TIME_PER_STUCK_PIN: Duration = Duration::from_millis(10);
 mod tests {
     use blockraft_types::LogIndex;
 
-    use super::{PinQueue, Duration, NextRun, PINS_MAX, PinId};
+    use super::{Duration, NextRun, PINS_MAX, PinId, PinQueue};
 
     fn pin(number: usize) -> PinId {
         PinId { opened: LogIndex(1), number: number as u32 }
     }
 
     #[test]
-    fn stuck_pins_leave_room_for_a_new_pin() {
-        let (mut agenda, now) = (PinQueue::default(), Duration::ZERO);
-        (0..PINS_MAX).for_each(|number| agenda.add(pin(number), now));
-        assert!(!agenda.has_overflowed);
-        agenda.add(pin(PINS_MAX), now);
-        assert!(agenda.has_overflowed && agenda.pins.len() == PINS_MAX);
-        while let Some((pin, memory)) = agenda.take(now) {
-            agenda.settle(pin, memory, NextRun::Stuck(now), now);
+    fn stuck_pins_leave_capacity_for_a_new_pin() {
+        let (mut pin_queue, now) = (PinQueue::default(), Duration::ZERO);
+        (0..PINS_MAX).for_each(|number| pin_queue.add(pin(number), now));
+        assert!(!pin_queue.has_overflowed);
+        pin_queue.add(pin(PINS_MAX), now);
+        assert!(pin_queue.has_overflowed && pin_queue.pins.len() == PINS_MAX);
+        while let Some((pin, memory)) = pin_queue.take(now) {
+            pin_queue.settle(pin, memory, NextRun::Stuck(now), now);
         }
-        assert!(agenda.has_room());
-        agenda.add(pin(PINS_MAX), now);
-        assert_eq!(agenda.take(now).unwrap().0, pin(PINS_MAX));
+        assert!(pin_queue.has_capacity());
+        pin_queue.add(pin(PINS_MAX), now);
+        assert_eq!(pin_queue.take(now).unwrap().0, pin(PINS_MAX));
     }
 
     #[test]
-    fn a_change_during_the_last_turn_brings_another_turn() {
-        let (mut agenda, now) = (PinQueue::default(), Duration::ZERO);
-        agenda.add(pin(0), now);
-        let (pin, memory) = agenda.take(now).unwrap();
-        agenda.add(pin, now);
-        agenda.settle(pin, memory, NextRun::Done, now);
-        assert!(agenda.take(now).is_some());
-        agenda.settle(pin, memory, NextRun::Done, now);
-        assert!(agenda.is_empty());
+    fn a_change_during_the_last_round_brings_another_round() {
+        let (mut pin_queue, now) = (PinQueue::default(), Duration::ZERO);
+        pin_queue.add(pin(0), now);
+        let (pin, memory) = pin_queue.take(now).unwrap();
+        pin_queue.add(pin, now);
+        pin_queue.settle(pin, memory, NextRun::Done, now);
+        assert!(pin_queue.take(now).is_some());
+        pin_queue.settle(pin, memory, NextRun::Done, now);
+        assert!(pin_queue.is_empty());
     }
 
     #[test]
     fn a_pin_with_endless_work_takes_turns_with_others() {
-        let mut agenda = PinQueue::default();
-        (0..2).for_each(|number| agenda.add(pin(number), Duration::ZERO));
-        let turns = [1, 2, 3, 4].map(Duration::from_secs).map(|now| {
-            let (pin, memory) = agenda.take(now).unwrap();
-            agenda.settle(pin, memory, NextRun::After(Duration::ZERO), now);
+        let mut pin_queue = PinQueue::default();
+        (0..2).for_each(|number| pin_queue.add(pin(number), Duration::ZERO));
+        let rounds = [1, 2, 3, 4].map(Duration::from_secs).map(|now| {
+            let (pin, memory) = pin_queue.take(now).unwrap();
+            pin_queue.settle(pin, memory, NextRun::After(Duration::ZERO), now);
             pin.number
         });
-        assert_eq!(turns, [0, 1, 0, 1]);
+        assert_eq!(rounds, [0, 1, 0, 1]);
     }
 }

@@ -7,9 +7,10 @@ use async_trait::async_trait;
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_catalog::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS, StoredChunk, cid_of};
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, CommandAuthor, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command, DagCommand,
-    DagOutcome, Label, DagLinks, MemoryTable, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
-    PinId, PinMode, PinRoot, ReferenceChange, Request, RequestCommand, Table, ReferenceTarget, Uploads, DagNodeId,
+    AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command, CommandAuthor, DagCommand,
+    DagLinks, DagNodeId, DagOutcome, Label, MemoryTable, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
+    PIN_REQUEST_NOTE, PinId, PinMode, PinRoot, ReferenceChange, ReferenceTarget, Request, RequestCommand, Table,
+    Uploads,
 };
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Incarnation, Membership, NodeId, Position, Term,
@@ -17,11 +18,11 @@ use blockraft_types::{
 use futures::FutureExt;
 use parking_lot::Mutex;
 
-use crate::keeper::tasks::{PinTask, PinTaskState};
 use crate::keeper::clock_jump::ClockJumpDetector;
 use crate::keeper::expiry::{ClockHost, expire, report};
-use crate::keeper::host::{FillOutcome, PinKeeperHost, KeeperError, KeeperReplica, KeeperCatalog};
+use crate::keeper::host::{FillOutcome, KeeperCatalog, KeeperError, KeeperReplica, PinKeeperHost};
 use crate::keeper::refunds::sweep;
+use crate::keeper::tasks::{PinTask, PinTaskState};
 
 /// A member, mostly with the block 1. Each block has as many bytes as its number says.
 pub(crate) struct Member {
@@ -48,13 +49,13 @@ impl Member {
 
     pub(crate) fn apply(&self, command: impl Into<AnyCommand>) -> Option<DagOutcome> {
         let (mut catalog, mut batch) = (self.catalog.lock(), BatchBuilder::new(BatchLimits::default()));
-        batch.push(Request { turn: None, command: command.into() }).unwrap();
+        batch.push(Request { request_id: None, command: command.into() }).unwrap();
         let (state, body) = (catalog.state(), batch.finish());
         let position = Position { term: Term(1), index: state.position.index.next() };
         let head =
             EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
         let applied = catalog.apply(&[Entry { head, body }], |_| None).unwrap();
-        if let AnyOutcome::Graph(outcome) = applied[0].outcomes[0] { Some(outcome) } else { None }
+        if let AnyOutcome::Dag(outcome) = applied[0].outcomes[0] { Some(outcome) } else { None }
     }
 
     fn set_quota(&self, quota: u64) {
@@ -75,7 +76,11 @@ impl Member {
         for (name, cid) in [part, (format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"), cid_of(&head))] {
             let name = Label::new(name).unwrap();
             let expected = self.rows.reference(&name).unwrap().value.map(|reference| reference.target);
-            self.apply(RequestCommand::ChangeReference(ReferenceChange { name, expected, target: Some(ReferenceTarget(cid)) }));
+            self.apply(RequestCommand::ChangeReference(ReferenceChange {
+                name,
+                expected,
+                target: Some(ReferenceTarget(cid)),
+            }));
         }
     }
 
@@ -152,7 +157,7 @@ fn a_sweep_refunds_only_old_charges_of_absent_blocks() {
 }
 
 #[test]
-fn an_order_waits_for_room_without_entries_and_another_pin_is_abandoned() {
+fn a_pin_request_waits_for_space_without_entries_and_another_pin_is_abandoned() {
     for waits in [true, false] {
         let member = Member::with_quota(0);
         let root = PinRoot::any(DagNodeId { multihash: name(1), codec: Codec::RAW });
@@ -161,15 +166,15 @@ fn an_order_waits_for_room_without_entries_and_another_pin_is_abandoned() {
         let added = member.apply(RequestCommand::AddPin(request).by(CommandAuthor::new(Some(owner()), 0)));
         let Some(DagOutcome::PinOpened { pin }) = added else { panic!("{added:?}") };
         let (host, mut memory) = (Arc::clone(&member) as Arc<dyn PinKeeperHost>, PinTaskState::default());
-        let mut turn = || {
+        let mut round = || {
             *member.now.lock() += Duration::from_secs(60);
-            PinTask::Fill.turn(&host, pin, &mut memory).now_or_never().unwrap().unwrap();
+            PinTask::Fill.run_round(&host, pin, &mut memory).now_or_never().unwrap().unwrap();
             member.catalog.lock().state().position
         };
-        let [_, stopped, later] = [turn(), turn(), turn()];
+        let [_, stopped, later] = [round(), round(), round()];
         assert_eq!(stopped, later);
         member.set_quota(1);
-        turn();
+        round();
         assert_eq!([member.usage().pins, member.usage().pinned_bytes], [u64::from(waits); 2]);
     }
 }
@@ -180,7 +185,8 @@ fn an_interim_pin_is_merged_into_its_original_and_stays_without_one() {
         let member = Member::with_quota(9);
         let add = |pin_name: &str, expires| {
             let root = PinRoot::any(DagNodeId { multihash: name(1), codec: Codec::RAW });
-            let notes = Notes::new([(Label::new(ORDER_NOTE).unwrap(), Label::new("1 cid").unwrap())].into()).unwrap();
+            let notes =
+                Notes::new([(Label::new(PIN_REQUEST_NOTE).unwrap(), Label::new("1 cid").unwrap())].into()).unwrap();
             let request = NewPin::new(root, PinMode::Recursive, Label::new(pin_name).unwrap(), notes);
             let mut author = CommandAuthor::new(Some(owner()), 0);
             author.expires = Some(expires);
@@ -196,7 +202,7 @@ fn an_interim_pin_is_merged_into_its_original_and_stays_without_one() {
         let (host, mut memory) = (Arc::clone(&member) as Arc<dyn PinKeeperHost>, PinTaskState::default());
         for _ in 0..2 {
             *member.now.lock() += Duration::from_secs(60);
-            PinTask::DropLeftover.turn(&host, interim, &mut memory).now_or_never().unwrap().unwrap();
+            PinTask::DropLeftover.run_round(&host, interim, &mut memory).now_or_never().unwrap().unwrap();
         }
         let left = if has_original { original } else { interim };
         assert_eq!(member.rows.expiring(0..=u64::MAX, 9).unwrap(), [(20, left)]);
@@ -213,7 +219,10 @@ fn a_pause_stops_clock_reports_and_expiry_until_it_is_resumed() {
     member.apply(RequestCommand::AddPin(request).by(author));
     for (value, reports) in [("true", false), ("false", true)] {
         member.set_paused(value);
-        report(&*member, &mut ClockJumpDetector::new(Duration::ZERO, 2, Duration::ZERO)).now_or_never().unwrap().unwrap();
+        report(&*member, &mut ClockJumpDetector::new(Duration::ZERO, 2, Duration::ZERO))
+            .now_or_never()
+            .unwrap()
+            .unwrap();
         assert_eq!(member.rows.clocks().unwrap().is_some(), reports, "{value}");
     }
     for (value, expires) in [("true", false), ("damaged", false), ("false", true)] {

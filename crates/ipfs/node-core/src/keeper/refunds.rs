@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_catalog::{DagCommand, Names, RequestCommand};
 use tracing::debug;
 
-use crate::keeper::host::{PinKeeperHost, KeeperError, read};
+use crate::keeper::host::{KeeperError, PinKeeperHost, read};
 
 /// Never ends.
 pub(crate) async fn refund_lost_uploads(host: &dyn PinKeeperHost) {

@@ -3,7 +3,7 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{GradualPin, ListedPin, PinCursor, PinId, RowError};
 
-use crate::keeper::host::{KeeperError, KeeperReplica, KeeperCatalog, read};
+use crate::keeper::host::{KeeperCatalog, KeeperError, KeeperReplica, read};
 
 #[derive(Debug, Default)]
 pub(crate) struct PinScan {

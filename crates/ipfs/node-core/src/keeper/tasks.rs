@@ -3,10 +3,10 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::{GradualPin, DagCommand, DagOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand};
+use blockraft_catalog::{DagCommand, DagOutcome, GradualPin, Label, PinId, PinPhase, PinRoot, RequestCommand};
 use tracing::info;
 
-use crate::keeper::host::{FillOutcome, PinKeeperHost, KeeperError, KeeperCatalog, read};
+use crate::keeper::host::{FillOutcome, KeeperCatalog, KeeperError, PinKeeperHost, read};
 use crate::keeper::progress::{PinProgress, is_stuck};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,7 +59,7 @@ impl PinTask {
             Self::Measure | Self::MeasureLarge => pin.needs_measuring(),
             Self::Convert => pin.needs_converting(),
             Self::DropLeftover if pin.interim_for().is_some() => true,
-            Self::DropLeftover => pin.is_of_folders() && pin.phase != PinPhase::Releasing,
+            Self::DropLeftover => pin.is_mfs_pin() && pin.phase != PinPhase::Releasing,
         }
     }
 
@@ -80,12 +80,17 @@ impl PinTask {
         }
     }
 
-    pub(crate) async fn turn(self, host: &Arc<dyn PinKeeperHost>, id: PinId, memory: &mut PinTaskState) -> Result<NextRun, KeeperError> {
+    pub(crate) async fn run_round(
+        self,
+        host: &Arc<dyn PinKeeperHost>,
+        id: PinId,
+        task_state: &mut PinTaskState,
+    ) -> Result<NextRun, KeeperError> {
         let pin = read(&**host, move |rows| rows.gradual_pin(&id)).await?.value;
         let Some(pin) = pin.filter(|pin| self.is_needed_by(pin)) else { return Ok(NextRun::Done) };
-        memory.progress.note(&pin, host.now());
+        task_state.progress.note(&pin, host.now());
         match self {
-            Self::Fill => fill(&**host, id, pin, memory).await,
+            Self::Fill => fill(&**host, id, pin, task_state).await,
             Self::Replace => match pin.notes.replaced_pin() {
                 Some(old) => finish_replacement(&**host, old, id).await.map(|()| NextRun::Done),
                 None => Ok(NextRun::Done),
@@ -94,26 +99,32 @@ impl PinTask {
             Self::Measure => measure(host, id, LOOK).await,
             Self::MeasureLarge => measure(host, id, Duration::MAX).await,
             Self::Convert => {
-                if !core::mem::replace(&mut memory.is_under_way, true) {
+                if !core::mem::replace(&mut task_state.is_under_way, true) {
                     info!(pins = 1, pin = %id, "converting_pins");
                 }
                 convert(&**host, id).await
             }
             Self::DropLeftover => match pin.interim_for() {
-                Some(original) => drop_interim(&**host, id, &pin, original, memory).await,
-                None => drop_leftover(&**host, id, &pin, memory).await,
+                Some(original) => drop_interim(&**host, id, &pin, original, task_state).await,
+                None => drop_leftover(&**host, id, &pin, task_state).await,
             },
         }
     }
 }
 
-async fn fill(host: &dyn PinKeeperHost, id: PinId, pin: GradualPin, memory: &mut PinTaskState) -> Result<NextRun, KeeperError> {
-    if !core::mem::take(&mut memory.is_under_way) && memory.progress.standstill(host.now()) < IDLE_TIME {
+async fn fill(
+    host: &dyn PinKeeperHost,
+    id: PinId,
+    pin: GradualPin,
+    task_state: &mut PinTaskState,
+) -> Result<NextRun, KeeperError> {
+    if !core::mem::take(&mut task_state.is_under_way) && task_state.progress.standstill(host.now()) < IDLE_TIME {
         return Ok(NextRun::After(LOOK));
     }
     let stopped = pin.is_over_quota().then(|| pin.clone());
-    let must_wait =
-        move |rows: &KeeperCatalog| stopped.map_or_else(|| is_stuck(rows, id, LACKING_MAX), |pin| rows.lacks_room(&pin));
+    let must_wait = move |rows: &KeeperCatalog| {
+        stopped.map_or_else(|| is_stuck(rows, id, LACKING_MAX), |pin| rows.exceeds_quota(&pin))
+    };
     if pin.waits_for_blocks() && read(host, must_wait).await? {
         return Ok(NextRun::Stuck(LOOK));
     }
@@ -124,7 +135,7 @@ async fn fill(host: &dyn PinKeeperHost, id: PinId, pin: GradualPin, memory: &mut
         }
         FillOutcome::Gone => NextRun::Done,
         FillOutcome::InPart => {
-            memory.is_under_way = true;
+            task_state.is_under_way = true;
             NextRun::After(Duration::ZERO)
         }
         FillOutcome::Lacks | FillOutcome::Unfit if !pin.waits_for_blocks() => {
@@ -180,13 +191,18 @@ async fn convert(host: &dyn PinKeeperHost, pin: PinId) -> Result<NextRun, Keeper
 }
 
 /// A release that comes too early only costs a change an attempt, and the catalog keeps the pin of the root.
-async fn drop_leftover(host: &dyn PinKeeperHost, id: PinId, pin: &GradualPin, memory: &PinTaskState) -> Result<NextRun, KeeperError> {
-    let root = read(host, |rows| rows.reference(&Label::folders_reference())).await?.value;
+async fn drop_leftover(
+    host: &dyn PinKeeperHost,
+    id: PinId,
+    pin: &GradualPin,
+    task_state: &PinTaskState,
+) -> Result<NextRun, KeeperError> {
+    let root = read(host, |rows| rows.reference(&Label::mfs_reference())).await?.value;
     if root.and_then(|root| PinRoot::of(&root.target.0)) == Some(pin.spelled_root()) {
         return Ok(NextRun::Done);
     }
-    let patience = if pin.phase == PinPhase::Complete { LEFTOVER_TIME } else { FILLING_LEFTOVER_TIME };
-    if memory.progress.standstill(host.now()) < patience {
+    let timeout = if pin.phase == PinPhase::Complete { LEFTOVER_TIME } else { FILLING_LEFTOVER_TIME };
+    if task_state.progress.standstill(host.now()) < timeout {
         return Ok(NextRun::After(LOOK));
     }
     host.commit(DagCommand::ReleasePin { pin: id }).await.map(|_| NextRun::Done)
@@ -199,12 +215,12 @@ async fn drop_interim(
     id: PinId,
     interim: &GradualPin,
     original: PinId,
-    memory: &PinTaskState,
+    task_state: &PinTaskState,
 ) -> Result<NextRun, KeeperError> {
     let pin = read(host, move |rows| rows.gradual_pin(&original)).await?.value;
     let is_alike = |pin: &GradualPin| (&pin.owner, pin.root, pin.mode) == (&interim.owner, interim.root, interim.mode);
     let Some(pin) = pin.filter(is_alike) else { return Ok(NextRun::Done) };
-    if pin.phase != PinPhase::Complete || memory.progress.standstill(host.now()) < LEFTOVER_TIME {
+    if pin.phase != PinPhase::Complete || task_state.progress.standstill(host.now()) < LEFTOVER_TIME {
         return Ok(NextRun::Stuck(LOOK));
     }
     host.commit(DagCommand::Request(RequestCommand::ReplacePin { old: id, new: original })).await.map(|_| NextRun::Done)

@@ -14,7 +14,7 @@ use crate::member::read_machine::{ReadBasis, ReplicaView, fresh};
 pub struct BatchReadMachine {
     /// The index that must be applied before the first look, unless a proof of freshness replaces it.
     at_least: LogIndex,
-    grounds: ReadBasis,
+    basis: ReadBasis,
     rows: AsOf<Vec<Option<BlockRecord>>>,
     stage: BatchReadStage,
 }
@@ -45,28 +45,28 @@ enum BatchReadStage {
 impl BatchReadMachine {
     /// Begins a batch of reads.
     #[must_use]
-    pub fn begin(consistency: Consistency, sight: ReplicaView<'_>) -> (Self, BatchReadStep) {
+    pub fn begin(consistency: Consistency, replica_view: ReplicaView<'_>) -> (Self, BatchReadStep) {
         let proof = match consistency {
-            Consistency::Confirmed { at_least } => fresh(at_least, sight),
+            Consistency::Confirmed { at_least } => fresh(at_least, replica_view),
             Consistency::Local | Consistency::Linearizable => None,
         };
         let must_apply = consistency.must_apply();
-        let (grounds, step) = match (proof, must_apply) {
+        let (basis, step) = match (proof, must_apply) {
             (Some(proof), _) => (ReadBasis::Freshness(proof), BatchReadStep::Look),
             (None, Some(at_least)) => (ReadBasis::Sufficient, BatchReadStep::ComeUp { at_least }),
             (None, None) => (ReadBasis::Sufficient, BatchReadStep::Look),
         };
         let rows = AsOf { position: Position::ZERO, value: Vec::new() };
         let at_least = must_apply.unwrap_or(LogIndex::ZERO);
-        (Self { at_least, grounds, rows, stage: BatchReadStage::Reading }, step)
+        (Self { at_least, basis, rows, stage: BatchReadStage::Reading }, step)
     }
 
     /// Takes the rows of a look, in the order of the request.
     pub fn looked(&mut self, rows: AsOf<Vec<Option<BlockRecord>>>) -> BatchReadStep {
-        let rests_on_proof = matches!(self.grounds, ReadBasis::Freshness(_));
+        let rests_on_proof = matches!(self.basis, ReadBasis::Freshness(_));
         if self.stage == BatchReadStage::Reading && rests_on_proof && !rows.value.iter().all(Option::is_some) {
             // Absence is reported only after a read index that is younger than the request.
-            self.grounds = ReadBasis::Sufficient;
+            self.basis = ReadBasis::Sufficient;
             return BatchReadStep::ComeUp { at_least: self.at_least };
         }
         self.rows = rows;
@@ -79,13 +79,13 @@ impl BatchReadMachine {
     }
 
     /// Reports that all available bytes are read.
-    pub fn finish(&mut self, sight: ReplicaView<'_>) -> BatchReadStep {
+    pub fn finish(&mut self, replica_view: ReplicaView<'_>) -> BatchReadStep {
         let lacks = self.stage == BatchReadStage::Lacking;
         self.stage = BatchReadStage::Finishing;
-        let is_founded = match self.grounds {
+        let is_founded = match self.basis {
             ReadBasis::Sufficient => true,
             // A block that vanished meanwhile may have been put again before the request: only a read index can tell.
-            ReadBasis::Freshness(proof) => !lacks && sight.freshness.holds(proof, sight.now),
+            ReadBasis::Freshness(proof) => !lacks && replica_view.freshness.holds(proof, replica_view.now),
         };
         if !is_founded {
             // A block vanished, or the proof expired because reading took long or this process was paused. The bytes

@@ -23,9 +23,9 @@ use crate::member::lost_tail;
 use crate::member::machine::CatalogMachine;
 use crate::member::marker_row::needs_no_payload;
 use crate::member::payload::{BlockPayload, MemberPayload};
-use crate::member::replay::{ReplayContext, ReferencedBlock, InlinedBlockSource};
+use crate::member::replay::{InlinedBlockSource, ReferencedBlock, ReplayContext};
 use crate::member::start_error::StartError;
-use crate::payloads::{ExchangeEffect, Exchange, ProcessIdentity as ExchangeIdentity, ExchangeInput, ExchangeStatus};
+use crate::payloads::{Exchange, ExchangeEffect, ExchangeInput, ExchangeStatus, ProcessIdentity as ExchangeIdentity};
 
 /// The identity, the settings and the disks of a member.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ pub struct MemberResources<'a> {
 /// The parts of a member, each with one owner.
 ///
 /// The gate belongs into a [`Replica`](blockraft_driver::Replica); steps of the replica and application of entries by
-/// the machine may run concurrently. The owner performs `wishes` in order, and passes `tellings` to the gate in order.
+/// the machine may run concurrently. The owner performs `effects` in order, and passes `tellings` to the gate in order.
 /// `P` is the handle of the data plane for a block.
 #[derive(Debug)]
 pub struct MemberComponents<P = BlockPayload> {
@@ -77,7 +77,7 @@ pub struct MemberComponents<P = BlockPayload> {
     /// Inputs for the data plane: the results of applied entries, and answers about rows.
     pub tellings: mpsc::UnboundedReceiver<ExchangeInput<P>>,
     /// Effects that the data plane requests.
-    pub wishes: mpsc::UnboundedReceiver<ExchangeEffect<P>>,
+    pub effects: mpsc::UnboundedReceiver<ExchangeEffect<P>>,
     /// The status of the data plane, a few ticks old.
     pub exchange_status: watch::Receiver<ExchangeStatus>,
     /// The blocks that the log names without containing their bytes. A missing copy in the store is damage, and is
@@ -93,8 +93,8 @@ impl MemberComponents {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn build(ground: MemberResources<'_>) -> Result<Self, StartError> {
-        Self::build_for(ground).await
+    pub async fn build(resources: MemberResources<'_>) -> Result<Self, StartError> {
+        Self::build_for(resources).await
     }
 }
 
@@ -105,8 +105,8 @@ impl<P: MemberPayload> MemberComponents<P> {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn build_for(ground: MemberResources<'_>) -> Result<Self, StartError> {
-        let MemberResources { identity, group, genesis, exchange: config, log, blocks, table, sessions } = ground;
+    pub async fn build_for(resources: MemberResources<'_>) -> Result<Self, StartError> {
+        let MemberResources { identity, group, genesis, exchange: config, log, blocks, table, sessions } = resources;
         let genesis_chain = ChainDigest::genesis(identity.cluster, group, genesis);
         let remains = load_or_begin(log, group, genesis_chain)?;
         let mut catalog = Catalog::open(table, group, genesis_chain).map_err(StartError::Catalog)?;
@@ -147,18 +147,21 @@ impl<P: MemberPayload> MemberComponents<P> {
             exchange.await_lost_tail(lost);
         }
         exchange.step(ExchangeInput::Compacted { through: state.anchor.position.index });
-        let replay =
-            ReplayContext { exchange: &mut exchange, inline: &inline, log: InlinedBlockSource { reader: log.reader(), group, blocks } };
+        let replay = ReplayContext {
+            exchange: &mut exchange,
+            inline: &inline,
+            log: InlinedBlockSource { reader: log.reader(), group, blocks },
+        };
         let found =
             replay.run(&state, (applied, rescued)).await.map_err(|source| StartError::ReadLog { group, source })?;
 
-        let (wishes_in, wishes) = mpsc::unbounded_channel();
+        let (effect_sender, effects) = mpsc::unbounded_channel();
         let (told, tellings) = AppliedFeed::new();
         let told = Arc::new(told);
         let (status_in, exchange_status) = watch::channel(exchange.status());
         let bodies = Arc::new(DecodedBodies::default());
         let machine = CatalogMachine::new(catalog, Arc::clone(&inline), Arc::clone(&told), Arc::clone(&bodies));
-        let gate = NodeGate::new(exchange, applied, Arc::clone(&inline), wishes_in, status_in, bodies);
+        let gate = NodeGate::new(exchange, applied, Arc::clone(&inline), effect_sender, status_in, bodies);
         Ok(Self {
             log: state,
             membership,
@@ -169,7 +172,7 @@ impl<P: MemberPayload> MemberComponents<P> {
             inline,
             told,
             tellings,
-            wishes,
+            effects,
             exchange_status,
             log_sizes: found.sizes,
             named: found.beside,

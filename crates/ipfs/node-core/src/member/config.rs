@@ -48,7 +48,7 @@ pub struct NodeConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Origin {
     /// The node is a founding member.
-    Founder,
+    InitialMember,
     /// The node joins, or joined, an existing group: it becomes a member through an entry in the group's log.
     Joiner,
 }
@@ -81,7 +81,7 @@ impl NodeConfig {
             identity,
             group: GroupId(0),
             genesis,
-            origin: Origin::Founder,
+            origin: Origin::InitialMember,
             seed: seed(identity.node, identity.boot),
             driver: DriverConfig::default(),
             exchange: None,

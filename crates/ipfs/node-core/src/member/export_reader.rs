@@ -14,7 +14,7 @@ use bytes::Bytes;
 use crate::member::chunk_extras::ChunkExtras;
 use crate::member::marker_row::marker;
 use crate::member::snapshot::{chunk_of, clients_of};
-use crate::payloads::{SnapshotChunk, MoreRows};
+use crate::payloads::{MoreRows, SnapshotChunk};
 
 /// Reads the chunks of one export, for one receiver.
 #[derive(Debug)]

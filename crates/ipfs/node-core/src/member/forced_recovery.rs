@@ -15,7 +15,7 @@ use blockraft_catalog::catalog::OpenError;
 use blockraft_catalog::{Catalog, CatalogReader, Table};
 use blockraft_driver::forced_recovery as algorithm;
 use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryRefusal, SurvivorState};
-use blockraft_driver::{ReconcileError, PersistedState, RestoreFailure, reconcile, restore};
+use blockraft_driver::{PersistedState, ReconcileError, RestoreFailure, reconcile, restore};
 use blockraft_log::{Anchor, LoadError, LogState, LogStore, PersistError, ReadError};
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Incarnation, LogIndex, Membership, NodeId, Position};
 use thiserror::Error;
@@ -186,7 +186,12 @@ struct StoredState {
 
 impl StoredState {
     fn remnant(&self, of: &StoppedMember<'_>) -> SurvivorState {
-        SurvivorState::with_applied((of.node, of.incarnation), &self.log, self.applied.position, self.membership.clone())
+        SurvivorState::with_applied(
+            (of.node, of.incarnation),
+            &self.log,
+            self.applied.position,
+            self.membership.clone(),
+        )
     }
 
     /// Whether the member could start from this state.

@@ -1,7 +1,7 @@
 //! The meaning of the leader's answer to a batch of commands.
 
 use blockraft_catalog::AnyOutcome;
-use blockraft_driver::forwarding::answer_of;
+use blockraft_driver::forwarding::forward_result_of;
 use blockraft_driver::proposal::{CommittedProposal, ProposeError, Unknown};
 use blockraft_driver::status::RoleStatus;
 use blockraft_types::frames::node::{ForwardResult, NotProposed};
@@ -63,7 +63,7 @@ impl BatchOutcome {
                 Self::Unknown { reason: "the node stopped before the entry was known to be committed" }
             }
             Err(refused @ (ProposeError::NotProposed { .. } | ProposeError::Stopped)) => {
-                Self::of_reply(answer_of(refused))
+                Self::of_reply(forward_result_of(refused))
             }
         }
     }

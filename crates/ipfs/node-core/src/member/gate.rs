@@ -15,12 +15,12 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
 
-use crate::member::decoded::{DecodedBody, DecodedBodies};
+use crate::member::decoded::{DecodedBodies, DecodedBody};
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::{BlockPayload, MemberPayload};
 use crate::payloads::effect::ProposalRefusal;
-use crate::payloads::payload::{EntryBlocks, BlockDescriptor};
-use crate::payloads::{ExchangeEffect, Exchange, ExchangeInput, SnapshotManifest};
+use crate::payloads::payload::{BlockDescriptor, EntryBlocks};
+use crate::payloads::{Exchange, ExchangeEffect, ExchangeInput, SnapshotManifest};
 
 /// The implementation of the driver's gate by the data plane.
 ///
@@ -111,7 +111,9 @@ impl<P: MemberPayload> NodeGate<P> {
     fn note(&mut self, event: &ExchangeInput<P>) {
         match event {
             ExchangeInput::Applied { index, .. } => self.told = self.told.max(*index),
-            ExchangeInput::Put { payload, .. } | ExchangeInput::Arrived { payload, .. } => self.inline.want(&payload.name()),
+            ExchangeInput::Put { payload, .. } | ExchangeInput::Arrived { payload, .. } => {
+                self.inline.want(&payload.name())
+            }
             ExchangeInput::InlineApplied { payload, .. } if self.exchange.is_awaited(payload.name()) => {
                 self.inline.want(&payload.name());
             }
@@ -145,16 +147,17 @@ impl<P: MemberPayload> NodeGate<P> {
     }
 
     /// Logs once when the store becomes full, and once when it has room again. Then waiting entries are checked again.
-    fn watch_room(&mut self) {
-        self.exchange.watch_room(|bytes| P::try_from(VouchedBlock::from(Block::hash(HashCode::Blake3, bytes))).ok());
+    fn monitor_capacity(&mut self) {
+        self.exchange
+            .monitor_capacity(|bytes| P::try_from(VouchedBlock::from(Block::hash(HashCode::Blake3, bytes))).ok());
         self.drain();
         self.inline.set_store_full(self.exchange.is_full());
-        self.full_since = self.exchange.lacks_room().then_some(self.full_since.unwrap_or(self.ticks));
+        self.full_since = self.exchange.lacks_space().then_some(self.full_since.unwrap_or(self.ticks));
         if self.full_since.is_some() {
             if self.full_until.is_none() {
                 warn!("block_store_full");
             }
-            self.full_until = Some(self.ticks + ROOM_TICKS);
+            self.full_until = Some(self.ticks + FULL_STORE_TICKS);
         }
         if self.full_until.take_if(|until| *until <= self.ticks).is_some() {
             info!("block_store_has_room");
@@ -164,7 +167,7 @@ impl<P: MemberPayload> NodeGate<P> {
             warn!(bytes, "snapshot_lacks_room");
         }
         self.is_too_small = unfit.is_some();
-        if self.holds_inlined && !self.lacks_room_for_inline() {
+        if self.holds_inlined && !self.lacks_space_for_inline() {
             self.pending.held = HeldChange::Recheck;
         }
     }
@@ -179,8 +182,8 @@ impl<P: MemberPayload> NodeGate<P> {
         self.full_since.is_none_or(|since| self.ticks < since + NOTICE_TICKS)
     }
 
-    fn lacks_room_for_inline(&self) -> bool {
-        self.exchange.is_full() && !self.exchange.has_room_for_inline()
+    fn lacks_space_for_inline(&self) -> bool {
+        self.exchange.is_full() && !self.exchange.has_capacity_for_inline()
     }
 
     fn persisted(&mut self, through: LogIndex) {
@@ -198,7 +201,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     fn admit(&mut self, entries: &[Entry]) -> usize {
         // A full store takes no bodies: above the limit for inlined blocks, further entries with such blocks wait in
         // front of the log, in order.
-        let may_inline = !self.lacks_room_for_inline();
+        let may_inline = !self.lacks_space_for_inline();
         let decoded = entries.iter().map(|entry| (entry, self.bodies.of(entry)));
         let storable = decoded.take_while(|(_, body)| may_inline || !body.has_inlined());
         let readable: Vec<EntryBlocks> = storable.map_while(|(entry, body)| needed(entry, &body)).collect();
@@ -219,12 +222,12 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         }
         // Every member has to store the blocks of committed entries. Deletes make room.
         if self.exchange.is_full() && body.has_inlined() {
-            if self.awaits_notices() && self.exchange.peers_have_room() {
+            if self.awaits_notices() && self.exchange.peers_have_space() {
                 return Admission::Refuse(GateRefusal::Later(
                     "the block store is full, and another member may take over",
                 ));
             }
-            return Admission::Refuse(GateRefusal::NoRoom);
+            return Admission::Refuse(GateRefusal::NoSpace);
         }
         let names: Vec<BlockDescriptor> = body.beside().collect();
         let admission = self.exchange.reserve_proposal(crate::payloads::ProposalTicket(ticket.0), &names, None);
@@ -248,7 +251,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     fn tick(&mut self) -> GateChanges {
         self.step(ExchangeInput::Tick);
         self.ticks += 1;
-        self.watch_room();
+        self.monitor_capacity();
         if self.ticks.is_multiple_of(STATUS_TICKS) {
             self.status.send_replace(self.exchange.status());
         }
@@ -321,13 +324,13 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         Some(self.exchange.held_ticks_max())
     }
 
-    fn lacks_room(&self) -> bool {
-        self.exchange.lacks_room()
+    fn lacks_space(&self) -> bool {
+        self.exchange.lacks_space()
     }
 
     fn is_obstructed(&self) -> bool {
         // Without a quorum that has room, no other leader could take puts either.
-        let gives_way = self.exchange.is_full() && !self.awaits_notices() && self.exchange.peers_have_room();
+        let gives_way = self.exchange.is_full() && !self.awaits_notices() && self.exchange.peers_have_space();
         gives_way || self.exchange.is_stalled()
     }
 }
@@ -359,7 +362,7 @@ fn refusal(reason: ProposalRefusal) -> GateRefusal {
     match reason {
         ProposalRefusal::Full => GateRefusal::Later("too many proposals wait for their payloads"),
         ProposalRefusal::NotHeld => GateRefusal::Later("timed out fetching a payload"),
-        ProposalRefusal::StoreFull => GateRefusal::NoRoom,
+        ProposalRefusal::StoreFull => GateRefusal::NoSpace,
         ProposalRefusal::Poisoned => GateRefusal::Later("the block store takes no more writes"),
         ProposalRefusal::Length => GateRefusal::Never("a named length is not the length of the block"),
         _ => GateRefusal::Later("the data plane refused it"),
@@ -373,7 +376,7 @@ const STATUS_TICKS: u64 = 10;
 const NOTICE_TICKS: u64 = 20;
 
 /// Ticks with room until the trace reports room again.
-const ROOM_TICKS: u64 = 1_000;
+const FULL_STORE_TICKS: u64 = 1_000;
 
 #[cfg(test)]
 mod tests;

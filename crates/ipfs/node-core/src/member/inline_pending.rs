@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 #[derive(Debug)]
 pub struct InlinePending {
     state: Mutex<PendingState>,
-    room: Condvar,
+    space_freed: Condvar,
     wanted: Notify,
     bytes_max: usize,
 }
@@ -47,30 +47,30 @@ struct PendingBlock {
 
 impl InlinePending {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { state: Mutex::default(), room: Condvar::new(), wanted: Notify::new(), bytes_max }
+        Self { state: Mutex::default(), space_freed: Condvar::new(), wanted: Notify::new(), bytes_max }
     }
 
     /// Waits while the limit is exceeded, unless the store is full. Call this method only before applying, after
     /// the data plane has heard of all previously added blocks: it doesn't store unknown blocks, and the wait would
     /// never end.
-    pub(crate) fn wait_for_room(&self) {
-        self.room.wait_while(&mut self.lock(), |state| !state.has_room(self.bytes_max));
+    pub(crate) fn wait_for_space(&self) {
+        self.space_freed.wait_while(&mut self.lock(), |state| !state.has_space(self.bytes_max));
     }
 
     /// Whether the next entries can be applied without waiting for the store.
     ///
     /// Callers that can't wait ask first.
     #[must_use]
-    pub fn has_room(&self) -> bool {
-        self.lock().has_room(self.bytes_max)
+    pub fn has_space(&self) -> bool {
+        self.lock().has_space(self.bytes_max)
     }
 
     /// Adds a block that is inlined in the entry at `index`.
     pub(crate) fn add(&self, index: LogIndex, block: &VouchedBlock) {
         let mut state = self.lock();
         let is_new = match state.blocks.entry(*block.multihash()) {
-            Entry::Vacant(place) => {
-                place.insert(PendingBlock {
+            Entry::Vacant(vacant) => {
+                vacant.insert(PendingBlock {
                     block: block.clone(),
                     entry: index,
                     further: BTreeSet::new(),
@@ -125,7 +125,7 @@ impl InlinePending {
         }
         state.bytes -= freed;
         drop(state);
-        self.room.notify_all();
+        self.space_freed.notify_all();
     }
 
     /// Reports that an entry or a put waits for this block to be durable. Does nothing unless the block is pending.
@@ -151,13 +151,13 @@ impl InlinePending {
     /// Sets whether the store is full.
     pub(crate) fn set_store_full(&self, full: bool) {
         self.lock().store_full = full;
-        self.room.notify_all();
+        self.space_freed.notify_all();
     }
 
     /// Ends all waits, for good.
     pub fn close(&self) {
         self.lock().closed = true;
-        self.room.notify_all();
+        self.space_freed.notify_all();
     }
 
     fn lock(&self) -> MutexGuard<'_, PendingState> {
@@ -167,7 +167,7 @@ impl InlinePending {
 }
 
 impl PendingState {
-    const fn has_room(&self, bytes_max: usize) -> bool {
+    const fn has_space(&self, bytes_max: usize) -> bool {
         self.bytes <= bytes_max || self.store_full || self.closed
     }
 }
@@ -196,11 +196,11 @@ mod tests {
             [1, 2, 1, 3, 2].into_iter().for_each(|index| pending.add(LogIndex(index), &block));
             pending.stored(LogIndex(4), block.multihash());
             for index in order {
-                assert!(pending.holds(block.multihash()) && !pending.has_room());
+                assert!(pending.holds(block.multihash()) && !pending.has_space());
                 pending.stored(LogIndex(index), block.multihash());
                 pending.stored(LogIndex(index), block.multihash());
             }
-            assert!(!pending.holds(block.multihash()) && pending.has_room());
+            assert!(!pending.holds(block.multihash()) && pending.has_space());
         }
     }
 }

@@ -50,7 +50,7 @@ pub enum LostTailError {
 ///
 /// # Errors
 /// A [`LostTailError`] if the node may not continue, or the error of opening the catalog.
-pub fn judge(config: &NodeConfig, table: Arc<dyn Table>, log: &LogState) -> Result<(), Cause> {
+pub fn check(config: &NodeConfig, table: Arc<dyn Table>, log: &LogState) -> Result<(), Cause> {
     let NodeConfig { identity, group, genesis, .. } = config;
     let genesis_chain = ChainDigest::genesis(identity.cluster, *group, genesis);
     let catalog = Catalog::open(table, *group, genesis_chain)?;

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::applied::PayloadChange;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, AppliedEntry, Catalog, CatalogFlusher, Command, OpenImports, Outcome, Request, Sessions, RecordedOutcome,
-    StepLimits, Table,
+    AnyCommand, AnyOutcome, AppliedEntry, Catalog, CatalogFlusher, Command, OpenImports, Outcome, RecordedOutcome,
+    Request, Sessions, StepLimits, Table,
 };
 use blockraft_driver::state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 use blockraft_log::Anchor;
 use blockraft_types::{Entry, LogIndex};
 
 use crate::member::applied_feed::AppliedFeed;
-use crate::member::decoded::{DecodedBody, DecodedBodies};
+use crate::member::decoded::{DecodedBodies, DecodedBody};
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::{BlockPayload, MemberPayload};
 use crate::payloads::ExchangeInput;
@@ -21,7 +21,7 @@ use crate::payloads::ExchangeInput;
 /// The catalog, owned by the driver.
 ///
 /// [`apply`](StateMachine::apply) waits while too many inlined blocks are on their way to the block store. A caller
-/// with a single thread checks [`InlinePending::has_room`] first.
+/// with a single thread checks [`InlinePending::has_space`] first.
 #[derive(Debug)]
 pub struct CatalogMachine<P = BlockPayload> {
     catalog: Catalog<Arc<dyn Table>>,
@@ -89,7 +89,7 @@ impl<P> CatalogMachine<P> {
 
     /// Inlined blocks become readable before their rows: a reader that sees the row must find the bytes.
     fn hold_inlined(&self, entries: &[Entry], bodies: &[Arc<DecodedBody>]) {
-        self.inline.wait_for_room();
+        self.inline.wait_for_space();
         for (entry, body) in entries.iter().zip(bodies) {
             for block in body.inlined() {
                 self.inline.add(entry.head.position.index, block);

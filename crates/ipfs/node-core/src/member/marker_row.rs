@@ -8,17 +8,21 @@ use blockraft_catalog::tiering::is_left_in_bucket;
 use blockraft_types::Position;
 use bytes::Bytes;
 
-use crate::payloads::{ManifestRow, BlockDescriptor};
+use crate::payloads::{BlockDescriptor, ManifestRow};
 
 /// The marker behind the first `records` records.
 pub(crate) fn marker(records: u64) -> ManifestRow {
     let digest = [&PREFIX[..], &records.to_be_bytes()].concat();
     let name = Multihash::wrap(HASH, &digest).expect("the prefix and the number take 32 bytes");
-    ManifestRow { named: BlockDescriptor { name, length: 0 }, created: Position::ZERO, bond: Bytes::from_static(BOND) }
+    ManifestRow {
+        named: BlockDescriptor { name, length: 0 },
+        created: Position::ZERO,
+        block_refs: Bytes::from_static(BLOCK_REFS),
+    }
 }
 
 pub(crate) fn is_marker(row: &ManifestRow) -> bool {
-    row.bond == BOND && names_marker(row.named.name)
+    row.block_refs == BLOCK_REFS && names_marker(row.named.name)
 }
 
 pub(crate) fn names_marker(name: Multihash) -> bool {
@@ -26,8 +30,8 @@ pub(crate) fn names_marker(name: Multihash) -> bool {
 }
 
 /// Whether the receiver fetches nothing for a row with this bond.
-pub(crate) fn needs_no_payload(bond: &[u8]) -> bool {
-    bond == BOND || is_left_in_bucket(bond)
+pub(crate) fn needs_no_payload(block_refs: &[u8]) -> bool {
+    block_refs == BLOCK_REFS || is_left_in_bucket(block_refs)
 }
 
 /// The hash function whose names sort last.
@@ -35,4 +39,4 @@ const HASH: HashCode = HashCode::Blake2b256;
 const PREFIX: [u8; 24] = [0xff; 24];
 
 /// No block has this bond.
-const BOND: &[u8] = &[0xff];
+const BLOCK_REFS: &[u8] = &[0xff];

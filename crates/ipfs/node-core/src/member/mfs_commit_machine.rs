@@ -4,13 +4,13 @@
 //! counts only after [`CommitOutcome::Done`]. An error of a step ends the course: after an unknown outcome, the changes must
 //! not be applied again.
 
-use blockraft_catalog::{MfsCommit, DagOutcome, RequestCommand, ReferenceTarget};
+use blockraft_catalog::{DagOutcome, MfsCommit, ReferenceTarget, RequestCommand};
 
 /// The progress of one attempt to move the root.
 #[derive(Clone, Debug)]
 pub struct MfsCommitMachine {
     commit: MfsCommit,
-    way: RootPinMode,
+    pin_mode: RootPinMode,
     is_repeated: bool,
 }
 
@@ -35,7 +35,7 @@ pub enum MfsCommitStep {
     /// [`committed`](MfsCommitMachine::committed).
     Commit(RequestCommand),
     /// The attempt is finished.
-    Answer(CommitOutcome),
+    Respond(CommitOutcome),
 }
 
 /// The end of an attempt.
@@ -57,22 +57,26 @@ pub enum CommitOutcome {
 impl MfsCommitMachine {
     /// Begins an attempt.
     #[must_use]
-    pub fn begin(commit: MfsCommit, way: RootPinMode) -> (Self, MfsCommitStep) {
-        let course = Self { commit, way, is_repeated: false };
-        let step = match way {
+    pub fn begin(commit: MfsCommit, pin_mode: RootPinMode) -> (Self, MfsCommitStep) {
+        let machine = Self { commit, pin_mode, is_repeated: false };
+        let step = match pin_mode {
             // A change may have joined after the root was read.
-            _ if course.commit.expected.as_ref() == Some(&course.commit.root) => MfsCommitStep::Confirm,
-            RootPinMode::OneCommand => course.one_command(),
-            RootPinMode::PinFirst => MfsCommitStep::Pin(course.commit.root.clone()),
+            _ if machine.commit.expected.as_ref() == Some(&machine.commit.root) => MfsCommitStep::Confirm,
+            RootPinMode::OneCommand => machine.one_command(),
+            RootPinMode::PinFirst => MfsCommitStep::Pin(machine.commit.root.clone()),
         };
-        (course, step)
+        (machine, step)
     }
 
     /// Reports the present root.
     #[must_use]
     pub fn confirmed(&self, root: Option<&ReferenceTarget>) -> MfsCommitStep {
         let is_latest = root == self.commit.expected.as_ref();
-        MfsCommitStep::Answer(if is_latest { CommitOutcome::Done { is_releasing: false } } else { CommitOutcome::Raced })
+        MfsCommitStep::Respond(if is_latest {
+            CommitOutcome::Done { is_releasing: false }
+        } else {
+            CommitOutcome::Raced
+        })
     }
 
     /// Reports that the pin is complete.
@@ -83,11 +87,15 @@ impl MfsCommitMachine {
 
     /// Reports the outcome of the command.
     pub fn committed(&mut self, outcome: DagOutcome) -> MfsCommitStep {
-        MfsCommitStep::Answer(match (outcome, self.way) {
-            (DagOutcome::ReferenceMoved, way) => CommitOutcome::Done { is_releasing: way == RootPinMode::PinFirst },
+        MfsCommitStep::Respond(match (outcome, self.pin_mode) {
+            (DagOutcome::ReferenceMoved, pin_mode) => {
+                CommitOutcome::Done { is_releasing: pin_mode == RootPinMode::PinFirst }
+            }
             (DagOutcome::PinReleasing, RootPinMode::OneCommand) => CommitOutcome::Done { is_releasing: true },
             // Any node may release a pin of the folders before the reference names its root.
-            (DagOutcome::ReferenceDiffers, _) | (DagOutcome::PinIncomplete, RootPinMode::PinFirst) => CommitOutcome::Raced,
+            (DagOutcome::ReferenceDiffers, _) | (DagOutcome::PinIncomplete, RootPinMode::PinFirst) => {
+                CommitOutcome::Raced
+            }
             (DagOutcome::PinIncomplete, RootPinMode::OneCommand) if self.is_repeated => CommitOutcome::Unpinned,
             (DagOutcome::PinIncomplete, RootPinMode::OneCommand) => {
                 // The command may have overtaken a put.

@@ -22,7 +22,7 @@ pub enum PinStep {
     /// Carry the command out, and call [`abandoned`](PinMachine::abandoned).
     Abandon(PinId, DagCommand),
     /// The attempt is finished.
-    Answer(PinAttemptOutcome),
+    Respond(PinAttemptOutcome),
 }
 
 /// The result of the steps of a pin.
@@ -69,8 +69,8 @@ impl PinMachine {
             DagOutcome::PinOpened { pin } | DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } => {
                 PinStep::Fill(pin)
             }
-            DagOutcome::PinAbsent => PinStep::Answer(PinAttemptOutcome::Again),
-            refusal => PinStep::Answer(PinAttemptOutcome::Refused(refusal)),
+            DagOutcome::PinAbsent => PinStep::Respond(PinAttemptOutcome::Again),
+            refusal => PinStep::Respond(PinAttemptOutcome::Refused(refusal)),
         }
     }
 
@@ -78,8 +78,8 @@ impl PinMachine {
     #[must_use]
     pub fn filled(&self, pin: PinId, filled: PinFillOutcome) -> PinStep {
         match filled {
-            PinFillOutcome::Complete => PinStep::Answer(PinAttemptOutcome::Pinned { already: self.was_pinned }),
-            PinFillOutcome::InPart | PinFillOutcome::Gone => PinStep::Answer(PinAttemptOutcome::Again),
+            PinFillOutcome::Complete => PinStep::Respond(PinAttemptOutcome::Pinned { already: self.was_pinned }),
+            PinFillOutcome::InPart | PinFillOutcome::Gone => PinStep::Respond(PinAttemptOutcome::Again),
             PinFillOutcome::Failed => {
                 let notes = self.notes.clone();
                 PinStep::Abandon(pin, DagCommand::Request(RequestCommand::AbandonPin { pin, notes }))
@@ -90,7 +90,7 @@ impl PinMachine {
     /// Reports the outcome of the last command. Another request may have brought the blocks and completed the pin.
     #[must_use]
     pub const fn abandoned(&self, outcome: DagOutcome) -> PinStep {
-        PinStep::Answer(match outcome {
+        PinStep::Respond(match outcome {
             DagOutcome::PinComplete => PinAttemptOutcome::Pinned { already: self.was_pinned },
             _ => PinAttemptOutcome::Failed,
         })

@@ -7,11 +7,11 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{AsOf, CatalogReader, BlockRecord, RowError, Table};
+use blockraft_catalog::{AsOf, BlockRecord, CatalogReader, RowError, Table};
 use blockraft_types::{LogIndex, Position};
 
 use crate::member::consistency::Consistency;
-use crate::member::freshness::{ReadFreshness, MonotonicTime, FreshnessProof};
+use crate::member::freshness::{FreshnessProof, MonotonicTime, ReadFreshness};
 
 /// A read in progress.
 ///
@@ -50,7 +50,7 @@ pub enum ReadStep {
         length: u32,
     },
     /// The read is finished.
-    Answer(AsOf<Option<FoundBlock>>),
+    Respond(AsOf<Option<FoundBlock>>),
 }
 
 /// A present block.
@@ -109,17 +109,17 @@ impl ReadMachine {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn begin(&mut self, sight: ReplicaView<'_>) -> Result<ReadStep, RowError> {
+    pub fn begin(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
         self.state = ReadStage::Coming;
         match self.consistency {
             Consistency::Linearizable => Ok(ReadStep::ComeUp { at_least: LogIndex::ZERO }),
             Consistency::Local => {
-                let seen = self.look(sight)?;
+                let seen = self.look(replica_view)?;
                 Ok(self.seen(seen, ReadBasis::Sufficient))
             }
             Consistency::Confirmed { at_least } => {
-                if let Some(proof) = fresh(at_least, sight) {
-                    let seen = self.look(sight)?;
+                if let Some(proof) = fresh(at_least, replica_view) {
+                    let seen = self.look(replica_view)?;
                     if seen.value.is_some() {
                         return Ok(self.seen(seen, ReadBasis::Freshness(proof)));
                     }
@@ -134,12 +134,12 @@ impl ReadMachine {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn came_up(&mut self, sight: ReplicaView<'_>) -> Result<ReadStep, RowError> {
-        let seen = self.look(sight)?;
+    pub fn came_up(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
+        let seen = self.look(replica_view)?;
         match core::mem::replace(&mut self.state, ReadStage::Coming) {
             ReadStage::Doubting(block) => {
                 let found = seen.value.map(|row| FoundBlock { row, block: Some(block) });
-                Ok(ReadStep::Answer(AsOf { position: seen.position, value: found }))
+                Ok(ReadStep::Respond(AsOf { position: seen.position, value: found }))
             }
             ReadStage::Coming | ReadStage::Reading(..) => Ok(self.seen(seen, ReadBasis::Sufficient)),
         }
@@ -149,21 +149,23 @@ impl ReadMachine {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn copied(&mut self, copy: Option<Block>, sight: ReplicaView<'_>) -> Result<ReadStep, RowError> {
-        let ReadStage::Reading(AsOf { position, value: row }, grounds) = self.state else { return self.begin(sight) };
+    pub fn copied(&mut self, copy: Option<Block>, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
+        let ReadStage::Reading(AsOf { position, value: row }, basis) = self.state else {
+            return self.begin(replica_view);
+        };
         let Some(block) = copy else {
             // Look up the row again before treating the copy as damaged: a delete may have been applied in between.
-            return match self.look(sight)?.value {
+            return match self.look(replica_view)?.value {
                 Some(_) => Ok(ReadStep::Repair { length: row.length }),
-                None => self.begin(sight),
+                None => self.begin(replica_view),
             };
         };
-        let still_hold = match grounds {
+        let still_hold = match basis {
             ReadBasis::Sufficient => true,
-            ReadBasis::Freshness(proof) => sight.freshness.holds(proof, sight.now),
+            ReadBasis::Freshness(proof) => replica_view.freshness.holds(proof, replica_view.now),
         };
         if still_hold {
-            return Ok(ReadStep::Answer(AsOf { position, value: Some(FoundBlock { row, block: Some(block) }) }));
+            return Ok(ReadStep::Respond(AsOf { position, value: Some(FoundBlock { row, block: Some(block) }) }));
         }
         // Reading took long, or this process was paused. The bytes are right, but the block may have been deleted: ask
         // again.
@@ -171,27 +173,27 @@ impl ReadMachine {
         Ok(ReadStep::ComeUp { at_least: LogIndex::ZERO })
     }
 
-    fn seen(&mut self, seen: AsOf<Option<BlockRecord>>, grounds: ReadBasis) -> ReadStep {
+    fn seen(&mut self, seen: AsOf<Option<BlockRecord>>, basis: ReadBasis) -> ReadStep {
         let AsOf { position, value } = seen;
         match (value, self.want) {
             (Some(row), ReadScope::Bytes) => {
-                self.state = ReadStage::Reading(AsOf { position, value: row }, grounds);
+                self.state = ReadStage::Reading(AsOf { position, value: row }, basis);
                 ReadStep::Copy
             }
             (row, ReadScope::Row | ReadScope::Bytes) => {
-                ReadStep::Answer(AsOf { position, value: row.map(|row| FoundBlock { row, block: None }) })
+                ReadStep::Respond(AsOf { position, value: row.map(|row| FoundBlock { row, block: None }) })
             }
         }
     }
 
-    fn look(&self, sight: ReplicaView<'_>) -> Result<AsOf<Option<BlockRecord>>, RowError> {
-        sight.rows.visible(&self.multihash)
+    fn look(&self, replica_view: ReplicaView<'_>) -> Result<AsOf<Option<BlockRecord>>, RowError> {
+        replica_view.rows.visible(&self.multihash)
     }
 }
 
 /// The proof for serving a present block without contacting other nodes, if one is valid.
-pub(crate) fn fresh(at_least: Position, sight: ReplicaView<'_>) -> Option<FreshnessProof> {
-    let proof = sight.freshness.proof(sight.now)?;
-    let applied = sight.rows.state().position.index;
-    (at_least.index.max(sight.freshness.highest_returned()) <= applied).then_some(proof)
+pub(crate) fn fresh(at_least: Position, replica_view: ReplicaView<'_>) -> Option<FreshnessProof> {
+    let proof = replica_view.freshness.proof(replica_view.now)?;
+    let applied = replica_view.rows.state().position.index;
+    (at_least.index.max(replica_view.freshness.highest_returned()) <= applied).then_some(proof)
 }

@@ -144,7 +144,7 @@ fn inlined(entries: &[Entry], bodies: &[DecodedBody], applied: LogIndex) -> Vec<
     applied.flat_map(|(index, body)| body.inlined().iter().map(move |block| (index, block.clone()))).collect()
 }
 
-/// The blocks in `spoken` that the store lacks.
+/// The blocks in `referenced` that the store lacks.
 ///
 /// A missing block is damage, since an entry enters the log only after its blocks are stored. Blocks of entries up to
 /// `applied` are skipped if they are no longer visible: a later entry deleted them. So are blocks that a
@@ -156,18 +156,19 @@ pub async fn lost(
     blocks: &dyn BlockStore,
     rows: &CatalogReader<Arc<dyn Table>>,
     applied: LogIndex,
-    spoken: Vec<ReferencedBlock>,
+    referenced: Vec<ReferencedBlock>,
 ) -> Result<Vec<ReferencedBlock>, StoreReadError> {
     let is_deleted = |name: &Multihash| rows.visible(name).is_ok_and(|row| row.value.is_none());
     let is_packed = |name: &Multihash| rows.located(name).is_ok_and(|located| located.is_some());
-    let is_unneeded =
-        |spoken: &ReferencedBlock| spoken.index <= applied && (is_deleted(&spoken.named.name) || is_packed(&spoken.named.name));
+    let is_unneeded = |referenced: &ReferencedBlock| {
+        referenced.index <= applied && (is_deleted(&referenced.named.name) || is_packed(&referenced.named.name))
+    };
     let mut lost = Vec::new();
-    for piece in spoken.chunks(STAT_NAMES_MAX) {
-        let names: Vec<Multihash> = piece.iter().map(|spoken| spoken.named.name).collect();
+    for piece in referenced.chunks(STAT_NAMES_MAX) {
+        let names: Vec<Multihash> = piece.iter().map(|referenced| referenced.named.name).collect();
         let found = blocks.stat_many(&names).await?;
-        let missing = piece.iter().zip(found).filter(|(_, found)| found.is_none()).map(|(spoken, _)| *spoken);
-        lost.extend(missing.filter(|spoken| !is_unneeded(spoken)));
+        let missing = piece.iter().zip(found).filter(|(_, found)| found.is_none()).map(|(referenced, _)| *referenced);
+        lost.extend(missing.filter(|referenced| !is_unneeded(referenced)));
     }
     Ok(lost)
 }

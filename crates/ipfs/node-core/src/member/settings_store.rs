@@ -94,7 +94,12 @@ pub async fn read<S: SettingsStore>(store: &S, key: &str) -> Result<SettingValue
 ///
 /// # Errors
 /// The key has changed since it was `found`, or a request failed.
-pub async fn write<S: SettingsStore>(store: &S, key: &str, found: SettingValue, value: &str) -> Result<(), SettingsError<S::Error>> {
+pub async fn write<S: SettingsStore>(
+    store: &S,
+    key: &str,
+    found: SettingValue,
+    value: &str,
+) -> Result<(), SettingsError<S::Error>> {
     let SettingValue { record, claim, texts } = found;
     move_head(store, key, record, &claim).await?;
     let (kept, rest) = reuse(&texts.unwrap_or_default(), value);
@@ -125,7 +130,10 @@ async fn read_head<S: SettingsStore>(store: &S, key: &str) -> Result<SettingValu
         return Ok(SettingValue { record: None, claim: KeyRecord::default(), texts: Some(Vec::new()) });
     };
     let fits = |runs: &[StoredChunk]| runs.len() <= RUNS_MAX && runs.iter().all(|run| run.bytes <= VALUE_BYTES_MAX);
-    let head = ReferenceTarget(target.clone()).record::<KeyRecord>().ok().filter(|head| head.value.as_deref().is_none_or(fits));
+    let head = ReferenceTarget(target.clone())
+        .record::<KeyRecord>()
+        .ok()
+        .filter(|head| head.value.as_deref().is_none_or(fits));
     let texts = head.is_some().then(Vec::new);
     let claim = KeyRecord { claimed: set.0, value: head.and_then(|head| head.value) };
     Ok(SettingValue { record: Some(target), claim, texts })
@@ -148,7 +156,9 @@ async fn move_head<S: SettingsStore>(
 
 async fn remove_old_parts<S: SettingsStore>(store: &S, key: &str) -> Result<(), SettingsError<S::Error>> {
     let record = read_head(store, key).await?.record;
-    let Some(head) = record.and_then(|record| ReferenceTarget(record).record::<KeyRecord>().ok()) else { return Ok(()) };
+    let Some(head) = record.and_then(|record| ReferenceTarget(record).record::<KeyRecord>().ok()) else {
+        return Ok(());
+    };
     let end = StoredChunk { generation: head.claimed, bytes: 0 }.prefix(key);
     let named: Vec<String> = head.value.iter().flatten().map(|run| run.prefix(key)).collect();
     let mut removals = Vec::new();
@@ -160,12 +170,20 @@ async fn remove_old_parts<S: SettingsStore>(store: &S, key: &str) -> Result<(), 
     change_parts(store, key, removals).await
 }
 
-async fn change_parts<S: SettingsStore>(store: &S, key: &str, changes: Vec<SettingChange>) -> Result<(), SettingsError<S::Error>> {
+async fn change_parts<S: SettingsStore>(
+    store: &S,
+    key: &str,
+    changes: Vec<SettingChange>,
+) -> Result<(), SettingsError<S::Error>> {
     let changes = stream::iter(changes.into_iter().map(Ok));
     changes.try_for_each_concurrent(REQUESTS_MAX, |change| change_part(store, key, change)).await
 }
 
-async fn change_part<S: SettingsStore>(store: &S, key: &str, change: SettingChange) -> Result<(), SettingsError<S::Error>> {
+async fn change_part<S: SettingsStore>(
+    store: &S,
+    key: &str,
+    change: SettingChange,
+) -> Result<(), SettingsError<S::Error>> {
     // Another writer may have removed the part.
     let is_removal = change.target.is_none();
     let is_changed = store.change(change).await.map_err(SettingsError::Store)?;

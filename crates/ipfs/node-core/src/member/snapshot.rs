@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::tiering::{is_left_in_bucket, without_place};
 use blockraft_catalog::record::DecodeRecordError;
+use blockraft_catalog::tiering::{is_left_in_bucket, without_location};
 use blockraft_catalog::{
-    SnapshotBlockRefs, Clients, CatalogExport, ExportPage, ExportRow, SnapshotManifest as CatalogManifest, BlockRecord, RowError,
-    SnapshotImportError, SnapshotImporter, Table,
+    BlockRecord, CatalogExport, Clients, ExportPage, ExportRow, RowError, SnapshotBlockRefs, SnapshotImportError,
+    SnapshotImporter, SnapshotManifest as CatalogManifest, Table,
 };
 use blockraft_protocol::snapshot::{DecodeRowsError, SnapshotRow, decode_rows};
 use blockraft_types::{LogIndex, Membership};
@@ -17,7 +17,9 @@ use tracing::warn;
 
 use crate::member::chunk_extras::ChunkExtras;
 use crate::member::marker_row::{is_marker, names_marker};
-use crate::payloads::{SnapshotChunk, ExchangeInput, SnapshotManifest, ManifestRow, BlockDescriptor, MoreRows, SealOutcome};
+use crate::payloads::{
+    BlockDescriptor, ExchangeInput, ManifestRow, MoreRows, SealOutcome, SnapshotChunk, SnapshotManifest,
+};
 
 /// The first rows of `page` that fit into a chunk.
 ///
@@ -27,9 +29,9 @@ pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u
     let mut payload_bytes = 0_u64;
     let found = page.rows.len();
     let fits = |row: &ExportRow| {
-        let has_room = payload_bytes < payload_bytes_max;
-        payload_bytes += if is_left_in_bucket(&row.bond) { 0 } else { u64::from(row.row.length) };
-        has_room
+        let has_space = payload_bytes < payload_bytes_max;
+        payload_bytes += if is_left_in_bucket(&row.block_refs) { 0 } else { u64::from(row.row.length) };
+        has_space
     };
     let rows: Vec<ManifestRow> = page.rows.into_iter().take_while(fits).map(manifest_row).collect();
     let is_last = page.next.is_none() && rows.len() == found;
@@ -103,7 +105,10 @@ fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &SnapshotChunk
     importer.put_clients(&Clients::decode(&clients).map_err(|source| SnapshotImportError::Clients { source })?)
 }
 
-fn seal<P>(importer: &SnapshotImporter<Arc<dyn Table>>, manifest: SnapshotManifest) -> Result<ExchangeInput<P>, SnapshotImportError> {
+fn seal<P>(
+    importer: &SnapshotImporter<Arc<dyn Table>>,
+    manifest: SnapshotManifest,
+) -> Result<ExchangeInput<P>, SnapshotImportError> {
     let SnapshotManifest { position, chain, blocks, bytes, membership, membership_index } = manifest;
     let state = blockraft_catalog::CatalogState { position, chain, blocks, bytes };
     let membership = (LogIndex::ZERO < membership_index).then_some((membership_index, membership));
@@ -129,19 +134,19 @@ pub fn manifest_of(manifest: &CatalogManifest, genesis: &Membership) -> Snapshot
     SnapshotManifest { position, chain, blocks, bytes, membership, membership_index }
 }
 
-fn manifest_row(ExportRow { multihash, row, bond }: ExportRow) -> ManifestRow {
-    ManifestRow { named: BlockDescriptor { name: multihash, length: row.length }, created: row.created, bond }
+fn manifest_row(ExportRow { multihash, row, block_refs }: ExportRow) -> ManifestRow {
+    ManifestRow { named: BlockDescriptor { name: multihash, length: row.length }, created: row.created, block_refs }
 }
 
-fn export_row(ManifestRow { named, created, bond }: &ManifestRow) -> ExportRow {
+fn export_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> ExportRow {
     let row = BlockRecord { length: named.length, created: *created };
-    ExportRow { multihash: named.name, row, bond: bond.clone() }
+    ExportRow { multihash: named.name, row, block_refs: block_refs.clone() }
 }
 
 /// Converts a row for sending.
 #[must_use]
-pub fn sent_row(ManifestRow { named, created, bond }: &ManifestRow) -> SnapshotRow {
-    SnapshotRow { multihash: named.name, length: named.length, created: *created, bond: bond.clone() }
+pub fn sent_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> SnapshotRow {
+    SnapshotRow { multihash: named.name, length: named.length, created: *created, block_refs: block_refs.clone() }
 }
 
 /// Why received bytes aren't a valid chunk.
@@ -165,12 +170,15 @@ pub fn received_chunk(after: Option<Multihash>, rest: MoreRows, body: &Bytes) ->
     ChunkExtras::decode(&clients)?;
     let chunk = SnapshotChunk { after, rows: rows.into_iter().map(received_row).collect(), rest, clients };
     for row in block_rows(&chunk) {
-        Some(without_place(&row.bond)?).filter(|bond| !bond.is_empty()).map(SnapshotBlockRefs::decode).transpose()?;
+        Some(without_location(&row.block_refs)?)
+            .filter(|block_refs| !block_refs.is_empty())
+            .map(SnapshotBlockRefs::decode)
+            .transpose()?;
     }
     Ok(chunk)
 }
 
 /// Converts a received row.
-fn received_row(SnapshotRow { multihash, length, created, bond }: SnapshotRow) -> ManifestRow {
-    ManifestRow { named: BlockDescriptor { name: multihash, length }, created, bond }
+fn received_row(SnapshotRow { multihash, length, created, block_refs }: SnapshotRow) -> ManifestRow {
+    ManifestRow { named: BlockDescriptor { name: multihash, length }, created, block_refs }
 }

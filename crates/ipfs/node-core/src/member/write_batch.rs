@@ -18,7 +18,7 @@ pub struct QueuedCommand<T> {
     /// The command.
     pub request: Request,
     /// The receiver of the result.
-    pub asker: T,
+    pub requester: T,
 }
 
 /// A batch, ready to be proposed.
@@ -27,7 +27,7 @@ pub struct ReadyBatch<T> {
     /// The body of the entry.
     pub body: Bytes,
     /// The receivers of the commands' results, in order.
-    pub askers: Vec<T>,
+    pub requesters: Vec<T>,
     /// The receivers of commands that fit in no batch.
     pub refused: Vec<T>,
 }
@@ -45,15 +45,15 @@ enum BatchKind {
 pub fn fill<T>(gathered: &mut Vec<QueuedCommand<T>>, limits: BatchLimits) -> ReadyBatch<T> {
     let kind = |submission: &QueuedCommand<T>| match submission.request.command {
         AnyCommand::Basic(Command::Put { .. })
-        | AnyCommand::Graph(DagCommand::Request(RequestCommand::CommitFolders(_))) => BatchKind::Put,
-        AnyCommand::Graph(DagCommand::Request(ref command)) if command.pins_leaf() => BatchKind::Put,
-        AnyCommand::Graph(DagCommand::Request(RequestCommand::RaiseVersion(_))) => BatchKind::Raise,
-        AnyCommand::Graph(DagCommand::Cold(_)) => BatchKind::Cold,
+        | AnyCommand::Dag(DagCommand::Request(RequestCommand::CommitFolders(_))) => BatchKind::Put,
+        AnyCommand::Dag(DagCommand::Request(ref command)) if command.pins_leaf() => BatchKind::Put,
+        AnyCommand::Dag(DagCommand::Request(RequestCommand::RaiseVersion(_))) => BatchKind::Raise,
+        AnyCommand::Dag(DagCommand::Cold(_)) => BatchKind::Cold,
         _ => BatchKind::Other,
     };
     let first = gathered.first().map(kind);
     let mut batch = BatchBuilder::new(limits);
-    let (mut askers, mut refused) = (Vec::with_capacity(gathered.len()), Vec::new());
+    let (mut requesters, mut refused) = (Vec::with_capacity(gathered.len()), Vec::new());
     let mut submissions = core::mem::take(gathered).into_iter();
     while let Some(submission) = submissions.next() {
         if Some(kind(&submission)) != first {
@@ -61,16 +61,16 @@ pub fn fill<T>(gathered: &mut Vec<QueuedCommand<T>>, limits: BatchLimits) -> Rea
             continue;
         }
         match batch.push(submission.request.clone()) {
-            Ok(()) => askers.push(submission.asker),
+            Ok(()) => requesters.push(submission.requester),
             Err(PushError::Full) => {
                 gathered.push(submission);
                 gathered.extend(submissions);
                 break;
             }
-            Err(_) => refused.push(submission.asker),
+            Err(_) => refused.push(submission.requester),
         }
     }
-    ReadyBatch { body: batch.finish(), askers, refused }
+    ReadyBatch { body: batch.finish(), requesters, refused }
 }
 
 /// The limits for the batches of a node: the catalog's defaults, with the node's limit for inlined blocks.

@@ -39,7 +39,7 @@ pub enum WriteError {
     /// this turn. A session records the outcomes of its turns but not their blocks, so a client must never use a turn for
     /// two different commands of one kind.
     #[error("the sequence number was used for another command, with the outcome {outcome:?}; nothing was written")]
-    TurnTaken {
+    RequestIdTaken {
         /// The outcome of the earlier command.
         outcome: Outcome,
     },
@@ -60,11 +60,12 @@ impl WriteError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Refused(_) | Self::TurnTaken { .. } => ErrorKind::Invalid,
+            Self::Refused(_) | Self::RequestIdTaken { .. } => ErrorKind::Invalid,
             Self::NotProposed { reason, .. } => match reason {
-                NotProposedReason::NoLeader | NotProposedReason::Overloaded | NotProposedReason::LeaderChanging | NotProposedReason::NoQuorum => {
-                    ErrorKind::TimedOut
-                }
+                NotProposedReason::NoLeader
+                | NotProposedReason::Overloaded
+                | NotProposedReason::LeaderChanging
+                | NotProposedReason::NoQuorum => ErrorKind::TimedOut,
                 NotProposedReason::DiskFull => ErrorKind::StorageFull,
                 NotProposedReason::StoreFailed => ErrorKind::Failed,
                 NotProposedReason::Invalid => ErrorKind::Unsupported,

@@ -14,7 +14,8 @@ use blockraft_blocks::Block;
 use blockraft_catalog::batch::INLINE_BYTES_MAX;
 use blockraft_catalog::tiering::TierLocation;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, Command, ForeignOutcome, DagOutcome, Outcome, PutOutcome, Request, RecordedOutcome, SessionRejection,
+    AnyCommand, AnyOutcome, Command, DagOutcome, ForeignOutcome, Outcome, PutOutcome, RecordedOutcome, Request,
+    SessionRejection,
 };
 use blockraft_types::frames::node::NotProposed;
 use blockraft_types::{NodeId, Position, RequestId};
@@ -27,7 +28,7 @@ use crate::payloads::effect::PutFailure;
 /// The progress of a write.
 #[derive(Clone, Debug)]
 pub struct WriteMachine {
-    turn: Option<RequestId>,
+    request_id: Option<RequestId>,
     /// The command to submit. A put names its block; the bytes are added only if inlined in the log.
     command: AnyCommand,
     bytes: PutBytes,
@@ -81,17 +82,17 @@ pub enum WriteStep {
         until: MonotonicTime,
     },
     /// The write is finished.
-    Answer(Result<CompletedWrite, WriteError>),
+    Respond(Result<CompletedWrite, WriteError>),
 }
 
 /// The result of a successful write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompletedWrite {
     /// The outcome, and the position of the entry; [`Nothing`](Outcome::Nothing) for a command with a
-    /// `graph` outcome.
+    /// `dag` outcome.
     pub settled: RecordedOutcome,
     /// The outcome of a command for gradual pins or references.
-    pub graph: Option<DagOutcome>,
+    pub dag: Option<DagOutcome>,
     /// The index of the command in its entry, from 0.
     pub number: u32,
 }
@@ -133,8 +134,8 @@ pub enum LocalCopyState {
 impl LocalCopyState {
     /// The state of a complete copy in the store, for a block at this place.
     #[must_use]
-    pub const fn whole_at(place: Option<TierLocation>) -> Self {
-        if matches!(place, Some(TierLocation::Packed { .. })) { Self::Pending } else { Self::Whole }
+    pub const fn whole_at(location: Option<TierLocation>) -> Self {
+        if matches!(location, Some(TierLocation::Packed { .. })) { Self::Pending } else { Self::Whole }
     }
 }
 
@@ -161,11 +162,11 @@ impl CompletedWrite {
     /// The result of the command with index `number` in the entry at `position`.
     #[must_use]
     pub const fn of(outcome: AnyOutcome, position: Position, number: u32) -> Self {
-        let graph = match outcome {
-            AnyOutcome::Graph(outcome) => Some(outcome),
+        let dag = match outcome {
+            AnyOutcome::Dag(outcome) => Some(outcome),
             _ => None,
         };
-        Self { settled: outcome.settled(position), graph, number }
+        Self { settled: outcome.settled(position), dag, number }
     }
 }
 
@@ -176,28 +177,37 @@ impl WriteMachine {
     ///
     /// In a session the put always goes through the log, so that every replica records its outcome.
     #[must_use]
-    pub fn put(turn: Option<RequestId>, block: Block, is_visible: bool, limits: &NodeLimits) -> (Self, WriteStep) {
+    pub fn put(
+        request_id: Option<RequestId>,
+        block: Block,
+        is_visible: bool,
+        limits: &NodeLimits,
+    ) -> (Self, WriteStep) {
         let multihash = *block.multihash();
         let length = block.bytes().len() as u32; // a block is at most 64 MiB
-        let mut course = Self::new(turn, Command::Put { multihash, length, inline: None }.into(), limits);
-        course.bytes = PutBytes::Here(block);
-        let step = match turn {
+        let mut machine = Self::new(request_id, Command::Put { multihash, length, inline: None }.into(), limits);
+        machine.bytes = PutBytes::Here(block);
+        let step = match request_id {
             _ if !is_visible => WriteStep::Admit,
             None => WriteStep::Confirm,
             Some(_) => WriteStep::CheckCopy,
         };
-        (course, step)
+        (machine, step)
     }
 
     /// Begins a command without payload.
     #[must_use]
-    pub fn command(turn: Option<RequestId>, command: impl Into<AnyCommand>, limits: &NodeLimits) -> (Self, WriteStep) {
-        (Self::new(turn, command.into(), limits), WriteStep::Admit)
+    pub fn command(
+        request_id: Option<RequestId>,
+        command: impl Into<AnyCommand>,
+        limits: &NodeLimits,
+    ) -> (Self, WriteStep) {
+        (Self::new(request_id, command.into(), limits), WriteStep::Admit)
     }
 
-    const fn new(turn: Option<RequestId>, command: AnyCommand, limits: &NodeLimits) -> Self {
+    const fn new(request_id: Option<RequestId>, command: AnyCommand, limits: &NodeLimits) -> Self {
         Self {
-            turn,
+            request_id,
             command,
             bytes: PutBytes::Settled,
             present: None,
@@ -234,9 +244,9 @@ impl WriteMachine {
                 WriteStep::CheckCopy
             }
             ConfirmedPresence::Absent => WriteStep::Admit,
-            ConfirmedPresence::Nothing if view.is_stopping => WriteStep::Answer(Err(WriteError::Stopping)),
+            ConfirmedPresence::Nothing if view.is_stopping => WriteStep::Respond(Err(WriteError::Stopping)),
             // Without a quorum to confirm the block, a write would find no quorum either, and the time is up.
-            ConfirmedPresence::Nothing => WriteStep::Answer(Err(self.not_proposed(no_quorum(view), None, view))),
+            ConfirmedPresence::Nothing => WriteStep::Respond(Err(self.not_proposed(no_quorum(view), None, view))),
         }
     }
 
@@ -247,7 +257,7 @@ impl WriteMachine {
         }
         if let Some(position) = self.present {
             let settled = RecordedOutcome { outcome: PutOutcome::AlreadyPresent.into(), position };
-            return WriteStep::Answer(Ok(CompletedWrite { settled, graph: None, number: 0 }));
+            return WriteStep::Respond(Ok(CompletedWrite { settled, dag: None, number: 0 }));
         }
         // An entry that names a pending block without its bytes would wait at each node until the block is in its
         // store, and delay all later entries.
@@ -277,59 +287,67 @@ impl WriteMachine {
             self.bytes = PutBytes::InlinedInstead;
             return self.inline(block);
         }
-        let obstacle = match outcome {
+        let not_proposed_reason = match outcome {
             Some(Ok(())) => {
                 if self.deadline <= view.now {
                     self.deadline = MonotonicTime(view.now.0.saturating_add(self.within));
                 }
                 return self.submit();
             }
-            _ if view.is_stopping => return WriteStep::Answer(Err(self.undone(WriteError::Stopping))),
+            _ if view.is_stopping => return WriteStep::Respond(Err(self.undone(WriteError::Stopping))),
             Some(Err(PutFailure::Full)) => NotProposedReason::DiskFull,
             Some(Err(PutFailure::Poisoned)) => NotProposedReason::StoreFailed,
             Some(Err(_)) | None => no_quorum(view),
         };
-        WriteStep::Answer(Err(self.undone(self.not_proposed(obstacle, None, view))))
+        WriteStep::Respond(Err(self.undone(self.not_proposed(not_proposed_reason, None, view))))
     }
 
     /// Reports the fate of the submitted command.
-    pub fn submitted(&mut self, fate: CommandOutcome, view: NodeView) -> WriteStep {
-        let (obstacle, leader) = match fate {
-            CommandOutcome::Settled(done) => match session_answer(done).turn_refusal() {
-                None => return WriteStep::Answer(self.done(done)),
+    pub fn submitted(&mut self, outcome: CommandOutcome, view: NodeView) -> WriteStep {
+        let (not_proposed_reason, leader) = match outcome {
+            CommandOutcome::Settled(done) => match session_response(done).session_rejection() {
+                None => return WriteStep::Respond(self.done(done)),
                 Some(SessionRejection::SessionExpired) => {
-                    return WriteStep::Answer(Err(self.undone(WriteError::SessionExpired)));
+                    return WriteStep::Respond(Err(self.undone(WriteError::SessionExpired)));
                 }
                 Some(SessionRejection::Overtaken) => {
                     let reason = "a later command of the session marked this turn as answered";
-                    return WriteStep::Answer(Err(WriteError::Unknown { reason }));
+                    return WriteStep::Respond(Err(WriteError::Unknown { reason }));
                 }
                 Some(SessionRejection::SessionFull) => (NotProposedReason::Overloaded, None),
             },
             CommandOutcome::NotProposed { reason: NotProposed::Invalid, leader } => {
-                return WriteStep::Answer(Err(self.undone(self.not_proposed(NotProposedReason::Invalid, leader, view))));
+                return WriteStep::Respond(Err(self.undone(self.not_proposed(
+                    NotProposedReason::Invalid,
+                    leader,
+                    view,
+                ))));
             }
             // The leader is full too. Under load, waiting puts would take the places of the deletes that make room.
             CommandOutcome::NotProposed { reason: NotProposed::DiskFull, leader }
                 if matches!(self.bytes, PutBytes::InlinedInstead) =>
             {
-                return WriteStep::Answer(Err(self.undone(self.not_proposed(NotProposedReason::DiskFull, leader, view))));
+                return WriteStep::Respond(Err(self.undone(self.not_proposed(
+                    NotProposedReason::DiskFull,
+                    leader,
+                    view,
+                ))));
             }
-            CommandOutcome::NotProposed { reason, leader } => (obstacle(reason, leader), leader),
-            CommandOutcome::Unknown { reason } if self.turn.is_some() || self.command.is_idempotent() => {
+            CommandOutcome::NotProposed { reason, leader } => (not_proposed_reason(reason, leader), leader),
+            CommandOutcome::Unknown { reason } if self.request_id.is_some() || self.command.is_idempotent() => {
                 self.left_open = Some(reason);
                 (NotProposedReason::LeaderChanging, None)
             }
-            CommandOutcome::Unknown { reason } => return WriteStep::Answer(Err(WriteError::Unknown { reason })),
+            CommandOutcome::Unknown { reason } => return WriteStep::Respond(Err(WriteError::Unknown { reason })),
         };
-        self.again(obstacle, leader, view)
+        self.again(not_proposed_reason, leader, view)
     }
 
     /// Reports the end of the pause, or a change of leadership.
     #[must_use]
     pub fn resumed(&self, view: NodeView) -> WriteStep {
         if view.is_stopping {
-            return WriteStep::Answer(Err(self.undone(WriteError::Stopping)));
+            return WriteStep::Respond(Err(self.undone(WriteError::Stopping)));
         }
         self.submit()
     }
@@ -364,12 +382,12 @@ impl WriteMachine {
     }
 
     fn submit(&self) -> WriteStep {
-        WriteStep::Submit(Request { turn: self.turn, command: self.command.clone() })
+        WriteStep::Submit(Request { request_id: self.request_id, command: self.command.clone() })
     }
 
-    fn again(&mut self, obstacle: NotProposedReason, leader: Option<NodeId>, view: NodeView) -> WriteStep {
+    fn again(&mut self, not_proposed_reason: NotProposedReason, leader: Option<NodeId>, view: NodeView) -> WriteStep {
         if view.is_stopping {
-            return WriteStep::Answer(Err(self.undone(WriteError::Stopping)));
+            return WriteStep::Respond(Err(self.undone(WriteError::Stopping)));
         }
         if let PutBytes::Everywhere(block) = &self.bytes
             && view.now < self.deadline
@@ -381,7 +399,7 @@ impl WriteMachine {
         let until = MonotonicTime(view.now.0.saturating_add(self.pause));
         // An attempt with too little time for an answer would turn "certainly not proposed" into "unknown".
         if self.deadline.0 <= until.0.saturating_add(TRY_TIME_MIN) {
-            return WriteStep::Answer(Err(self.undone(self.not_proposed(obstacle, leader, view))));
+            return WriteStep::Respond(Err(self.undone(self.not_proposed(not_proposed_reason, leader, view))));
         }
         self.pause = (self.pause * 2).min(RETRY_PAUSE_MAX);
         WriteStep::Pause { until }
@@ -389,17 +407,17 @@ impl WriteMachine {
 
     /// The answer to the client for a command that was carried out.
     fn done(&self, done: CompletedWrite) -> Result<CompletedWrite, WriteError> {
-        let outcome = session_answer(done);
+        let outcome = session_response(done);
         let is_own = match &self.command {
-            AnyCommand::Basic(command) => done.graph.is_none() && command.may_come_to(outcome),
-            _ => done.graph.is_some_and(|outcome| !matches!(outcome, DagOutcome::Refused { .. })),
+            AnyCommand::Basic(command) => done.dag.is_none() && command.may_come_to(outcome),
+            _ => done.dag.is_some_and(|outcome| !matches!(outcome, DagOutcome::Refused { .. })),
         };
         if is_own {
             return Ok(done);
         }
-        match self.turn {
+        match self.request_id {
             // The session returns the outcome of the first command with this turn, and this was a different command.
-            Some(_) => Err(WriteError::TurnTaken { outcome }),
+            Some(_) => Err(WriteError::RequestIdTaken { outcome }),
             None => Err(ForeignOutcome { outcome }.into()),
         }
     }
@@ -415,8 +433,8 @@ impl WriteMachine {
 }
 
 /// The outcome as the command's session gave it.
-const fn session_answer(done: CompletedWrite) -> Outcome {
-    match done.graph {
+const fn session_response(done: CompletedWrite) -> Outcome {
+    match done.dag {
         Some(DagOutcome::Refused { outcome }) => outcome,
         _ => done.settled.outcome,
     }
@@ -426,7 +444,7 @@ fn no_quorum(view: NodeView) -> NotProposedReason {
     if view.leader.is_none() { NotProposedReason::NoLeader } else { NotProposedReason::NoQuorum }
 }
 
-const fn obstacle(reason: NotProposed, leader: Option<NodeId>) -> NotProposedReason {
+const fn not_proposed_reason(reason: NotProposed, leader: Option<NodeId>) -> NotProposedReason {
     match reason {
         NotProposed::Overloaded => NotProposedReason::Overloaded,
         NotProposed::DiskFull => NotProposedReason::DiskFull,

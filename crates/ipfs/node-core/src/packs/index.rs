@@ -30,8 +30,8 @@ impl Index {
     /// # Errors
     /// See [`FormatError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        let sound = bytes.split_last_chunk::<32>();
-        match sound.filter(|(body, digest)| Multihash::of(HashCode::Sha2_256, body).digest() == *digest) {
+        let intact = bytes.split_last_chunk::<32>();
+        match intact.filter(|(body, digest)| Multihash::of(HashCode::Sha2_256, body).digest() == *digest) {
             Some(([VERSION, body @ ..], _)) => postcard::from_bytes(body).map_err(|_| FormatError::Damaged),
             Some(_) => Err(FormatError::Newer),
             None => Err(FormatError::Damaged),

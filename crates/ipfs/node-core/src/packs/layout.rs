@@ -42,17 +42,17 @@ impl PackId {
     }
 }
 
-/// The lengths of the objects in `folder`, by their parsed names. Objects with foreign names are left out.
+/// The lengths of the objects in `prefix`, by their parsed names. Objects with foreign names are left out.
 ///
 /// # Errors
 /// The listing failed.
 pub async fn list<N: Ord>(
     store: &dyn ObjectStore,
-    folder: &str,
+    prefix: &str,
     parse: impl Fn(&str) -> Option<N>,
 ) -> Result<BTreeMap<N, u64>, ObjectError> {
-    let name = |key: &str| parse(key.strip_prefix(folder)?.strip_prefix('/')?);
-    store.list(folder).try_filter_map(|info| future::ok(name(&info.key).zip(Some(info.len)))).try_collect().await
+    let name = |key: &str| parse(key.strip_prefix(prefix)?.strip_prefix('/')?);
+    store.list(prefix).try_filter_map(|info| future::ok(name(&info.key).zip(Some(info.len)))).try_collect().await
 }
 
 /// The bytes of `range`; `None` if the object is missing or too short, or if no sound object is so long.

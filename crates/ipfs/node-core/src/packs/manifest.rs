@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::packs::chunk;
-use crate::packs::layout::{MANIFESTS, POINTS, FormatError};
+use crate::packs::layout::{FormatError, MANIFESTS, POINTS};
 
 /// One state of a cluster in a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,7 +125,8 @@ impl BackupManifest {
     /// The parts of the catalog: a dump, and then the increments over it, oldest first.
     #[must_use]
     pub fn layers(&self) -> Vec<DumpLayer> {
-        let own = DumpLayer { id: self.id.clone(), time: self.time, position: self.position, chunks: self.chunks.clone() };
+        let own =
+            DumpLayer { id: self.id.clone(), time: self.time, position: self.position, chunks: self.chunks.clone() };
         self.below.iter().cloned().chain([own]).collect()
     }
 

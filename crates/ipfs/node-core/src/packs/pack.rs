@@ -31,7 +31,7 @@ impl OpenPack {
 
     /// Whether the block fits.
     #[must_use]
-    pub fn has_room_for(&self, block: &Block) -> bool {
+    pub fn has_space_for(&self, block: &Block) -> bool {
         self.blocks.len() < BLOCKS_MAX && self.bytes.len() + HEAD_BYTES_MAX + block.bytes().len() <= self.bytes_max
     }
 

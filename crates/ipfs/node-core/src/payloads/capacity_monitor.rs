@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::NodeId;
 
-use crate::payloads::message::{ExchangeMessage, PushReceipt, RefusalReason, PushVerdict};
+use crate::payloads::message::{ExchangeMessage, PushReceipt, PushVerdict, RefusalReason};
 use crate::payloads::payload::Payload;
 use crate::payloads::tickets::TicketIssuer;
 
@@ -40,7 +40,12 @@ impl<P: Payload> CapacityMonitor<P> {
         }
         self.due = Some(now.saturating_add(self.interval));
         let (ticket, name) = (tickets.remote(NOTICE_COUNTER), Multihash::of(HashCode::Sha2_256, &[]));
-        Some(ExchangeMessage::Receipt(PushReceipt { ticket, name, length: 0, verdict: PushVerdict::Refused(RefusalReason::Full) }))
+        Some(ExchangeMessage::Receipt(PushReceipt {
+            ticket,
+            name,
+            length: 0,
+            verdict: PushVerdict::Refused(RefusalReason::Full),
+        }))
     }
 
     /// A new block about as long as the refused block, unless a probe is in progress.

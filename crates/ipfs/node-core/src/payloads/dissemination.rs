@@ -18,7 +18,7 @@ use blockraft_types::{BootNonce, NodeId};
 use smallvec::SmallVec;
 
 use crate::payloads::config::ExchangeConfig;
-use crate::payloads::dissemination::placement::{StoreRequestState, BlockPlacement};
+use crate::payloads::dissemination::placement::{BlockPlacement, StoreRequestState};
 use crate::payloads::effect::{ExchangeEffect, PutFailure, WriteSpace};
 use crate::payloads::input::{PushOutcome, StoreFailure};
 use crate::payloads::lane::Lane;
@@ -53,11 +53,11 @@ struct PayloadTransfer<P> {
     payload: P,
     /// In ascending order.
     puts: SmallVec<PutId, 1>,
-    spread: BlockPlacement,
+    placement: BlockPlacement,
     /// Whether all of `puts` were reported as ready.
     is_ready: bool,
     /// The place in `Dissemination::unwritten`.
-    place: Option<QueuePosition>,
+    queue_position: Option<QueuePosition>,
     is_local_pending: bool,
 }
 
@@ -124,7 +124,7 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Whether a put of `length` bytes would be taken.
-    pub(crate) fn has_room(&self, length: u32, config: &ExchangeConfig) -> bool {
+    pub(crate) fn has_capacity(&self, length: u32, config: &ExchangeConfig) -> bool {
         self.puts.len() < config.puts_max && (self.bytes == 0 || self.bytes + u64::from(length) <= config.put_bytes_max)
     }
 
@@ -140,15 +140,15 @@ impl<P: Payload> Dissemination<P> {
             PayloadTransfer {
                 payload: payload.clone(),
                 puts: SmallVec::new(),
-                spread: BlockPlacement::default(),
+                placement: BlockPlacement::default(),
                 is_ready: false,
-                place: None,
+                queue_position: None,
                 is_local_pending: false,
             }
         });
         transfer.puts.insert(transfer.puts.partition_point(|open| *open < op), op);
         transfer.is_ready = false;
-        transfer.place.get_or_insert_with(|| self.unwritten.push(name, payload.length()));
+        transfer.queue_position.get_or_insert_with(|| self.unwritten.push(name, payload.length()));
         self.write_waiting(name, round);
         self.advance(name, round);
     }
@@ -169,9 +169,9 @@ impl<P: Payload> Dissemination<P> {
     /// Hands the payload to the ledger, if the local write is waiting.
     fn write(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        let Some(place) = transfer.place.take() else { return };
+        let Some(queue_position) = transfer.queue_position.take() else { return };
         let length = u64::from(transfer.payload.length());
-        self.unwritten.remove(place);
+        self.unwritten.remove(queue_position);
         if !core::mem::replace(&mut transfer.is_local_pending, true) {
             self.storing_bytes += length;
         }
@@ -198,8 +198,8 @@ impl<P: Payload> Dissemination<P> {
             if transfer.is_local_pending {
                 self.storing_bytes -= u64::from(transfer.payload.length());
             }
-            if let Some(place) = transfer.place {
-                self.unwritten.remove(place);
+            if let Some(queue_position) = transfer.queue_position {
+                self.unwritten.remove(queue_position);
             }
             self.transfers.swap_remove(&put.name);
             round.ledger.release(put.name, LeaseHolder::Proposer);
@@ -207,14 +207,19 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Records the local store's answer.
-    pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>, round: &mut DisseminationContext<'_, P>) {
+    pub(crate) fn stored(
+        &mut self,
+        name: Multihash,
+        result: Result<(), StoreFailure>,
+        round: &mut DisseminationContext<'_, P>,
+    ) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if core::mem::take(&mut transfer.is_local_pending) {
             self.storing_bytes -= u64::from(transfer.payload.length());
         }
         match result {
             Ok(()) => {
-                transfer.spread.add_holder(round.view.me());
+                transfer.placement.add_holder(round.view.me());
                 self.advance(name, round);
             }
             Err(failure) => {
@@ -248,11 +253,11 @@ impl<P: Payload> Dissemination<P> {
         if let Some(transfer) = self.transfers.get_mut(&name) {
             match verdict {
                 PushVerdict::Durable => {
-                    transfer.spread.set_ask(from, StoreRequestState::Pushed { counter });
-                    transfer.spread.add_holder(from);
+                    transfer.placement.set_ask(from, StoreRequestState::Pushed { counter });
+                    transfer.placement.add_holder(from);
                 }
                 PushVerdict::Refused(_) => {
-                    transfer.spread.set_ask(from, StoreRequestState::Failed { at: round.now });
+                    transfer.placement.set_ask(from, StoreRequestState::Failed { at: round.now });
                 }
             }
             self.advance(name, round);
@@ -261,7 +266,13 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Records the end of a push on the bulk lane.
-    pub(crate) fn push_ended(&mut self, to: NodeId, counter: u64, outcome: PushOutcome, round: &mut DisseminationContext<'_, P>) {
+    pub(crate) fn push_ended(
+        &mut self,
+        to: NodeId,
+        counter: u64,
+        outcome: PushOutcome,
+        round: &mut DisseminationContext<'_, P>,
+    ) {
         let Some(push) = self.pushes.get_mut(&counter).filter(|push| push.to == to) else { return };
         match outcome {
             PushOutcome::Sent => {
@@ -284,7 +295,7 @@ impl<P: Payload> Dissemination<P> {
             lane.widen();
             for name in core::mem::take(&mut lane.waiting) {
                 if let Some(transfer) = self.transfers.get_mut(&name) {
-                    transfer.spread.forget_ask(peer);
+                    transfer.placement.forget_ask(peer);
                 }
             }
         }
@@ -297,8 +308,9 @@ impl<P: Payload> Dissemination<P> {
     /// Reacts to a changed leader, configuration or connection.
     pub(crate) fn advance_all(&mut self, round: &mut DisseminationContext<'_, P>) {
         // A block that is on its way to all members can only become ready.
-        let may_move = |PayloadTransfer { spread, is_ready, .. }: &PayloadTransfer<P>| {
-            !is_ready && (!spread.reaches(round.view.targets()) || round.view.may_propose(|node| spread.holds(node)))
+        let may_move = |PayloadTransfer { placement, is_ready, .. }: &PayloadTransfer<P>| {
+            !is_ready
+                && (!placement.reaches(round.view.targets()) || round.view.may_propose(|node| placement.holds(node)))
         };
         for name in sorted_keys(&self.transfers, may_move) {
             self.advance(name, round);
@@ -319,10 +331,10 @@ impl<P: Payload> Dissemination<P> {
                 push.since = u64::MAX;
             }
             if let Some(transfer) = self.transfers.get_mut(&push.name)
-                && transfer.spread.ask(push.to) == Some(StoreRequestState::Pushed { counter })
-                && !transfer.spread.holds(push.to)
+                && transfer.placement.ask(push.to) == Some(StoreRequestState::Pushed { counter })
+                && !transfer.placement.holds(push.to)
             {
-                transfer.spread.set_ask(push.to, StoreRequestState::Late { counter });
+                transfer.placement.set_ask(push.to, StoreRequestState::Late { counter });
             }
         }
         self.lanes.values_mut().for_each(|lane| lane.tick(round.now));
@@ -346,13 +358,13 @@ impl<P: Payload> Dissemination<P> {
 
     /// Fails the puts that full peers have kept from a quorum for a quarter of their time. The caller then learns of the
     /// refusal before a time limit of its own makes the outcome unknown.
-    pub(crate) fn fail_without_room(&mut self, full_peers: &[NodeId], round: &mut DisseminationContext<'_, P>) {
+    pub(crate) fn fail_without_space(&mut self, full_peers: &[NodeId], round: &mut DisseminationContext<'_, P>) {
         if full_peers.is_empty() {
             return;
         }
         let rest = round.config.put_ticks_max - round.config.put_ticks_max / 4;
         let is_blocked = |put: &OpenPut| {
-            let holds = |node| self.transfers.get(&put.name).is_some_and(|transfer| transfer.spread.holds(node));
+            let holds = |node| self.transfers.get(&put.name).is_some_and(|transfer| transfer.placement.holds(node));
             let may_hold = |node| holds(node) || !full_peers.contains(&node);
             let is_leader_full = round.view.leader().is_some_and(|leader| !may_hold(leader));
             put.deadline.saturating_sub(rest) <= round.now && (is_leader_full || !round.view.is_quorum(may_hold))
@@ -373,7 +385,7 @@ impl<P: Payload> Dissemination<P> {
     fn may_arrive(&self, name: Multihash, view: &ClusterView) -> bool {
         let Some(transfer) = self.transfers.get(&name) else { return false };
         let is_moving = |ask| matches!(ask, StoreRequestState::Late { counter } if self.pushes.contains_key(&counter));
-        view.may_propose(|node| transfer.spread.holds(node) || transfer.spread.ask(node).is_some_and(is_moving))
+        view.may_propose(|node| transfer.placement.holds(node) || transfer.placement.ask(node).is_some_and(is_moving))
     }
 
     pub(crate) fn puts(&self) -> usize {
@@ -396,43 +408,43 @@ impl<P: Payload> Dissemination<P> {
     /// Moves a transfer as far as possible.
     fn advance(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        if transfer.spread.reaches(round.view.targets()) {
+        if transfer.placement.reaches(round.view.targets()) {
             // No member is left to push to, or to queue for.
             return transfer.tell_ready(&mut self.puts, round);
         }
         if let Some(last) = round.now.checked_sub(round.config.retry_ticks.max(1)) {
-            transfer.spread.forget_failures(last);
+            transfer.placement.forget_failures(last);
         }
-        self.push_where_there_is_room(name, round);
+        self.push_to_free_lanes(name, round);
         self.queue_where_needed(name, round);
         if let Some(transfer) = self.transfers.get_mut(&name) {
             transfer.tell_ready(&mut self.puts, round);
         }
     }
 
-    fn push_where_there_is_room(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
+    fn push_to_free_lanes(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        if round.ledger.is_full() && !transfer.spread.holds(round.view.me()) {
+        if round.ledger.is_full() && !transfer.placement.holds(round.view.me()) {
             // The local write will probably fail, and the put with it.
             return;
         }
         let length = transfer.payload.length();
         let mut to_push = SmallVec::<NodeId, 6>::new();
         for &peer in round.view.targets() {
-            if transfer.spread.holds(peer) || transfer.spread.ask(peer).is_some() {
+            if transfer.placement.holds(peer) || transfer.placement.ask(peer).is_some() {
                 continue;
             }
             if let Some(&counter) = self.sending.get(&(name, peer)) {
                 // An earlier put of the same block left its push behind.
-                transfer.spread.set_ask(peer, StoreRequestState::Late { counter });
+                transfer.placement.set_ask(peer, StoreRequestState::Late { counter });
                 continue;
             }
             let lane = self.lanes.entry(peer).or_default();
-            if lane.waiting.is_empty() && lane.has_room(length, round.now, round.config) {
+            if lane.waiting.is_empty() && lane.has_capacity(length, round.now, round.config) {
                 to_push.push(peer);
             } else {
                 lane.skip(length);
-                transfer.spread.set_ask(peer, StoreRequestState::Skipped);
+                transfer.placement.set_ask(peer, StoreRequestState::Skipped);
             }
         }
         for peer in to_push {
@@ -445,16 +457,16 @@ impl<P: Payload> Dissemination<P> {
     /// A place in a queue promises no holder: the peer of that lane may have stalled.
     fn queue_where_needed(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        let is_expected = |node| match transfer.spread.ask(node) {
+        let is_expected = |node| match transfer.placement.ask(node) {
             Some(StoreRequestState::Pushed { .. }) => !self.lanes.get(&node).is_some_and(Lane::is_doubtful),
             _ => node == round.view.me() && transfer.is_local_pending && !round.ledger.is_stalled(),
         };
-        let expects_quorum = round.view.is_quorum(|node| transfer.spread.holds(node) || is_expected(node));
+        let expects_quorum = round.view.is_quorum(|node| transfer.placement.holds(node) || is_expected(node));
         let mut queued = Vec::new();
         for &peer in round.view.targets() {
             let is_leader = round.view.leader() == Some(peer);
-            if transfer.spread.ask(peer) == Some(StoreRequestState::Skipped) && (is_leader || !expects_quorum) {
-                transfer.spread.set_ask(peer, StoreRequestState::Queued);
+            if transfer.placement.ask(peer) == Some(StoreRequestState::Skipped) && (is_leader || !expects_quorum) {
+                transfer.placement.set_ask(peer, StoreRequestState::Queued);
                 self.lanes.entry(peer).or_default().waiting.push_back(name);
                 queued.push(peer);
             }
@@ -472,10 +484,10 @@ impl<P: Payload> Dissemination<P> {
             let queued = self
                 .transfers
                 .get(&name)
-                .filter(|transfer| transfer.spread.ask(peer) == Some(StoreRequestState::Queued))
+                .filter(|transfer| transfer.placement.ask(peer) == Some(StoreRequestState::Queued))
                 .map(|transfer| transfer.payload.length());
             if let Some(length) = queued
-                && !lane.has_room(length, round.now, round.config)
+                && !lane.has_capacity(length, round.now, round.config)
             {
                 return;
             }
@@ -491,11 +503,13 @@ impl<P: Payload> Dissemination<P> {
         let length = transfer.payload.length();
         let counter = round.tickets.draw();
         let ticket = round.tickets.remote(counter);
-        transfer.spread.set_ask(to, StoreRequestState::Pushed { counter });
+        transfer.placement.set_ask(to, StoreRequestState::Pushed { counter });
         self.lanes.entry(to).or_default().take(length);
         self.pushes.insert(counter, OpenPush { to, name, length, since: round.now, stage: PushStage::Sending });
         self.sending.insert((name, to), counter);
-        round.out.push(ExchangeEffect::Send { to, message: ExchangeMessage::PushBegun(PushBegun { ticket, name, length }) });
+        round
+            .out
+            .push(ExchangeEffect::Send { to, message: ExchangeMessage::PushBegun(PushBegun { ticket, name, length }) });
         round.out.push(ExchangeEffect::Push { to, ticket, payload: transfer.payload.clone() });
     }
 
@@ -513,9 +527,9 @@ impl<P: Payload> Dissemination<P> {
         let Some(push) = self.pushes.get(&counter).copied() else { return };
         self.end_push(counter);
         if let Some(transfer) = self.transfers.get_mut(&push.name)
-            && !transfer.spread.holds(push.to)
+            && !transfer.placement.holds(push.to)
         {
-            transfer.spread.set_ask(push.to, StoreRequestState::Failed { at: round.now });
+            transfer.placement.set_ask(push.to, StoreRequestState::Failed { at: round.now });
             self.advance(push.name, round);
         }
     }
@@ -531,11 +545,11 @@ impl<P: Payload> Dissemination<P> {
 impl<P> PayloadTransfer<P> {
     /// Reports the waiting puts as ready, if a quorum holds the block.
     fn tell_ready(&mut self, puts: &mut SeededMap<PutId, OpenPut>, round: &mut DisseminationContext<'_, P>) {
-        if !round.view.may_propose(|node| self.spread.holds(node)) {
+        if !round.view.may_propose(|node| self.placement.holds(node)) {
             return;
         }
         // A peer without a push fetches the block when the entry arrives, and a later push would be a second copy.
-        self.spread.leave_queues();
+        self.placement.leave_queues();
         if core::mem::replace(&mut self.is_ready, true) {
             return;
         }
@@ -546,7 +560,7 @@ impl<P> PayloadTransfer<P> {
                 put.stage = PutStage::Ready;
                 // `collect` would sort the holders in a list of their own first.
                 let mut holders = BTreeSet::new();
-                holders.extend(self.spread.holders());
+                holders.extend(self.placement.holders());
                 round.out.push(ExchangeEffect::PutReady { op: *op, holders });
             }
         }

@@ -25,12 +25,12 @@ impl Eviction {
         ledger.watch(names);
     }
 
-    /// Begins at most `room` deletions, and returns their blocks.
+    /// Begins at most `budget` deletions, and returns their blocks.
     pub(crate) fn close<P: Payload>(
         &mut self,
         ticket: CheckTicket,
         packed: &[(Multihash, LogIndex)],
-        room: usize,
+        budget: usize,
         (ledger, out): (&mut BlockLedger<P>, &mut Vec<ExchangeEffect<P>>),
     ) -> Vec<Multihash> {
         if self.open.take_if(|open| *open == ticket).is_none() {
@@ -38,7 +38,7 @@ impl Eviction {
         }
         let (untouched, compacted) = (ledger.end_watch(), ledger.compacted_through());
         let free = packed.iter().filter(|(name, needed)| *needed <= compacted && untouched.contains(name));
-        free.map(|(name, _)| *name).filter(|name| ledger.drop_copy(*name, out)).take(room).collect()
+        free.map(|(name, _)| *name).filter(|name| ledger.drop_copy(*name, out)).take(budget).collect()
     }
 
     pub(crate) fn want(&mut self, through: LogIndex) {

@@ -2,34 +2,34 @@
 
 mod applying;
 mod bucket;
+mod out_of_space;
 mod queries;
 mod repairs;
-mod out_of_space;
 mod snapshots;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
 
 use crate::payloads::announced_payloads::AnnouncedPayloads;
-use crate::payloads::config::{ExchangeConfig, ConfigError};
-use crate::payloads::replication_lag::LagInputs;
+use crate::payloads::capacity_monitor::{CapacityMonitor, NOTICE_COUNTER};
+use crate::payloads::config::{ConfigError, ExchangeConfig};
 use crate::payloads::dissemination::{self, Dissemination};
-use crate::payloads::effect::{ProposalAdmission, ExchangeEffect, ProposalRefusal, PutFailure, WriteSpace};
+use crate::payloads::effect::{ExchangeEffect, ProposalAdmission, ProposalRefusal, PutFailure, WriteSpace};
 use crate::payloads::eviction::Eviction;
-use crate::payloads::fetch::{self, Fetches, FetchPurpose};
-use crate::payloads::gate::{PayloadGate, GateProgress};
+use crate::payloads::fetch::{self, FetchPurpose, Fetches};
+use crate::payloads::gate::{GateProgress, PayloadGate};
 use crate::payloads::identity::ProcessIdentity;
 use crate::payloads::inline::PendingInlineBodies;
 use crate::payloads::input::{ExchangeInput, StoreFailure};
 use crate::payloads::ledger::record::{LeaseHolder, PayloadWaiter};
-use crate::payloads::ledger::{CompletedWait, BlockLedger, LogEnd};
+use crate::payloads::ledger::{BlockLedger, CompletedWait, LogEnd};
 use crate::payloads::log_names::LoggedBlocks;
-use crate::payloads::message::{BulkHeader, ExchangeMessage, PushReceipt, RefusalReason, PushVerdict};
-use crate::payloads::payload::{EntryBlocks, BlockDescriptor, Payload};
-use crate::payloads::proposal::{PendingProposals, FinishedProposal};
+use crate::payloads::message::{BulkHeader, ExchangeMessage, PushReceipt, PushVerdict, RefusalReason};
+use crate::payloads::payload::{BlockDescriptor, EntryBlocks, Payload};
+use crate::payloads::proposal::{FinishedProposal, PendingProposals};
 use crate::payloads::reclamation::Reclamation;
 use crate::payloads::repair::OpenRepairs;
-use crate::payloads::capacity_monitor::{NOTICE_COUNTER, CapacityMonitor};
+use crate::payloads::replication_lag::LagInputs;
 use crate::payloads::serve::ServedFetches;
 use crate::payloads::snapshot_exports::SnapshotExports;
 use crate::payloads::snapshot_import::SnapshotImport;
@@ -53,7 +53,7 @@ pub struct Exchange<P> {
     pub(crate) fetches: Fetches,
     serves: ServedFetches,
     repairs: OpenRepairs,
-    room_watch: CapacityMonitor<P>,
+    capacity_monitor: CapacityMonitor<P>,
     inlines: PendingInlineBodies<P>,
     reclamation: Reclamation,
     eviction: Eviction,
@@ -70,7 +70,7 @@ pub struct Exchange<P> {
     compacted: LogIndex,
     let_go: LogIndex,
     /// The leader's view of the logs, for computing debts; none unless this node leads.
-    measure: Option<LagInputs>,
+    lag_inputs: Option<LagInputs>,
     length_conflicts: u64,
     /// Whether an event may have made a fetch possible.
     may_fetch: bool,
@@ -99,7 +99,7 @@ impl<P: Payload> Exchange<P> {
             fetches: Fetches::default(),
             serves: ServedFetches::default(),
             repairs: OpenRepairs::default(),
-            room_watch: CapacityMonitor::new(config.full_ticks),
+            capacity_monitor: CapacityMonitor::new(config.full_ticks),
             inlines: PendingInlineBodies::new(),
             reclamation: Reclamation::new(),
             eviction: Eviction::default(),
@@ -111,7 +111,7 @@ impl<P: Payload> Exchange<P> {
             replayed: LogIndex::ZERO,
             compacted: LogIndex::ZERO,
             let_go: LogIndex::ZERO,
-            measure: None,
+            lag_inputs: None,
             length_conflicts: 0,
             may_fetch: false,
             out: Vec::new(),
@@ -123,7 +123,7 @@ impl<P: Payload> Exchange<P> {
     pub fn step(&mut self, input: ExchangeInput<P>) {
         match input {
             ExchangeInput::Tick => self.tick(),
-            ExchangeInput::Measured { measure } => self.measure = measure,
+            ExchangeInput::Measured { lag_inputs } => self.lag_inputs = lag_inputs,
             ExchangeInput::Put { op, payload } => self.put(op, payload),
             ExchangeInput::PutClosed { op } => self.disseminate(|puts, round| puts.close(op, round)),
             ExchangeInput::ProposalClosed { ticket } => self.close_proposal(ticket),
@@ -254,11 +254,17 @@ impl<P: Payload> Exchange<P> {
     /// `origin` is the node that accepted the put, unless it is this node: the origin is asked first for missing bytes.
     ///
     /// After `Enter`, `Wait` and `ProposalReady` the payloads stay leased until `ProposalClosed`.
-    pub fn reserve_proposal(&mut self, ticket: ProposalTicket, names: &[BlockDescriptor], origin: Option<NodeId>) -> ProposalAdmission {
+    pub fn reserve_proposal(
+        &mut self,
+        ticket: ProposalTicket,
+        names: &[BlockDescriptor],
+        origin: Option<NodeId>,
+    ) -> ProposalAdmission {
         if self.ledger.is_poisoned() {
             return ProposalAdmission::Refuse(ProposalRefusal::Poisoned);
         }
-        let conflicts = |named: &BlockDescriptor| self.ledger.durable_length(named.name).is_some_and(|have| have != named.length);
+        let conflicts =
+            |named: &BlockDescriptor| self.ledger.durable_length(named.name).is_some_and(|have| have != named.length);
         if names.iter().any(conflicts) {
             self.length_conflicts += 1;
             return ProposalAdmission::Refuse(ProposalRefusal::Length);
@@ -323,7 +329,7 @@ impl<P: Payload> Exchange<P> {
         self.fetches.tick(self.now, &self.config);
         self.disseminate(|puts, round| puts.tick(round));
         let full_peers = self.full_peers();
-        self.disseminate(|puts, round| puts.fail_without_room(&full_peers, round));
+        self.disseminate(|puts, round| puts.fail_without_space(&full_peers, round));
         for ticket in self.proposals.overdue(self.now) {
             self.refuse_proposal(ticket, ProposalRefusal::NotHeld);
         }
@@ -334,14 +340,14 @@ impl<P: Payload> Exchange<P> {
             self.retry_inline(1);
         }
         self.tick_snapshots();
-        let rooms = (&mut self.ledger, &mut self.tickets, &mut self.out);
-        self.reclamation.tick(self.now, &self.config, rooms);
+        let components = (&mut self.ledger, &mut self.tickets, &mut self.out);
+        self.reclamation.tick(self.now, &self.config, components);
     }
 
     /// Retries bodies that failed for lack of space: one body every `retry_ticks`, and two more after each success.
     fn retry_inline(&mut self, count: usize) {
-        for (place, payload) in self.inlines.take_failed(count) {
-            self.ledger.store(payload, PayloadWaiter::Inline(place), WriteSpace::Reserve, &mut self.out);
+        for (inline_id, payload) in self.inlines.take_failed(count) {
+            self.ledger.store(payload, PayloadWaiter::Inline(inline_id), WriteSpace::Reserve, &mut self.out);
         }
     }
 
@@ -352,7 +358,7 @@ impl<P: Payload> Exchange<P> {
         }
         let refusal = if self.ledger.is_poisoned() {
             Some(PutFailure::Poisoned)
-        } else if self.dissemination.is_open(op) || !self.has_room_for_put(length) {
+        } else if self.dissemination.is_open(op) || !self.has_capacity_for_put(length) {
             Some(PutFailure::Full)
         } else {
             None
@@ -373,19 +379,19 @@ impl<P: Payload> Exchange<P> {
                 self.arrivals.announce(push, from, deadline, self.config.announced_max);
             }
             ExchangeMessage::Receipt(notice) if notice.ticket.counter == NOTICE_COUNTER => {
-                self.room_watch.noticed(from, self.now);
+                self.capacity_monitor.noticed(from, self.now);
             }
             ExchangeMessage::Receipt(receipt) => {
                 if let Some(counter) = self.tickets.own(receipt.ticket) {
-                    let answer = (receipt.name, receipt.verdict);
-                    self.disseminate(|puts, round| puts.receipt(from, counter, answer, round));
+                    let response = (receipt.name, receipt.verdict);
+                    self.disseminate(|puts, round| puts.receipt(from, counter, response, round));
                 }
             }
             // The peer lost patience with a push that is still on its way.
             ExchangeMessage::Fetch(fetch) if self.dissemination.is_sending(fetch.name, from) => {}
             ExchangeMessage::Fetch(fetch) => {
-                let rooms = (&mut self.ledger, &mut self.tickets, &mut self.out);
-                self.serves.asked(from, fetch, &self.config, rooms);
+                let components = (&mut self.ledger, &mut self.tickets, &mut self.out);
+                self.serves.asked(from, fetch, &self.config, components);
             }
             ExchangeMessage::Missing(missing) => {
                 if let Some(counter) = self.tickets.own(missing.ticket) {
@@ -414,7 +420,7 @@ impl<P: Payload> Exchange<P> {
         }
         match header {
             BulkHeader::Push { ticket, .. } => {
-                if expected.is_some() || self.makes_room(named) {
+                if expected.is_some() || self.frees_space(named) {
                     self.fetches.arrived(from, named.name, self.now, &self.config);
                     self.ledger.store(payload, PayloadWaiter::Receipt { to: from, ticket }, space, &mut self.out);
                 } else {
@@ -432,7 +438,7 @@ impl<P: Payload> Exchange<P> {
     }
 
     /// Whether a pushed block may be staged; if not, starts to evict the oldest staged blocks.
-    fn makes_room(&mut self, named: BlockDescriptor) -> bool {
+    fn frees_space(&mut self, named: BlockDescriptor) -> bool {
         if self.ledger.is_trusted(named.name) {
             return true;
         }
@@ -516,15 +522,15 @@ impl<P: Payload> Exchange<P> {
                 };
                 self.send_receipt(to, ticket, named, verdict);
             }
-            PayloadWaiter::Inline(place) => match result {
+            PayloadWaiter::Inline(inline_id) => match result {
                 Ok(()) => {
-                    self.inlines.durable(place);
-                    self.out.push(ExchangeEffect::InlineStored { index: place.index, name: named.name });
+                    self.inlines.durable(inline_id);
+                    self.out.push(ExchangeEffect::InlineStored { index: inline_id.index, name: named.name });
                     self.retry_inline(2);
                 }
-                Err(_) => self.inlines.failed(place),
+                Err(_) => self.inlines.failed(inline_id),
             },
-            PayloadWaiter::Probe => self.room_watch.end_probe(&result),
+            PayloadWaiter::Probe => self.capacity_monitor.end_probe(&result),
             PayloadWaiter::Fetch => {}
         }
     }
@@ -575,7 +581,10 @@ impl<P: Payload> Exchange<P> {
         self.out.push(ExchangeEffect::Send { to, message: ExchangeMessage::Receipt(receipt) });
     }
 
-    fn disseminate(&mut self, act: impl FnOnce(&mut Dissemination<P>, &mut dissemination::DisseminationContext<'_, P>)) {
+    fn disseminate(
+        &mut self,
+        act: impl FnOnce(&mut Dissemination<P>, &mut dissemination::DisseminationContext<'_, P>),
+    ) {
         let mut round = dissemination::DisseminationContext {
             now: self.now,
             config: &self.config,

@@ -23,7 +23,7 @@ use crate::payloads::config::ExchangeConfig;
 use crate::payloads::effect::{ExchangeEffect, WriteSpace};
 use crate::payloads::fetch_window::{FetchWindow, FetchWindows, SNAPSHOT_LEAST, snapshot_bytes_max};
 use crate::payloads::ledger::{BlockLedger, LocalPresence};
-use crate::payloads::message::{PayloadRequest, ExchangeMessage, MissingReason};
+use crate::payloads::message::{ExchangeMessage, MissingReason, PayloadRequest};
 use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::tickets::TicketIssuer;
 use crate::payloads::view::ClusterView;
@@ -114,7 +114,7 @@ struct WantedPayload {
     absent: BTreeSet<NodeId>,
     retry_at: u64,
     /// A write failed for lack of space, and the store still accepts writes.
-    found_no_room: bool,
+    found_no_space: bool,
     stage: FetchStage,
 }
 
@@ -190,7 +190,7 @@ impl Fetches {
     /// The space available to a received payload. Payloads for the gate may use the reserved space after a failed
     /// write.
     pub(crate) fn space(&self, name: Multihash) -> WriteSpace {
-        let is_stuck = |want: &WantedPayload| want.gate.is_some() && want.found_no_room;
+        let is_stuck = |want: &WantedPayload| want.gate.is_some() && want.found_no_space;
         if self.wants.get(&name).is_some_and(is_stuck) { WriteSpace::Reserve } else { WriteSpace::Common }
     }
 
@@ -203,7 +203,7 @@ impl Fetches {
                 self.in_flight.remove(&counter);
                 want.stage = FetchStage::Storing { pool };
                 let in_flight = self.credit(pool).count;
-                self.window(pool).answered(in_flight, (since, now), config);
+                self.window(pool).record_response(in_flight, (since, now), config);
             }
             FetchStage::Idle | FetchStage::Storing { .. } => {}
         }
@@ -217,9 +217,9 @@ impl Fetches {
         if presence == LocalPresence::Durable {
             self.credit(pool).paused_until = None;
         } else {
-            let may_try_reserve = pool == FetchPool::Gate && !want.found_no_room;
+            let may_try_reserve = pool == FetchPool::Gate && !want.found_no_space;
             want.retry_at = retry_at;
-            want.found_no_room = true;
+            want.found_no_space = true;
             // The want goes to the end of its queue, since other blocks may fit. At the gate, the index decides instead.
             self.arrivals += 1;
             want.arrival = self.arrivals;
@@ -270,11 +270,11 @@ impl Fetches {
         self.reviews_parked = true;
         let rate = i64::try_from(config.snapshot_tick_bytes_max).unwrap_or(i64::MAX);
         self.snapshot_tokens = self.snapshot_tokens.saturating_add(rate).min(rate.saturating_mul(SNAPSHOT_BURST_TICKS));
-        let (patience, heard) = (config.fetch_ticks_max, core::mem::take(&mut self.heard));
+        let (timeout, heard) = (config.fetch_ticks_max, core::mem::take(&mut self.heard));
         let overdue = self.give_up_if(|to, since, pool| {
             let moved_at = heard.get(&to).filter(|_| pool == FetchPool::Snapshot).copied().unwrap_or(since);
-            let latest = since.saturating_add(patience.saturating_mul(QUEUED_PATIENCE));
-            since.max(moved_at.min(latest)).saturating_add(patience) <= now
+            let latest = since.saturating_add(timeout.saturating_mul(QUEUED_TIMEOUT_FACTOR));
+            since.max(moved_at.min(latest)).saturating_add(timeout) <= now
         });
         overdue.into_iter().for_each(|pool| self.window(pool).overrun(now));
         self.heard = heard;
@@ -298,7 +298,12 @@ impl Fetches {
     }
 
     /// Starts the fetch of a queued want, or parks the want. Returns `Break` if the pool's credit or rate is used up.
-    fn start_or_park<P: Payload>(&mut self, pool: FetchPool, name: Multihash, round: &mut FetchContext<'_, P>) -> ControlFlow<()> {
+    fn start_or_park<P: Payload>(
+        &mut self,
+        pool: FetchPool,
+        name: Multihash,
+        round: &mut FetchContext<'_, P>,
+    ) -> ControlFlow<()> {
         #[cfg(test)]
         {
             self.looks += 1;
@@ -319,7 +324,7 @@ impl Fetches {
         let is_wide = pool == FetchPool::Snapshot && SNAPSHOT_LEAST <= credit.count;
         let bytes_max = if is_wide { bytes_max.min(snapshot_bytes_max(want.length)) } else { bytes_max };
         let is_too_fast = pool == FetchPool::Snapshot && self.snapshot_tokens <= 0;
-        if is_too_fast || !credit.has_room(want.length, round.now, (count_max.min(window), bytes_max)) {
+        if is_too_fast || !credit.has_capacity(want.length, round.now, (count_max.min(window), bytes_max)) {
             return ControlFlow::Break(());
         }
         let Some(to) = want.next_peer(round.view) else {
@@ -472,7 +477,9 @@ impl WantedPayload {
     /// Whether a fetch would be too early: during a pause, before the store has reported the absence, or while a
     /// push is on its way.
     fn must_wait<P: Payload>(&self, name: Multihash, round: &FetchContext<'_, P>) -> bool {
-        round.now < self.retry_at || round.ledger.presence(name) != LocalPresence::Absent || round.arrivals.is_arriving(name)
+        round.now < self.retry_at
+            || round.ledger.presence(name) != LocalPresence::Absent
+            || round.arrivals.is_arriving(name)
     }
 
     const fn new(length: u32, arrival: u64) -> Self {
@@ -487,7 +494,7 @@ impl WantedPayload {
             asked: BTreeSet::new(),
             absent: BTreeSet::new(),
             retry_at: 0,
-            found_no_room: false,
+            found_no_space: false,
             stage: FetchStage::Idle,
         }
     }
@@ -519,7 +526,7 @@ impl WantedPayload {
 }
 
 impl FetchCredit {
-    const fn has_room(&self, length: u32, now: u64, (count_max, bytes_max): (usize, u64)) -> bool {
+    const fn has_capacity(&self, length: u32, now: u64, (count_max, bytes_max): (usize, u64)) -> bool {
         match self.paused_until {
             Some(until) => self.count == 0 && until <= now,
             None => self.count == 0 || (self.count < count_max && self.bytes + length as u64 <= bytes_max),
@@ -541,4 +548,4 @@ impl FetchCredit {
 const SNAPSHOT_BURST_TICKS: i64 = 10;
 
 /// The longest wait for a snapshot payload behind other payloads of the same peer, in multiples of `fetch_ticks_max`.
-const QUEUED_PATIENCE: u64 = 8;
+const QUEUED_TIMEOUT_FACTOR: u64 = 8;

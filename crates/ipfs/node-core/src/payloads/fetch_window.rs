@@ -40,14 +40,14 @@ impl FetchWindow {
     }
 
     /// Records the answer to one of `in_flight` fetches.
-    pub(crate) fn answered(&mut self, in_flight: usize, (asked_at, now): (u64, u64), config: &ExchangeConfig) {
-        let (waited, patience) = (now.saturating_sub(asked_at), config.fetch_ticks_max);
-        let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(patience) <= now);
+    pub(crate) fn record_response(&mut self, in_flight: usize, (asked_at, now): (u64, u64), config: &ExchangeConfig) {
+        let (waited, timeout) = (now.saturating_sub(asked_at), config.fetch_ticks_max);
+        let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(timeout) <= now);
         // Answers in a mostly empty window prove nothing about a wider one.
         let is_used = self.fetches_max() < 2 * in_flight;
-        if patience / 2 < waited {
+        if timeout / 2 < waited {
             self.extra = self.extra.saturating_sub(1);
-        } else if waited <= patience / 4 && is_calm && is_used {
+        } else if waited <= timeout / 4 && is_calm && is_used {
             self.extra += 1;
         }
     }

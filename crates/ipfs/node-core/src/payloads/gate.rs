@@ -11,7 +11,7 @@ use blockraft_types::{LogIndex, Position};
 
 use crate::payloads::ledger::BlockLedger;
 use crate::payloads::ledger::record::LeaseHolder;
-use crate::payloads::payload::{EntryBlocks, BlockDescriptor, Payload};
+use crate::payloads::payload::{BlockDescriptor, EntryBlocks, Payload};
 
 #[derive(Debug, Default)]
 pub(crate) struct PayloadGate {
@@ -47,7 +47,8 @@ impl PayloadGate {
         ledger: &mut BlockLedger<P>,
     ) -> (usize, AdmissionChanges) {
         let mut held = AdmissionChanges::default();
-        let durable = |named: &BlockDescriptor, ledger: &BlockLedger<P>| ledger.durable_length(named.name) == Some(named.length);
+        let durable =
+            |named: &BlockDescriptor, ledger: &BlockLedger<P>| ledger.durable_length(named.name) == Some(named.length);
         let prefix = entries.iter().take_while(|entry| entry.names.iter().all(|named| durable(named, ledger))).count();
         let (admitted, rest) = entries.split_at(prefix);
         for entry in admitted {
@@ -113,7 +114,11 @@ impl PayloadGate {
     }
 
     /// Releases dropped entries, waiting or admitted. Returns the names not wanted any more.
-    pub(crate) fn dropped<P: Payload>(&mut self, positions: &[Position], ledger: &mut BlockLedger<P>) -> Vec<Multihash> {
+    pub(crate) fn dropped<P: Payload>(
+        &mut self,
+        positions: &[Position],
+        ledger: &mut BlockLedger<P>,
+    ) -> Vec<Multihash> {
         let positions: BTreeSet<Position> = positions.iter().copied().collect();
         let is_dropped = |position: Position| positions.contains(&position);
         self.release_admitted(is_dropped, ledger);

@@ -51,25 +51,26 @@ impl<P: Payload> PendingInlineBodies<P> {
         InlineBodyId { index, number: bodies.payloads.len() - 1 }
     }
 
-    pub(crate) fn durable(&mut self, place: InlineBodyId) {
-        let Some(bodies) = self.pending.get_mut(&place.index) else { return };
-        let Some(payload) = bodies.payloads.get_mut(place.number).and_then(Option::take) else { return };
+    pub(crate) fn durable(&mut self, inline_id: InlineBodyId) {
+        let Some(bodies) = self.pending.get_mut(&inline_id.index) else { return };
+        let Some(payload) = bodies.payloads.get_mut(inline_id.number).and_then(Option::take) else { return };
         self.bytes -= u64::from(payload.length());
         bodies.left -= 1;
         if bodies.left == 0 {
-            self.pending.remove(&place.index);
+            self.pending.remove(&inline_id.index);
         }
     }
 
-    pub(crate) fn failed(&mut self, place: InlineBodyId) {
-        self.failed.insert(place);
+    pub(crate) fn failed(&mut self, inline_id: InlineBodyId) {
+        self.failed.insert(inline_id);
     }
 
     /// Takes up to `count` failed bodies for another attempt, lowest index first.
     pub(crate) fn take_failed(&mut self, count: usize) -> Vec<(InlineBodyId, P)> {
         let failed = core::iter::from_fn(|| self.failed.pop_first()).take(count);
-        let payload = |place: InlineBodyId| self.pending.get(&place.index)?.payloads.get(place.number)?.clone();
-        failed.filter_map(|place| Some((place, payload(place)?))).collect()
+        let payload =
+            |inline_id: InlineBodyId| self.pending.get(&inline_id.index)?.payloads.get(inline_id.number)?.clone();
+        failed.filter_map(|inline_id| Some((inline_id, payload(inline_id)?))).collect()
     }
 
     /// The highest index the log may be compacted to without losing a body.

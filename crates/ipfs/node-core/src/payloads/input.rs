@@ -3,10 +3,10 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Membership, NodeId, Position, RemoteTicket, Term};
 
-use crate::payloads::replication_lag::LagInputs;
-use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest, SealOutcome};
+use crate::payloads::manifest::{SealOutcome, SnapshotChunk, SnapshotManifest};
 use crate::payloads::message::{BulkHeader, ExchangeMessage};
 use crate::payloads::payload::BlockDescriptor;
+use crate::payloads::replication_lag::LagInputs;
 use crate::payloads::ticket::{CheckTicket, ExportTicket, ProposalTicket, PutId, ServeTicket};
 
 /// An event.
@@ -21,7 +21,7 @@ pub enum ExchangeInput<P> {
     /// then.
     Measured {
         /// The leader's view.
-        measure: Option<LagInputs>,
+        lag_inputs: Option<LagInputs>,
     },
 
     /// A client sent a payload to this node.

@@ -39,7 +39,7 @@ struct PushBackoff {
 
 impl Lane {
     /// Whether a push of `length` bytes may start. Outside of a pause, an empty lane accepts a payload of any size.
-    pub(crate) const fn has_room(&self, length: u32, now: u64, config: &ExchangeConfig) -> bool {
+    pub(crate) const fn has_capacity(&self, length: u32, now: u64, config: &ExchangeConfig) -> bool {
         let width = config.lane_bytes_max - self.backoff.narrowed_bytes;
         self.backoff.paused_until <= now && (self.pushes == 0 || self.bytes + length as u64 <= width)
     }

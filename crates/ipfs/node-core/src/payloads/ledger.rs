@@ -17,15 +17,17 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use blockraft_blocks::Multihash;
 use blockraft_types::{BootNonce, LogIndex};
 
+use crate::payloads::capacity::StoreCapacity;
 use crate::payloads::config::ExchangeConfig;
 use crate::payloads::cursor_map::CursorMap;
-use crate::payloads::effect::{ExchangeEffect, WriteSpace, StoreIntent};
+use crate::payloads::effect::{ExchangeEffect, StoreIntent, WriteSpace};
 use crate::payloads::input::StoreFailure;
-use crate::payloads::ledger::record::{GraceState, LeaseHolder, LedgerRecord, CatalogVisibility, StorageState, PayloadWaiter, count};
+use crate::payloads::ledger::record::{
+    CatalogVisibility, GraceState, LeaseHolder, LedgerRecord, PayloadWaiter, StorageState, count,
+};
 use crate::payloads::ledger::schedule::{ReclaimDeadline, ReclaimSchedule};
-use crate::payloads::ledger::staging::{StagingCharge, StagedLocation, StagingBudget};
+use crate::payloads::ledger::staging::{StagedLocation, StagingBudget, StagingCharge};
 use crate::payloads::payload::{BlockDescriptor, Payload};
-use crate::payloads::capacity::StoreCapacity;
 use crate::payloads::status::LeaseCounts;
 
 /// Whether a block is available on this node.
@@ -73,7 +75,7 @@ pub(crate) struct BlockLedger<P> {
     reclaiming: usize,
     reclaimed: u64,
     poisoned: bool,
-    room: StoreCapacity,
+    capacity: StoreCapacity,
     stall_ticks: u64,
     now: u64,
     grace_ticks: u64,
@@ -100,7 +102,7 @@ impl<P: Payload> BlockLedger<P> {
             reclaiming: 0,
             reclaimed: 0,
             poisoned: false,
-            room: StoreCapacity::new(config.full_ticks),
+            capacity: StoreCapacity::new(config.full_ticks),
             stall_ticks: config.stall_ticks,
             now: 0,
             grace_ticks: config.grace_ticks,
@@ -133,7 +135,9 @@ impl<P: Payload> BlockLedger<P> {
 
     /// Whether the durable copy is so recent that another payload of the block needn't go to the store.
     pub(crate) fn is_trusted(&self, name: Multihash) -> bool {
-        self.records.get(&name).is_some_and(|record| record.state == StorageState::Durable && self.now < record.trusted_until)
+        self.records
+            .get(&name)
+            .is_some_and(|record| record.state == StorageState::Durable && self.now < record.trusted_until)
     }
 
     /// Whether another payload of the block would start no write: the copy is trusted, or is being written.
@@ -166,7 +170,13 @@ impl<P: Payload> BlockLedger<P> {
     }
 
     /// Makes the payload durable, and reports the result to the waiter.
-    pub(crate) fn store(&mut self, payload: P, waiter: PayloadWaiter, space: WriteSpace, out: &mut Vec<ExchangeEffect<P>>) {
+    pub(crate) fn store(
+        &mut self,
+        payload: P,
+        waiter: PayloadWaiter,
+        space: WriteSpace,
+        out: &mut Vec<ExchangeEffect<P>>,
+    ) {
         let named = payload.named();
         if self.poisoned {
             self.completed.push_back(CompletedWait { named, waiter, result: Err(StoreFailure::Poisoned) });
@@ -274,7 +284,12 @@ impl<P: Payload> BlockLedger<P> {
         self.settle(name);
     }
 
-    pub(crate) fn removed(&mut self, name: Multihash, result: Result<(), StoreFailure>, out: &mut Vec<ExchangeEffect<P>>) {
+    pub(crate) fn removed(
+        &mut self,
+        name: Multihash,
+        result: Result<(), StoreFailure>,
+        out: &mut Vec<ExchangeEffect<P>>,
+    ) {
         let Some(record) = self.records.get_mut(&name).filter(|record| record.state == StorageState::Reclaiming) else {
             return;
         };
@@ -406,15 +421,15 @@ impl<P: Payload> BlockLedger<P> {
     }
 
     pub(crate) const fn is_short(&self) -> bool {
-        self.room.is_short()
+        self.capacity.is_short()
     }
 
     pub(crate) const fn refused(&self) -> Option<u32> {
-        self.room.refused()
+        self.capacity.refused()
     }
 
     pub(crate) const fn is_full(&self) -> bool {
-        self.room.is_full(self.now)
+        self.capacity.is_full(self.now)
     }
 
     pub(crate) const fn is_stalled(&self) -> bool {
@@ -480,25 +495,34 @@ impl<P: Payload> BlockLedger<P> {
         let Some(record) = self.records.get_mut(&name) else { return };
 
         let logged = record.log_entries > 0;
-        let takes_room = matches!(record.state, StorageState::Durable | StorageState::Storing(..))
+        let takes_space = matches!(record.state, StorageState::Durable | StorageState::Storing(..))
             || (record.state == StorageState::Unknown && record.is_suspected);
-        let staged = takes_room && !logged && record.row != CatalogVisibility::Visible;
+        let staged = takes_space && !logged && record.row != CatalogVisibility::Visible;
         if staged && record.staged_since.is_some() {
-            let location =
-                if matches!(record.state, StorageState::Storing(..)) { StagedLocation::Arriving } else { StagedLocation::Stored };
+            let location = if matches!(record.state, StorageState::Storing(..)) {
+                StagedLocation::Arriving
+            } else {
+                StagedLocation::Stored
+            };
             record.charge = Some(self.staging.charge(record.charge, record.length, location));
         } else {
             self.staging.refund(record.charge.take());
         }
 
-        let busy = matches!(record.state, StorageState::Statting | StorageState::Storing(..) | StorageState::Reclaiming);
+        let busy =
+            matches!(record.state, StorageState::Statting | StorageState::Storing(..) | StorageState::Reclaiming);
         let used = logged || record.leases.total() > 0;
         let there = match record.state {
             StorageState::Durable => true,
             StorageState::Unknown => record.is_suspected || record.row == CatalogVisibility::Absent,
-            StorageState::Statting | StorageState::Storing(..) | StorageState::Absent | StorageState::Damaged | StorageState::Reclaiming => false,
+            StorageState::Statting
+            | StorageState::Storing(..)
+            | StorageState::Absent
+            | StorageState::Damaged
+            | StorageState::Reclaiming => false,
         };
-        let forget = !busy && !used && (!there || record.row == CatalogVisibility::Visible) && record.leases.total() == 0;
+        let forget =
+            !busy && !used && (!there || record.row == CatalogVisibility::Visible) && record.leases.total() == 0;
         let candidate = !busy && !used && there && record.row != CatalogVisibility::Visible;
         let held_back = record.held_until > self.compacted && record.row == CatalogVisibility::Absent;
         let due = if candidate && !held_back {

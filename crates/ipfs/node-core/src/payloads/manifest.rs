@@ -34,7 +34,7 @@ pub struct ManifestRow {
     /// The entry that made the block visible.
     pub created: Position,
     /// Further data of the state machine about the block, opaque to the data plane. Empty for most blocks.
-    pub bond: Bytes,
+    pub block_refs: Bytes,
 }
 
 /// A part of a snapshot's rows, in the order of their names.

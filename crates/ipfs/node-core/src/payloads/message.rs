@@ -8,7 +8,7 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{BodyDigest, LogIndex, RemoteTicket};
 use serde::{Deserialize, Serialize};
 
-use crate::payloads::manifest::{SnapshotManifest, MoreRows};
+use crate::payloads::manifest::{MoreRows, SnapshotManifest};
 
 /// A message for the control lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

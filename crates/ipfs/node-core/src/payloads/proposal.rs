@@ -85,7 +85,11 @@ impl PendingProposals {
     }
 
     /// Ends the leases, and returns the names still missing.
-    pub(crate) fn close<P: Payload>(&mut self, ticket: ProposalTicket, ledger: &mut BlockLedger<P>) -> BTreeSet<Multihash> {
+    pub(crate) fn close<P: Payload>(
+        &mut self,
+        ticket: ProposalTicket,
+        ledger: &mut BlockLedger<P>,
+    ) -> BTreeSet<Multihash> {
         let Some(proposal) = self.open.remove(&ticket) else { return BTreeSet::new() };
         for named in &proposal.names {
             ledger.release(named.name, LeaseHolder::Proposer);

@@ -94,10 +94,10 @@ impl Reclamation {
         if self.sweep == StartupSweep::AwaitReplay || ledger.is_poisoned() {
             return;
         }
-        let room = config.reclaims_max.saturating_sub(self.checking + ledger.reclaiming());
-        if room > 0 {
+        let budget = config.reclaims_max.saturating_sub(self.checking + ledger.reclaiming());
+        if budget > 0 {
             let ticket = CheckTicket(tickets.draw());
-            let names = ledger.check_due(ticket, room);
+            let names = ledger.check_due(ticket, budget);
             if !names.is_empty() {
                 self.ask(ticket, ReclaimCheck::Due(names.clone()), names, out);
             }
@@ -178,7 +178,9 @@ impl Reclamation {
         match &mut self.sweep {
             StartupSweep::AwaitReplay => {}
             StartupSweep::Page { again } => *again = Some(at),
-            StartupSweep::Pause { .. } | StartupSweep::Done => self.sweep = StartupSweep::Pause { after: None, until: at },
+            StartupSweep::Pause { .. } | StartupSweep::Done => {
+                self.sweep = StartupSweep::Pause { after: None, until: at }
+            }
         }
     }
 
@@ -202,7 +204,13 @@ impl Reclamation {
         };
     }
 
-    fn ask<P>(&mut self, ticket: CheckTicket, check: ReclaimCheck, names: Vec<Multihash>, out: &mut Vec<ExchangeEffect<P>>) {
+    fn ask<P>(
+        &mut self,
+        ticket: CheckTicket,
+        check: ReclaimCheck,
+        names: Vec<Multihash>,
+        out: &mut Vec<ExchangeEffect<P>>,
+    ) {
         self.checking += names.len();
         self.checks.insert(ticket, check);
         out.push(ExchangeEffect::CheckRows { ticket, names });

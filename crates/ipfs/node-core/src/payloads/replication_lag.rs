@@ -60,11 +60,11 @@ impl ReplicationLag {
 
 /// Whether the group has a close voter in reserve.
 ///
-/// A voter without an entry in `debts` counts as far.
+/// A voter without an entry in `lags` counts as far.
 #[must_use]
-pub fn reserve(membership: &Membership, debts: &[ReplicationLag]) -> QuorumReserve {
-    let close: BTreeSet<NodeId> = debts.iter().filter(|debt| debt.is_close()).map(|debt| debt.node).collect();
-    let halves = [&membership.voters, &membership.outgoing].map(|voters| of_half(voters, &close));
+pub fn reserve(membership: &Membership, lags: &[ReplicationLag]) -> QuorumReserve {
+    let close: BTreeSet<NodeId> = lags.iter().filter(|lag| lag.is_close()).map(|lag| lag.node).collect();
+    let halves = [&membership.voters, &membership.outgoing].map(|voters| of_configuration(voters, &close));
     if halves.contains(&ConfigurationLag::Short) {
         let voters = membership.voters.keys().chain(membership.outgoing.keys());
         return QuorumReserve::Short { far: voters.filter(|voter| !close.contains(voter)).copied().collect() };
@@ -80,7 +80,7 @@ enum ConfigurationLag {
     Short,
 }
 
-fn of_half(voters: &BTreeMap<NodeId, Incarnation>, close: &BTreeSet<NodeId>) -> ConfigurationLag {
+fn of_configuration(voters: &BTreeMap<NodeId, Incarnation>, close: &BTreeSet<NodeId>) -> ConfigurationLag {
     let needed = voters.len() / 2 + 2;
     if voters.len() < needed {
         return ConfigurationLag::Impossible;

@@ -10,7 +10,7 @@ use crate::payloads::effect::ExchangeEffect;
 use crate::payloads::input::ServeOutcome;
 use crate::payloads::ledger::record::LeaseHolder;
 use crate::payloads::ledger::{BlockLedger, LocalPresence};
-use crate::payloads::message::{PayloadRequest, ExchangeMessage, PayloadMissing, MissingReason};
+use crate::payloads::message::{ExchangeMessage, MissingReason, PayloadMissing, PayloadRequest};
 use crate::payloads::payload::Payload;
 use crate::payloads::ticket::ServeTicket;
 use crate::payloads::tickets::TicketIssuer;
@@ -39,7 +39,7 @@ impl ServedFetches {
             return;
         }
         let refusal = match ledger.presence(fetch.name) {
-            _ if !self.has_room(fetch.length, config) => Some(MissingReason::Busy),
+            _ if !self.has_capacity(fetch.length, config) => Some(MissingReason::Busy),
             LocalPresence::Busy => Some(MissingReason::Busy),
             LocalPresence::Absent => Some(MissingReason::Absent),
             LocalPresence::Durable | LocalPresence::Unknown => None,
@@ -79,7 +79,7 @@ impl ServedFetches {
         self.open.len()
     }
 
-    fn has_room(&self, length: u32, config: &ExchangeConfig) -> bool {
+    fn has_capacity(&self, length: u32, config: &ExchangeConfig) -> bool {
         let fits = self.bytes + u64::from(length) <= config.serve_bytes_max;
         self.open.is_empty() || (self.open.len() < config.serves_max && fits)
     }

@@ -26,7 +26,7 @@ use blockraft_blocks::Multihash;
 use crate::payloads::config::ExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
 use crate::payloads::ledger::BlockLedger;
-use crate::payloads::manifest::{SnapshotChunk, MoreRows};
+use crate::payloads::manifest::{MoreRows, SnapshotChunk};
 use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::reclamation::Reclamation;
 
@@ -64,8 +64,11 @@ impl SnapshotCleanup {
     pub(crate) fn listed(&mut self, entries: Vec<BlockDescriptor>, next: Option<Multihash>) {
         if self.listing == StoreListingState::Asked {
             // A store that withholds its listing would be asked for ever.
-            self.listing =
-                if next.is_none() || entries.is_empty() { StoreListingState::Over } else { StoreListingState::Next { after: next } };
+            self.listing = if next.is_none() || entries.is_empty() {
+                StoreListingState::Over
+            } else {
+                StoreListingState::Next { after: next }
+            };
             self.page = entries.into();
         }
     }
@@ -79,10 +82,12 @@ impl SnapshotCleanup {
     ) -> CleanupStep {
         while let Some(&BlockDescriptor { name, .. }) = self.page.front() {
             match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
-                Ok(place) if chunk.rows.get(place).is_some_and(|row| !is_dispensable(&row.bond)) => {}
+                Ok(index) if chunk.rows.get(index).is_some_and(|row| !is_dispensable(&row.block_refs)) => {}
                 // A store that lists out of order must not lose the blocks of earlier chunks.
                 Err(_) if Some(name) <= chunk.after => {}
-                Err(place) if place == chunk.rows.len() && chunk.rest == MoreRows::More => return CleanupStep::NextChunk,
+                Err(index) if index == chunk.rows.len() && chunk.rest == MoreRows::More => {
+                    return CleanupStep::NextChunk;
+                }
                 _ if config.reclaims_max <= ledger.reclaiming() + reclamation.checking() => return CleanupStep::Store,
                 _ => ledger.shed(name, out),
             }

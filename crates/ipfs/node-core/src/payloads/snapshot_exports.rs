@@ -19,11 +19,11 @@ use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 
 use crate::payloads::config::ExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
-use crate::payloads::retained_log::{RetentionCost, RetainedLog};
 use crate::payloads::ledger::{BlockLedger, LocalPresence};
 use crate::payloads::manifest::SnapshotManifest;
-use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, ExchangeMessage, SnapshotWanted};
+use crate::payloads::message::{ChunkWanted, ExchangeMessage, ExportNeeded, ExportOpened, SnapshotWanted};
 use crate::payloads::payload::Payload;
+use crate::payloads::retained_log::{RetainedLog, RetentionCost};
 use crate::payloads::ticket::ExportTicket;
 use crate::payloads::tickets::TicketIssuer;
 
@@ -227,7 +227,10 @@ impl SnapshotExports {
             && ledger.presence(name) != LocalPresence::Busy
         {
             self.unmeasured.remove(&name);
-            self.charge(index, RetentionCost { bytes: ledger.durable_length(name).map_or(0, u64::from), deleted_blocks: 1 });
+            self.charge(
+                index,
+                RetentionCost { bytes: ledger.durable_length(name).map_or(0, u64::from), deleted_blocks: 1 },
+            );
         }
     }
 
@@ -286,7 +289,10 @@ impl SnapshotExports {
 }
 
 fn told<P>(to: NodeId, asked: RemoteTicket, export: RemoteTicket, manifest: SnapshotManifest) -> ExchangeEffect<P> {
-    ExchangeEffect::Send { to, message: ExchangeMessage::ExportOpened(ExportOpened { ticket: asked, export, manifest }) }
+    ExchangeEffect::Send {
+        to,
+        message: ExchangeMessage::ExportOpened(ExportOpened { ticket: asked, export, manifest }),
+    }
 }
 
 /// A receiver lacking at most so many entries counts as caught up.

@@ -18,12 +18,12 @@ use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
 
 use crate::payloads::config::ExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
-use crate::payloads::fetch::{Fetches, FetchPurpose};
+use crate::payloads::fetch::{FetchPurpose, Fetches};
 use crate::payloads::ledger::record::LeaseHolder;
 use crate::payloads::ledger::{BlockLedger, LocalPresence};
 use crate::payloads::lost_blocks::LostBlocks;
-use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest, MoreRows, SealOutcome};
-use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, ExchangeMessage, SnapshotWanted};
+use crate::payloads::manifest::{MoreRows, SealOutcome, SnapshotChunk, SnapshotManifest};
+use crate::payloads::message::{ChunkWanted, ExchangeMessage, ExportNeeded, ExportOpened, SnapshotWanted};
 use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::reclamation::Reclamation;
 use crate::payloads::snapshot_cleanup::{CleanupStep, SnapshotCleanup};
@@ -35,7 +35,7 @@ pub(crate) struct SnapshotImport {
     /// The leader's last offer: the leader, and the last entry to be covered by the snapshot.
     offer: Option<(NodeId, LogIndex)>,
     stage: ImportStage,
-    setbacks: ImportFailures,
+    failures: ImportFailures,
     /// The greatest position that the log has held since the start.
     newest: Position,
     leftovers: LeftoverRows,
@@ -64,7 +64,7 @@ impl ImportFailures {
     const NONE: Self = Self { lost: LostBlocks::new(), has_shed: false, unfit_bytes: None, pauses: 0, silences: 0 };
 
     /// The ticks that a request for a chunk gets. One silence may be a dead peer; further ones suggest a slow line.
-    fn chunk_patience(&self, config: &ExchangeConfig) -> u64 {
+    fn chunk_timeout(&self, config: &ExchangeConfig) -> u64 {
         let doubled = config.fetch_ticks_max.saturating_mul(1 << self.silences.saturating_sub(1).min(16));
         doubled.min(config.export_ticks_max / 2).max(config.fetch_ticks_max)
     }
@@ -130,13 +130,13 @@ struct SnapshotDownload {
     /// The last name of the last received chunk.
     after: Option<Multihash>,
     names: ChunkRequestState,
-    questions: u32,
+    requests: u32,
     /// When the exporting peer was last told that the snapshot is needed.
     told_at: u64,
     /// When the last payload was found durable.
     moved_at: u64,
     /// Set if the names only serve to make room.
-    shedding: Option<SnapshotCleanup>,
+    snapshot_cleanup: Option<SnapshotCleanup>,
     /// Whether rows were left out, so that the snapshot can't be installed.
     has_gaps: bool,
 }
@@ -177,7 +177,7 @@ pub(crate) struct ImportContext<'a, P> {
     pub(crate) config: &'a ExchangeConfig,
     pub(crate) view: &'a ClusterView,
     pub(crate) applied: LogIndex,
-    pub(crate) lacks_room: bool,
+    pub(crate) lacks_space: bool,
     pub(crate) is_left_out: fn(&[u8]) -> bool,
     pub(crate) is_dispensable: fn(&[u8]) -> bool,
     pub(crate) reclamation: &'a mut Reclamation,
@@ -192,7 +192,7 @@ impl SnapshotImport {
         Self {
             offer: None,
             stage: ImportStage::Idle,
-            setbacks: ImportFailures::NONE,
+            failures: ImportFailures::NONE,
             newest: Position::ZERO,
             leftovers: LeftoverRows::Possible,
             followed: None,
@@ -221,9 +221,10 @@ impl SnapshotImport {
     /// Ends the import: the log grows without a snapshot.
     pub(crate) fn log_grows<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         self.offer = None;
-        let is_under_way = matches!(self.stage, ImportStage::Asking { .. } | ImportStage::Pulling(_) | ImportStage::Resting { .. });
+        let is_under_way =
+            matches!(self.stage, ImportStage::Asking { .. } | ImportStage::Pulling(_) | ImportStage::Resting { .. });
         if is_under_way {
-            self.setbacks = ImportFailures::NONE;
+            self.failures = ImportFailures::NONE;
             self.abandon(round);
         }
         if is_under_way || self.is_idle() && self.leftovers == LeftoverRows::Possible {
@@ -244,11 +245,16 @@ impl SnapshotImport {
     }
 
     /// Handles a page of the store.
-    pub(crate) fn listed<P: Payload>(&mut self, page: Vec<BlockDescriptor>, next: Option<Multihash>, round: &mut ImportContext<'_, P>) {
+    pub(crate) fn listed<P: Payload>(
+        &mut self,
+        page: Vec<BlockDescriptor>,
+        next: Option<Multihash>,
+        round: &mut ImportContext<'_, P>,
+    ) {
         if let ImportStage::Pulling(pull) = &mut self.stage
-            && let Some(shedding) = &mut pull.shedding
+            && let Some(snapshot_cleanup) = &mut pull.snapshot_cleanup
         {
-            shedding.listed(page, next);
+            snapshot_cleanup.listed(page, next);
             self.advance(round);
         }
     }
@@ -273,16 +279,16 @@ impl SnapshotImport {
         // The offer may be outdated. A snapshot says nothing about the blocks of later entries.
         let position = opened.manifest.position;
         let supersedes = self.newest < position && round.applied < position.index;
-        self.setbacks.lost.begin();
+        self.failures.lost.begin();
         self.stage = ImportStage::Pulling(Box::new(SnapshotDownload {
             source: SnapshotSource { from, export: opened.export, manifest: opened.manifest },
             chunks: VecDeque::new(),
             after: None,
             names: ChunkRequestState::Next,
-            questions: 0,
+            requests: 0,
             told_at: round.now,
             moved_at: round.now,
-            shedding: (round.lacks_room && supersedes && !self.setbacks.has_shed).then(SnapshotCleanup::new),
+            snapshot_cleanup: (round.lacks_space && supersedes && !self.failures.has_shed).then(SnapshotCleanup::new),
             has_gaps: false,
         }));
         self.advance(round);
@@ -291,31 +297,42 @@ impl SnapshotImport {
     /// Handles a closed export at a peer.
     pub(crate) fn gone<P: Payload>(&mut self, export: RemoteTicket, round: &mut ImportContext<'_, P>) {
         self.followed.take_if(|followed| followed.export == export);
-        if matches!(&self.stage, ImportStage::Pulling(pull) if pull.source.export == export && pull.names != ChunkRequestState::All) {
+        if matches!(&self.stage, ImportStage::Pulling(pull) if pull.source.export == export && pull.names != ChunkRequestState::All)
+        {
             self.ask(round);
         }
     }
 
     /// Accepts the next rows. Unrequested rows and rows of other snapshots are dropped.
-    pub(crate) fn arrived<P: Payload>(&mut self, export: RemoteTicket, chunk: SnapshotChunk, round: &mut ImportContext<'_, P>) {
+    pub(crate) fn arrived<P: Payload>(
+        &mut self,
+        export: RemoteTicket,
+        chunk: SnapshotChunk,
+        round: &mut ImportContext<'_, P>,
+    ) {
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
         let is_next = pull.source.export == export && chunk.after == pull.after;
         if !is_next || !matches!(pull.names, ChunkRequestState::Asked { .. }) || !is_in_order(&chunk) {
             return;
         }
-        pull.questions = 0;
+        pull.requests = 0;
         pull.after = chunk.rows.last().map(|row| row.named.name).or(pull.after);
         pull.names = match chunk.rest {
             MoreRows::More => ChunkRequestState::Next,
             MoreRows::Nothing => ChunkRequestState::All,
         };
-        pull.chunks.push_back(IncompleteChunk { chunk, begun: 0, missing: BTreeSet::new(), handed: HandoverState::NotYet });
+        pull.chunks.push_back(IncompleteChunk {
+            chunk,
+            begun: 0,
+            missing: BTreeSet::new(),
+            handed: HandoverState::NotYet,
+        });
         self.advance(round);
     }
 
     /// Handles a durable payload.
     pub(crate) fn durable<P: Payload>(&mut self, name: Multihash, round: &mut ImportContext<'_, P>) {
-        if self.setbacks.lost.found(name) {
+        if self.failures.lost.found(name) {
             self.end_rest();
         }
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
@@ -332,7 +349,10 @@ impl SnapshotImport {
             if round.config.export_ticks_max / 4 <= waited {
                 pull.told_at = round.now;
                 let needed = ExportNeeded { export: pull.source.export, after: pull.source.manifest.position.index };
-                round.out.push(ExchangeEffect::Send { to: pull.source.from, message: ExchangeMessage::ExportNeeded(needed) });
+                round.out.push(ExchangeEffect::Send {
+                    to: pull.source.from,
+                    message: ExchangeMessage::ExportNeeded(needed),
+                });
             }
             self.advance(round);
         }
@@ -349,11 +369,11 @@ impl SnapshotImport {
         filling.chunk.rows.iter().for_each(|row| round.ledger.created(row.named.name));
         release(&filling, round.ledger);
         if filling.chunk.rest == MoreRows::Nothing && pull.has_gaps {
-            if self.setbacks.lost.first().is_none() {
+            if self.failures.lost.first().is_none() {
                 return self.ask(round);
             }
-            let until = round.now.saturating_add(self.setbacks.pause(&pull.source.manifest, round.config));
-            self.setbacks.pauses = self.setbacks.pauses.saturating_add(1);
+            let until = round.now.saturating_add(self.failures.pause(&pull.source.manifest, round.config));
+            self.failures.pauses = self.failures.pauses.saturating_add(1);
             self.abandon(round);
             self.stage = ImportStage::Resting { until };
             return;
@@ -387,8 +407,8 @@ impl SnapshotImport {
             let (from, export, last) = (source.from, source.export, position.index);
             self.followed = Some(FollowedExport { from, export, durable: last, told: last, told_at: round.now });
             self.stage = ImportStage::Idle;
-            round.out.extend(self.setbacks.lost.first().map(|name| ExchangeEffect::SnapshotStuck { name, position }));
-            (self.offer, self.setbacks) = (None, ImportFailures::NONE);
+            round.out.extend(self.failures.lost.first().map(|name| ExchangeEffect::SnapshotStuck { name, position }));
+            (self.offer, self.failures) = (None, ImportFailures::NONE);
             self.clear(round);
         }
     }
@@ -397,7 +417,7 @@ impl SnapshotImport {
     pub(crate) fn unneeded<P: Payload>(&mut self, position: Position, round: &mut ImportContext<'_, P>) {
         if matches!(&self.stage, ImportStage::Complete(source) if source.manifest.position == position) {
             self.abandon(round);
-            (self.offer, self.setbacks) = (None, ImportFailures::NONE);
+            (self.offer, self.failures) = (None, ImportFailures::NONE);
             self.clear(round);
         }
     }
@@ -410,9 +430,9 @@ impl SnapshotImport {
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
         let Some(filling) = pull.chunks.iter_mut().find(|filling| filling.missing.contains(&name)) else { return };
         let Some(row) = filling.chunk.rows.iter().find(|row| row.named.name == name) else { return };
-        let is_again = self.setbacks.lost.missed(row);
+        let is_again = self.failures.lost.missed(row);
         let SnapshotManifest { position, membership, .. } = &pull.source.manifest;
-        if self.setbacks.lost.first() == Some(name) {
+        if self.failures.lost.first() == Some(name) {
             round.out.push(ExchangeEffect::SnapshotStuck { name, position: *position });
         }
         filling.missing.remove(&name);
@@ -436,50 +456,54 @@ impl SnapshotImport {
             let needed = ExportNeeded { export: followed.export, after: followed.durable };
             round.out.push(ExchangeEffect::Send { to: followed.from, message: ExchangeMessage::ExportNeeded(needed) });
         }
-        let patience = round.config.fetch_ticks_max;
+        let timeout = round.config.fetch_ticks_max;
         match &mut self.stage {
-            ImportStage::Asking { asked_at, .. } if asked_at.saturating_add(patience) <= round.now => self.ask(round),
+            ImportStage::Asking { asked_at, .. } if asked_at.saturating_add(timeout) <= round.now => self.ask(round),
             ImportStage::Resting { until } if *until <= round.now => self.ask(round),
             ImportStage::Pulling(pull) => {
-                let patience = self.setbacks.chunk_patience(round.config);
-                if matches!(pull.names, ChunkRequestState::Asked { at } if at.saturating_add(patience) <= round.now) {
+                let timeout = self.failures.chunk_timeout(round.config);
+                if matches!(pull.names, ChunkRequestState::Asked { at } if at.saturating_add(timeout) <= round.now) {
                     // On a slow line, the chunk may wait behind a long block, which a new beginning would discard.
                     let awaits_blocks = pull.chunks.iter().any(|filling| !filling.missing.is_empty());
-                    if CHUNK_QUESTIONS_MAX <= pull.questions && !awaits_blocks {
-                        self.setbacks.silences = self.setbacks.silences.saturating_add(1);
+                    if CHUNK_REQUESTS_MAX <= pull.requests && !awaits_blocks {
+                        self.failures.silences = self.failures.silences.saturating_add(1);
                         return self.ask(round);
                     }
                     pull.names = ChunkRequestState::Next;
                 }
                 self.advance(round);
-                self.watch_room(round);
+                self.monitor_capacity(round);
             }
-            ImportStage::Idle | ImportStage::Asking { .. } | ImportStage::Resting { .. } | ImportStage::Sealing(_) | ImportStage::Complete(_) => {}
+            ImportStage::Idle
+            | ImportStage::Asking { .. }
+            | ImportStage::Resting { .. }
+            | ImportStage::Sealing(_)
+            | ImportStage::Complete(_) => {}
         }
     }
 
     /// Begins again after a pause if payloads find no room: a newer snapshot may name fewer blocks.
-    fn watch_room<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
+    fn monitor_capacity<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &self.stage else { return };
-        if !round.lacks_room || pull.chunks.iter().all(|chunk| chunk.missing.is_empty()) {
+        if !round.lacks_space || pull.chunks.iter().all(|chunk| chunk.missing.is_empty()) {
             return;
         }
         let SnapshotSource { from, export, manifest } = &pull.source;
-        let (waited, pause) = (round.now.saturating_sub(pull.moved_at), self.setbacks.pause(manifest, round.config));
+        let (waited, pause) = (round.now.saturating_sub(pull.moved_at), self.failures.pause(manifest, round.config));
         if pause <= waited {
-            if core::mem::take(&mut self.setbacks.has_shed) {
-                self.setbacks.unfit_bytes = Some(manifest.bytes);
+            if core::mem::take(&mut self.failures.has_shed) {
+                self.failures.unfit_bytes = Some(manifest.bytes);
             }
-            self.setbacks.pauses = self.setbacks.pauses.saturating_add(1);
+            self.failures.pauses = self.failures.pauses.saturating_add(1);
             self.ask(round);
-        } else if waited == pause / 2 && self.setbacks.unfit_bytes.is_some() {
+        } else if waited == pause / 2 && self.failures.unfit_bytes.is_some() {
             // A peer has few exports, and other members need their turn.
             round.out.push(ExchangeEffect::Send { to: *from, message: ExchangeMessage::ExportClosed(*export) });
         }
     }
 
     pub(crate) const fn unfit_bytes(&self) -> Option<u64> {
-        self.setbacks.unfit_bytes
+        self.failures.unfit_bytes
     }
 
     pub(crate) const fn is_idle(&self) -> bool {
@@ -523,8 +547,8 @@ impl SnapshotImport {
     /// Starts all possible steps: requests names, examines rows, and passes a complete chunk on.
     fn advance<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
-        while let (Some(shedding), Some(filling)) = (&mut pull.shedding, pull.chunks.front()) {
-            match shedding.compare(
+        while let (Some(snapshot_cleanup), Some(filling)) = (&mut pull.snapshot_cleanup, pull.chunks.front()) {
+            match snapshot_cleanup.compare(
                 &filling.chunk,
                 (round.config, round.is_dispensable),
                 (round.ledger, round.reclamation, round.out),
@@ -532,7 +556,7 @@ impl SnapshotImport {
                 CleanupStep::Store => break,
                 CleanupStep::NextChunk => drop(pull.chunks.pop_front()),
                 CleanupStep::Nothing => {
-                    self.setbacks.has_shed = true;
+                    self.failures.has_shed = true;
                     return self.ask(round);
                 }
             }
@@ -540,11 +564,13 @@ impl SnapshotImport {
         if pull.names == ChunkRequestState::Next && pull.chunks.len() < CHUNKS_AHEAD {
             pull.names = ChunkRequestState::Asked { at: round.now };
             pull.told_at = round.now;
-            pull.questions = pull.questions.saturating_add(1);
+            pull.requests = pull.requests.saturating_add(1);
             let wanted = ChunkWanted { export: pull.source.export, after: pull.after };
-            round.out.push(ExchangeEffect::Send { to: pull.source.from, message: ExchangeMessage::ChunkWanted(wanted) });
+            round
+                .out
+                .push(ExchangeEffect::Send { to: pull.source.from, message: ExchangeMessage::ChunkWanted(wanted) });
         }
-        if pull.shedding.is_some() {
+        if pull.snapshot_cleanup.is_some() {
             return;
         }
         let mut missing: usize = pull.chunks.iter().map(|filling| filling.missing.len()).sum();
@@ -555,7 +581,7 @@ impl SnapshotImport {
                 filling.begun += 1;
                 let name = row.named.name;
                 round.ledger.lease(name, LeaseHolder::Transfer);
-                if !(round.is_left_out)(&row.bond) && round.ledger.presence(name) != LocalPresence::Durable {
+                if !(round.is_left_out)(&row.block_refs) && round.ledger.presence(name) != LocalPresence::Durable {
                     filling.missing.insert(name);
                     missing += 1;
                     round.fetches.want(row.named, FetchPurpose::Snapshot);
@@ -591,4 +617,4 @@ fn is_in_order(chunk: &SnapshotChunk) -> bool {
 const CHUNKS_AHEAD: usize = 2;
 
 /// The number of unanswered requests for a chunk before the import asks for a new snapshot.
-const CHUNK_QUESTIONS_MAX: u32 = 4;
+const CHUNK_REQUESTS_MAX: u32 = 4;

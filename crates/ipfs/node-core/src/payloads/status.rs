@@ -70,7 +70,7 @@ pub struct ExchangeStatus {
     /// peer, worth an alarm.
     pub length_conflicts: u64,
     /// The lag of every member, known only at the leader; empty elsewhere.
-    pub debts: Vec<ReplicationLag>,
+    pub lags: Vec<ReplicationLag>,
     /// The progress of the sweep after start-up.
     pub sweep: SweepStatus,
     /// Whether the store accepts writes.
@@ -141,7 +141,7 @@ pub enum SweepStatus {
 pub enum StoreStatus {
     /// The store accepts writes.
     Working,
-    /// A write failed for lack of space, and the store still [lacks room](crate::payloads::Exchange::lacks_room).
+    /// A write failed for lack of space, and the store still [lacks room](crate::payloads::Exchange::lacks_space).
     Full,
     /// Writes are in progress, but none has ended for a while.
     Stalled,

@@ -1,10 +1,12 @@
 //! Scripted tests of single rules, and randomised tests of their combination.
 
 mod announcing;
-mod fixture;
+mod cluster_sim;
 mod evicting;
+mod failing_store;
 mod fetch_windows;
 mod fetching;
+mod fixture;
 mod pushing;
 mod reclaiming;
 mod reserving;
@@ -13,5 +15,3 @@ mod snapshots;
 mod staging;
 mod stale;
 mod stalled_peers;
-mod failing_store;
-mod cluster_sim;

@@ -22,14 +22,14 @@ impl WriteQueue {
     }
 
     pub(crate) fn push(&mut self, name: Multihash, length: u32) -> QueuePosition {
-        let place = QueuePosition(self.blocks.last_key_value().map_or(0, |(last, _)| last.0 + 1));
-        self.blocks.insert(place, BlockDescriptor { name, length });
+        let position = QueuePosition(self.blocks.last_key_value().map_or(0, |(last, _)| last.0 + 1));
+        self.blocks.insert(position, BlockDescriptor { name, length });
         self.bytes += u64::from(length);
-        place
+        position
     }
 
-    pub(crate) fn remove(&mut self, place: QueuePosition) {
-        if let Some(block) = self.blocks.remove(&place) {
+    pub(crate) fn remove(&mut self, position: QueuePosition) {
+        if let Some(block) = self.blocks.remove(&position) {
             self.bytes -= u64::from(block.length);
         }
     }
@@ -37,11 +37,11 @@ impl WriteQueue {
     /// Removes the oldest block, if a store with a backlog of `backlog` bytes has room for that block. An idle store
     /// takes any block.
     pub(crate) fn pop(&mut self, backlog: u64, backlog_max: u64) -> Option<Multihash> {
-        let (&place, &BlockDescriptor { name, length }) = self.blocks.first_key_value()?;
+        let (&position, &BlockDescriptor { name, length }) = self.blocks.first_key_value()?;
         if 0 < backlog && backlog_max < backlog + u64::from(length) {
             return None;
         }
-        self.remove(place);
+        self.remove(position);
         Some(name)
     }
 

@@ -39,7 +39,8 @@ pub(crate) struct EvictionRank {
 impl AccessTimes {
     pub(crate) fn note_read(&mut self, name: &Multihash, applied: LogIndex) {
         self.reads = self.reads.wrapping_add(1);
-        let read = AccessRecord { applied, number: self.reads, evictions: self.evictions, is_repeated: self.is_recent(name) };
+        let read =
+            AccessRecord { applied, number: self.reads, evictions: self.evictions, is_repeated: self.is_recent(name) };
         if GENERATION_MAX <= self.young.len() {
             self.old = core::mem::take(&mut self.young);
         }
@@ -81,17 +82,17 @@ const EVICTIONS_MAX: u16 = 64;
 mod tests {
     use blockraft_blocks::HashCode;
 
-    use super::{EVICTIONS_MAX, AccessTimes, LogIndex, Multihash, EvictionRank};
+    use super::{AccessTimes, EVICTIONS_MAX, EvictionRank, LogIndex, Multihash};
 
     #[test]
     fn ranks_rise_with_the_last_use_repeated_reads_and_links_until_the_reads_fade() {
         let [old, once, later, new, twice] = [0, 1, 2, 3, 4].map(|byte| Multihash::of(HashCode::Blake3, &[byte]));
-        let mut heat = AccessTimes::default();
-        [twice, twice, once, later].iter().for_each(|name| heat.note_read(name, LogIndex(5)));
+        let mut access_times = AccessTimes::default();
+        [twice, twice, once, later].iter().for_each(|name| access_times.note_read(name, LogIndex(5)));
         let ranks = [(old, 4), (once, 3), (later, 2), (new, 6), (twice, 1)];
-        let ranks = ranks.map(|(name, put)| heat.rank(&name, LogIndex(put)));
+        let ranks = ranks.map(|(name, put)| access_times.rank(&name, LogIndex(put)));
         assert!(ranks.is_sorted_by(|a, b| a < b) && ranks[4] < EvictionRank { has_links: true, ..ranks[0] });
-        (0..EVICTIONS_MAX).for_each(|_| heat.note_eviction());
-        assert!(heat.rank(&twice, LogIndex(1)) < ranks[0]);
+        (0..EVICTIONS_MAX).for_each(|_| access_times.note_eviction());
+        assert!(access_times.rank(&twice, LogIndex(1)) < ranks[0]);
     }
 }

@@ -1,25 +1,25 @@
 //! Whether a put should wait for the uploads. The catalog tells, so followers judge like the leader.
 
-use blockraft_catalog::tiering::{TierPhase, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, TierPhase};
 use blockraft_types::NodeId;
 
-use crate::tiering::policy::{ColdPolicy, room_for};
+use crate::tiering::policy::{ColdPolicy, disk_bytes_for};
 
 /// Whether queued blocks take much of the local room, and `leader` is uploading them.
 ///
 /// The object store ends a request without progress, and the leader reports that. So no pack is too slow.
 #[must_use]
 pub fn is_draining(policy: &ColdPolicy, tier: &BucketTier, leader: NodeId) -> bool {
-    let queued = tier.queued.bytes.saturating_add(tier.queued.blocks.saturating_mul(room_for(0)));
-    let trouble = tier.report_of(leader).and_then(|report| report.trouble.as_ref());
+    let queued = tier.queued.bytes.saturating_add(tier.queued.blocks.saturating_mul(disk_bytes_for(0)));
+    let failure = tier.report_of(leader).and_then(|report| report.trouble.as_ref());
     (tier.phase == TierPhase::Attached && !tier.is_moving())
         && policy.eighths(3).is_some_and(|bytes| bytes < queued)
-        && trouble.is_none_or(|trouble| SIDE_CHORES.iter().any(|chore| trouble.as_str().starts_with(chore)))
+        && failure.is_none_or(|failure| SIDE_TASKS.iter().any(|task| failure.as_str().starts_with(task)))
 }
 
 /// The chore that uploads the queued blocks.
 pub(crate) const PACKING: &str = "packing";
 
 /// The chores whose failures stop neither uploads nor evictions.
-const SIDE_CHORES: [&str; 6] =
+const SIDE_TASKS: [&str; 6] =
     ["purging:", "removing restore points:", "scrubbing:", "storing a checkpoint:", "sweeping:", "tidying packs:"];

@@ -10,7 +10,9 @@
 
 mod survey;
 
-use blockraft_catalog::tiering::{BackfillProgress, Checkpoint, CheckpointState, ColdChange, HistoryChange, TierPhase, CommandPosition};
+use blockraft_catalog::tiering::{
+    BackfillProgress, Checkpoint, CheckpointState, ColdChange, CommandPosition, HistoryChange, TierPhase,
+};
 use blockraft_objects::ErrorKind;
 use bytes::Bytes;
 use tracing::{info, warn};
@@ -21,10 +23,10 @@ use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::checkpoint::survey::CheckpointSurvey;
 use crate::tiering::draft::CheckpointDraft;
 use crate::tiering::error::{ColdError, DeferredErrors};
-use crate::tiering::prefix::checkpoint_id;
 use crate::tiering::guard::DeleteGuard;
 use crate::tiering::parents::ParentManifests;
 use crate::tiering::point::{self, PointTimer};
+use crate::tiering::prefix::checkpoint_id;
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
@@ -94,8 +96,8 @@ impl Checkpointer {
         if let Some(key) = &self.survey.damage {
             // The successor of a replaced cluster may have removed the state.
             round.allow_saving().await?;
-            let trouble = format!("{key} is missing or damaged, so the newest saved state is being replaced");
-            round.work.gauge.note(CHORE, Some(trouble));
+            let problem = format!("{key} is missing or damaged, so the newest saved state is being replaced");
+            round.work.tiering_state.note(TASK, Some(problem));
             // The request shows in every member's status until a checkpoint succeeds.
             if round.tier.published().any(|it| round.tier.checkpoint_wanted <= it.begun) {
                 round.change(ColdChange::WantCheckpoint).await?;
@@ -125,16 +127,16 @@ impl Checkpointer {
     }
 
     async fn create(&mut self, round: &TaskRound<'_>) -> Result<(CommandPosition, BackupManifest), ColdError> {
-        let mut folder = round.folder().await?;
+        let mut prefix = round.prefix().await?;
         let is_full = self.survey.lacks_dump(round) || self.survey.has_old_spare(round);
         let parent = if is_full { None } else { self.parents.of_checkpoint(round).await? };
         round.allow_saving().await?;
-        let turn = round.work.queue_turn.lock().await;
+        let lock_guard = round.work.queue_lock.lock().await;
         let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
         let (tier, _) = round.tier_now()?;
         let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(ColdError::Outdated)?;
         let mut draft = CheckpointDraft::take(round, checkpoint.time, parent.as_ref()).await?;
-        drop(turn);
+        drop(lock_guard);
         while let Some((key, bytes)) = draft.next_chunk(round).await? {
             self.put_chunk(round, &key, bytes, draft.backup.chunks.len() == 1).await?;
         }
@@ -142,9 +144,9 @@ impl Checkpointer {
 
         round.change(ColdChange::CompleteCheckpoint(begun, through)).await?;
         // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
-        while let Err(error) = folder.put_checked(&manifest::key(&backup.id), backup.encode()).await {
+        while let Err(error) = prefix.put_checked(&manifest::key(&backup.id), backup.encode()).await {
             pause_after(round, &error).await?;
-            folder = round.folder().await.unwrap_or(folder);
+            prefix = round.prefix().await.unwrap_or(prefix);
         }
         round.change(ColdChange::PublishCheckpoint(begun)).await?;
         info!(id = backup.id, blocks = backup.blocks, is_full = parent.is_none(), "stored_checkpoint");
@@ -155,10 +157,16 @@ impl Checkpointer {
     }
 
     /// Outlasts an outage, and stores the restore points that fall due during a long checkpoint.
-    async fn put_chunk(&mut self, round: &TaskRound<'_>, key: &str, bytes: Bytes, is_first: bool) -> Result<(), ColdError> {
+    async fn put_chunk(
+        &mut self,
+        round: &TaskRound<'_>,
+        key: &str,
+        bytes: Bytes,
+        is_first: bool,
+    ) -> Result<(), ColdError> {
         let since = round.host.now();
         loop {
-            let put = async { round.folder().await?.put_checked(key, bytes.clone()).await };
+            let put = async { round.prefix().await?.put_checked(key, bytes.clone()).await };
             match put.await {
                 Ok(()) if is_first => return Ok(()),
                 Ok(()) => break,
@@ -170,7 +178,7 @@ impl Checkpointer {
         let now = round.work.round(&[TierPhase::Attached])?.ok_or(ColdError::Outdated)?;
         let failure = self.keep_points_up(&now).await.err();
         if failure.is_some() || self.survey.damage.is_none() {
-            round.work.gauge.note(CHORE, failure.map(|error| error.to_string()));
+            round.work.tiering_state.note(TASK, failure.map(|error| error.to_string()));
         }
         Ok(())
     }
@@ -208,14 +216,15 @@ fn is_dispensable(round: &TaskRound<'_>, checkpoint: &Checkpoint) -> bool {
 async fn remove(round: &TaskRound<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
     round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
     if round.tier.owns(checkpoint.epoch) {
-        let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
+        let (prefix, id) = (round.prefix().await?, checkpoint_id(checkpoint));
         guard.delete(&manifest::key(&id)).await?;
         let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
         // Later states may build on a checkpoint that was ever complete.
         let (tier, _) = round.tier_now()?;
-        let was_open = |other: &Checkpoint| other.begun == checkpoint.begun && other.through == CommandPosition(u64::MAX);
+        let was_open =
+            |other: &Checkpoint| other.begun == checkpoint.begun && other.through == CommandPosition(u64::MAX);
         if tier.history.is_none() || tier.checkpoints.iter().any(was_open) {
-            for number in folder.list(CATALOGS, number).await?.into_keys() {
+            for number in prefix.list(CATALOGS, number).await?.into_keys() {
                 guard.delete(&chunk::key(&id, number)).await?;
             }
         }
@@ -225,14 +234,14 @@ async fn remove(round: &TaskRound<'_>, guard: &DeleteGuard<'_>, checkpoint: &Che
 
 /// Reports a failed request, and waits before its repetition.
 async fn pause_after(round: &TaskRound<'_>, error: &ColdError) -> Result<(), ColdError> {
-    if !round.work.gauge.note(CHORE, Some(error.to_string())) {
-        warn!(chore = CHORE, %error, "bucket_chore_failed");
+    if !round.work.tiering_state.note(TASK, Some(error.to_string())) {
+        warn!(chore = TASK, %error, "bucket_chore_failed");
     }
     round.member.sleep(round.policy.beat * IDLE).await;
     round.tier_now().map(drop)
 }
 
-pub(crate) const CHORE: &str = "storing a checkpoint";
+pub(crate) const TASK: &str = "storing a checkpoint";
 
 /// How long a checkpoint keeps its view of the catalog in an outage; an hour by default.
 const OUTAGE_BEATS: u32 = 36_000;

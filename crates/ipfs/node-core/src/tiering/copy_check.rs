@@ -6,7 +6,7 @@
 //! that another cluster has taken over is refused.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{PackState, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, CommandPosition, PackState};
 
 use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
@@ -44,7 +44,7 @@ impl BucketPrefix {
 /// A move that accepts data loss needs only the objects that can still be copied from the old folder.
 pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(), ColdError> {
     let open = async {
-        let copy = round.host.folder(moved).await?;
+        let copy = round.host.prefix(moved).await?;
         copy.refuse_rival().await.map(|()| copy)
     };
     let copy = match open.await {
@@ -59,7 +59,7 @@ pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(
     };
     copy.probe(round.member.node(), round.host.random()).await?;
     // The member's keys may fit only the new server.
-    let old = match round.folder().await {
+    let old = match round.prefix().await {
         Ok(old) => old.check_marker().await.is_ok().then_some(old),
         Err(_) => None,
     };
@@ -67,17 +67,17 @@ pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(
     if accepts_loss && old.is_none() {
         return Ok(());
     }
-    let folders = ComparedPrefixes { copy, old };
+    let prefixes = ComparedPrefixes { copy, old };
     let compare = async {
-        folders.check_packs(round).await?;
-        folders.check_checkpoints(&round.tier).await
+        prefixes.check_packs(round).await?;
+        prefixes.check_checkpoints(&round.tier).await
     };
     match compare.await {
         Err(ColdError::NotCopied { key }) if accepts_loss => {
             Err(ColdError::Local(format!("the copy lacks {key}, which the old bucket still has: copy it first")))
         }
         // A failing bucket may still serve its marker.
-        Err(ColdError::Bucket(_)) if accepts_loss => folders.copy.check_marker().await,
+        Err(ColdError::Bucket(_)) if accepts_loss => prefixes.copy.check_marker().await,
         checked => checked,
     }
 }
@@ -114,10 +114,11 @@ impl ComparedPrefixes {
         let chunks = self.copy.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
         let point = tier.history.map(|history| history.newest.time).filter(|time| 0 < *time);
         let point = point.map(|time| (POINTS, manifest::id(time, tier.epoch.0)));
-        for (folder, id) in tier.published().map(|it| (MANIFESTS, checkpoint_id(it))).chain(point).collect::<Vec<_>>() {
-            let length = self.copy.list(folder, manifest::parse_id).await?.remove(&id).unwrap_or(0);
-            let key = format!("{folder}/{id}");
-            let Ok(backup) = BackupManifest::decode(&id, &self.copy.read(&key, 0..length).await?.unwrap_or_default()) else {
+        for (prefix, id) in tier.published().map(|it| (MANIFESTS, checkpoint_id(it))).chain(point).collect::<Vec<_>>() {
+            let length = self.copy.list(prefix, manifest::parse_id).await?.remove(&id).unwrap_or(0);
+            let key = format!("{prefix}/{id}");
+            let Ok(backup) = BackupManifest::decode(&id, &self.copy.read(&key, 0..length).await?.unwrap_or_default())
+            else {
                 self.excuse(&key, length + 1).await?;
                 continue;
             };
@@ -133,10 +134,10 @@ impl ComparedPrefixes {
         // The catalog doesn't name each point, so only the old folder can tell of a missing one.
         let Some(old) = &self.old else { return Ok(()) };
         let end = manifest::id(tier.history.map_or(0, |history| history.newest.time).saturating_add(1), 0);
-        for folder in [POINTS, CATALOGS] {
-            let key = |name: &str| (name < end.as_str()).then(|| format!("{folder}/{name}"));
-            let copied = self.copy.list(folder, key).await?;
-            for (key, length) in old.list(folder, key).await? {
+        for prefix in [POINTS, CATALOGS] {
+            let key = |name: &str| (name < end.as_str()).then(|| format!("{prefix}/{name}"));
+            let copied = self.copy.list(prefix, key).await?;
+            for (key, length) in old.list(prefix, key).await? {
                 if copied.get(&key) != Some(&length) {
                     self.excuse(&key, length).await?;
                 }

@@ -1,6 +1,6 @@
 //! A checkpoint or a restore point on its way into the bucket: first its queued blocks, then the chunks of its catalog.
 
-use blockraft_catalog::tiering::{TieredBlock, CommandPosition};
+use blockraft_catalog::tiering::{CommandPosition, TieredBlock};
 use blockraft_catalog::{CatalogState, RowError};
 use bytes::Bytes;
 use futures::future::join_all;
@@ -27,7 +27,11 @@ pub(crate) struct CheckpointDraft {
 impl CheckpointDraft {
     /// Takes the state for the checkpoint or point that was just begun with `time`, and packs the queued blocks. The
     /// catalog is an increment over `parent`, or else whole. The caller has the turn of the queue.
-    pub(crate) async fn take(round: &TaskRound<'_>, time: u64, parent: Option<&BackupManifest>) -> Result<Self, ColdError> {
+    pub(crate) async fn take(
+        round: &TaskRound<'_>,
+        time: u64,
+        parent: Option<&BackupManifest>,
+    ) -> Result<Self, ColdError> {
         let hold = round.member.hold_log();
         let parts = parent.map_or_else(|| round.member.view(), |it| round.member.view_since(it.position.index));
         let mut parts = parts.fuse().boxed();
@@ -60,7 +64,8 @@ impl CheckpointDraft {
             backup.build_on(parent);
         }
         let chunk_bytes_max = if parent.is_some() { INCREMENT_CHUNK_BYTES_MAX } else { CHUNK_BYTES_MAX };
-        let (through, pages) = (through.max(CommandPosition::end_of(position.index)), chunk::frame(&first_page.encode()));
+        let (through, pages) =
+            (through.max(CommandPosition::end_of(position.index)), chunk::frame(&first_page.encode()));
         Ok(Self { backup, through, parts, pages, chunk_bytes_max })
     }
 

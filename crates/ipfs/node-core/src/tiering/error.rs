@@ -41,7 +41,7 @@ pub enum ColdError {
     },
     /// The disk or the bound on local bytes has no room for a block.
     #[error("no room for the blocks of the bucket: free disk space, or raise `local_bytes`")]
-    NoRoom,
+    NoSpace,
     /// The state of the cluster has changed since the work began.
     #[error("the state of the bucket changed meanwhile")]
     Outdated,
@@ -61,10 +61,10 @@ pub enum ColdError {
         key: String,
     },
     /// A takeover has noticed a living cluster, or another takeover.
-    #[error("a running cluster or another takeover uses {folder}: stop all its members, or restore without a takeover")]
+    #[error("a running cluster or another takeover uses {prefix}: stop all its members, or restore without a takeover")]
     InUse {
         /// The name of the folder.
-        folder: String,
+        prefix: String,
     },
     /// The copy for a move is incomplete or outdated.
     #[error("the copy lacks {key}, or has only a part of it")]

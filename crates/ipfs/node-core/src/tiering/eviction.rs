@@ -14,16 +14,16 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::ListedBlock;
-use blockraft_catalog::tiering::{PackRecord, CommandPosition};
-use blockraft_catalog::{RowError, DagNodeId};
+use blockraft_catalog::tiering::{CommandPosition, PackRecord};
+use blockraft_catalog::{DagNodeId, RowError};
 use blockraft_types::LogIndex;
 use futures::FutureExt;
 use futures::future::{Either, select};
 
-use crate::tiering::error::ColdError;
 use crate::tiering::access_times::EvictionRank;
+use crate::tiering::error::ColdError;
 use crate::tiering::host::TieringCatalog;
-use crate::tiering::policy::room_for;
+use crate::tiering::policy::disk_bytes_for;
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
@@ -50,12 +50,13 @@ struct PackPresence {
 impl Evictor {
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let Some((high, low)) = round.policy.eighths(5).zip(round.policy.eighths(4)) else { return Ok(IDLE) };
-        let (gauge, begun) = (&round.work.gauge, round.host.now());
+        let (tiering_state, begun) = (&round.work.tiering_state, round.host.now());
         if core::mem::replace(&mut self.packed, round.tier.packed.blocks) < round.tier.packed.blocks {
-            gauge.moved(begun);
+            tiering_state.moved(begun);
         }
         if let Some((since, rest)) = self.rest
-            && !round.has_passed(Some(since), if high < gauge.local_bytes() { rest } else { recount(round, rest) })
+            && !round
+                .has_passed(Some(since), if high < tiering_state.local_bytes() { rest } else { recount(round, rest) })
         {
             return Ok(1);
         }
@@ -65,7 +66,7 @@ impl Evictor {
             && let Some((mut rank, through)) = ranks.covering(bytes - low)
         {
             let compacted = compact(round, through).await?;
-            if compacted < through && gauge.is_crowded(&round.policy) {
+            if compacted < through && tiering_state.is_crowded(&round.policy) {
                 // The log needs some of the chosen copies, and puts wait for room: copies of a higher rank go instead.
                 // A new measurement decides, since the gauge may have counted the puts during the first walk twice.
                 let (present, ranks) = measure(round, compacted).await?;
@@ -73,13 +74,13 @@ impl Evictor {
                     rank = ranks.covering(bytes - low).map_or(rank, |(rank, _)| rank);
                 }
             }
-            let evicted = gauge.evicted_bytes();
+            let evicted = tiering_state.evicted_bytes();
             evict(round, rank, compacted).await?;
-            if evicted < gauge.evicted_bytes() {
-                gauge.heat.lock().note_eviction();
+            if evicted < tiering_state.evicted_bytes() {
+                tiering_state.access_times.lock().note_eviction();
             }
         }
-        let is_stuck = high < bytes && bytes <= gauge.local_bytes();
+        let is_stuck = high < bytes && bytes <= tiering_state.local_bytes();
         self.rest = Some((round.host.now(), if is_stuck { 4 * walk } else { walk }));
         Ok(1)
     }
@@ -92,17 +93,17 @@ fn recount(round: &TaskRound<'_>, rest: Duration) -> Duration {
 
 /// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the gauge.
 async fn measure(round: &TaskRound<'_>, through: LogIndex) -> Result<(u64, EvictableBytes), ColdError> {
-    let counted = round.work.gauge.local_bytes();
+    let counted = round.work.tiering_state.local_bytes();
     let (mut bytes, mut ranks, mut after) = (0, EvictableBytes::default(), None);
     loop {
         let page = round.member.list_copies(after).await?;
-        bytes += page.entries.iter().map(|copy| room_for(copy.length)).sum::<u64>();
+        bytes += page.entries.iter().map(|copy| disk_bytes_for(copy.length)).sum::<u64>();
         for (copy, needed, rank) in ranked(round, page.entries, through).await? {
-            ranks.add(rank, room_for(copy.length), needed);
+            ranks.add(rank, disk_bytes_for(copy.length), needed);
         }
         after = page.next;
         if after.is_none() {
-            round.work.gauge.measured(counted, bytes);
+            round.work.tiering_state.measured(counted, bytes);
             return Ok((bytes, ranks));
         }
     }
@@ -141,8 +142,8 @@ async fn evict(round: &TaskRound<'_>, last: EvictionRank, through: LogIndex) -> 
             }
             gone.iter()
                 .filter_map(|name| left.remove(name))
-                .for_each(|(copy, _)| round.work.gauge.evicted(copy.length));
-            round.work.gauge.moved(round.host.now());
+                .for_each(|(copy, _)| round.work.tiering_state.evicted(copy.length));
+            round.work.tiering_state.moved(round.host.now());
             copies = left.into_values().map(|(copy, _)| copy).collect();
         }
         after = page.next;
@@ -158,12 +159,12 @@ async fn ranked(
     copies: Vec<ListedBlock>,
     through: LogIndex,
 ) -> Result<Vec<(ListedBlock, LogIndex, EvictionRank)>, ColdError> {
-    let gauge = Arc::clone(&round.work.gauge);
+    let tiering_state = Arc::clone(&round.work.tiering_state);
     let ranking = round.host.scan(move |rows| {
         let mut ranked = Vec::new();
         for (copy, needed) in copies.iter().zip(needs(rows, &copies)?) {
             let Some(needed) = needed.filter(|needed| *needed <= through) else { continue };
-            let mut rank = gauge.heat.lock().rank(&copy.multihash, needed);
+            let mut rank = tiering_state.access_times.lock().rank(&copy.multihash, needed);
             rank.has_links = has_links(rows, copy.multihash)?;
             ranked.push((*copy, needed, rank));
         }
@@ -174,7 +175,7 @@ async fn ranked(
 
 /// Whether a pin has found links in the block.
 fn has_links(rows: &TieringCatalog, multihash: Multihash) -> Result<bool, RowError> {
-    for codec in rows.bond(&multihash)?.value.into_iter().flat_map(|bond| bond.linked) {
+    for codec in rows.block_refs(&multihash)?.value.into_iter().flat_map(|block_refs| block_refs.linked) {
         if rows.links(&DagNodeId { multihash, codec })?.value.is_some_and(|links| !links.as_slice().is_empty()) {
             return Ok(true);
         }
@@ -194,14 +195,18 @@ fn needs(rows: &TieringCatalog, copies: &[ListedBlock]) -> Result<Vec<Option<Log
 
 impl PackPresence {
     /// The copies, except those whose packs have vanished.
-    async fn dispensable(&mut self, round: &TaskRound<'_>, copies: Vec<ListedBlock>) -> Result<Vec<ListedBlock>, ColdError> {
+    async fn dispensable(
+        &mut self,
+        round: &TaskRound<'_>,
+        copies: Vec<ListedBlock>,
+    ) -> Result<Vec<ListedBlock>, ColdError> {
         let located = round.host.scan(move |rows| {
             copies.into_iter().map(|copy| Ok((copy, rows.located(&copy.multihash)?))).collect::<Result<Vec<_>, _>>()
         });
         let mut dispensable = Vec::new();
         for (copy, at) in located.await? {
             match at {
-                Some(at) if self.lacks(round, &at.pack).await? => round.work.gauge.suspect(at.pack.id),
+                Some(at) if self.lacks(round, &at.pack).await? => round.work.tiering_state.suspect(at.pack.id),
                 Some(_) | None => dispensable.push(copy),
             }
         }
@@ -211,10 +216,10 @@ impl PackPresence {
     /// Whether the bucket denies the pack. Fails if the whole folder is gone.
     async fn lacks(&mut self, round: &TaskRound<'_>, pack: &PackRecord) -> Result<bool, ColdError> {
         if !self.has_failed && !self.is_there.contains_key(&pack.id) {
-            let asking = async { round.folder().await?.has(pack).await }.boxed();
-            match select(asking, round.member.sleep(round.policy.beat * ANSWER_BEATS)).await {
+            let asking = async { round.prefix().await?.has(pack).await }.boxed();
+            match select(asking, round.member.sleep(round.policy.beat * RESPONSE_BEATS)).await {
                 Either::Left((Ok(is_there), _)) => {
-                    if ANSWERS_MAX <= self.is_there.len() {
+                    if RESPONSES_MAX <= self.is_there.len() {
                         self.is_there.pop_last();
                     }
                     self.is_there.insert(pack.id, is_there);
@@ -263,10 +268,10 @@ const RECOUNT_BEATS: u32 = 600;
 
 const RANKS_MAX: usize = 4_096;
 
-const ANSWERS_MAX: usize = 1 << 20;
+const RESPONSES_MAX: usize = 1 << 20;
 
 /// A bucket that is silent for longer counts as failed.
-const ANSWER_BEATS: u32 = 30;
+const RESPONSE_BEATS: u32 = 30;
 
 /// A snapshot for another member may keep the log for longer.
 const COMPACTION_BEATS: u32 = 30;
@@ -275,16 +280,17 @@ const COMPACTION_BEATS: u32 = 30;
 mod tests {
     use blockraft_blocks::HashCode;
 
-    use super::{LogIndex, Multihash, RANKS_MAX, EvictableBytes};
+    use super::{EvictableBytes, LogIndex, Multihash, RANKS_MAX};
     use crate::tiering::access_times::AccessTimes;
 
     #[test]
     fn ranks_stay_bounded_and_cover_little_more_than_the_wanted_bytes() {
-        let (mut ranks, heat, name) = (EvictableBytes::default(), AccessTimes::default(), Multihash::of(HashCode::Blake3, b""));
+        let (mut ranks, access_times, name) =
+            (EvictableBytes::default(), AccessTimes::default(), Multihash::of(HashCode::Blake3, b""));
         assert_eq!(ranks.covering(1), None);
         // A store lists its copies by their hashes.
         for index in (0..100_000).map(|number| LogIndex(number * 61_803 % 100_000 + 1)) {
-            ranks.add(heat.rank(&name, index), 10, index);
+            ranks.add(access_times.rank(&name, index), 10, index);
         }
         assert!(ranks.0.len() <= RANKS_MAX);
         assert!((25_000..26_000).contains(&ranks.covering(250_000).unwrap().1.0));

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_catalog::tiering::{CheckpointState, HistoryChange, RestorePoint, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, CheckpointState, CommandPosition, HistoryChange, RestorePoint};
 
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest;
 use crate::tiering::error::{ColdError, DeferredErrors};
-use crate::tiering::prefix::{BucketPrefix, checkpoint_id};
 use crate::tiering::parents::read_manifest;
 use crate::tiering::point;
+use crate::tiering::prefix::{BucketPrefix, checkpoint_id};
 use crate::tiering::retention_clock::RetentionClock;
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
@@ -40,8 +40,8 @@ impl PointExpirer {
         }
         let cleared = Some((history.oldest.base, round.tier.checkpoints.iter().map(|it| it.begun).collect()));
         if self.cleared != cleared {
-            let folder = round.folder().await?;
-            remove(round, unused_chunks(&round.tier, &folder).await?).await?.end()?;
+            let prefix = round.prefix().await?;
+            remove(round, unused_chunks(&round.tier, &prefix).await?).await?.end()?;
             self.cleared = cleared;
         }
         Ok(IDLE)
@@ -51,13 +51,13 @@ impl PointExpirer {
 /// Gives up the points that no time from `since` on needs. Returns the id of the first later point.
 pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<String>, ColdError> {
     let Some(history) = round.tier.history else { return Ok(None) };
-    let (folder, id) = (round.folder().await?, |time| manifest::id(time, round.tier.epoch.0));
-    let mut points = folder.list(POINTS, |name| own_id(&round.tier, name).filter(|id| id == name)).await?;
+    let (prefix, id) = (round.prefix().await?, |time| manifest::id(time, round.tier.epoch.0));
+    let mut points = prefix.list(POINTS, |name| own_id(&round.tier, name).filter(|id| id == name)).await?;
     let next = points.split_off(&id(since.min(history.newest.time).saturating_add(1))).into_keys().next();
     let mut candidates = points.clone().split_off(&id(history.oldest.time));
     let mut oldest = history.oldest;
     while let Some((id, length)) = candidates.pop_last() {
-        let Some(backup) = read_manifest(&folder, POINTS, &id, length).await? else { continue };
+        let Some(backup) = read_manifest(&prefix, POINTS, &id, length).await? else { continue };
         oldest = RestorePoint::new(CommandPosition::end_of(backup.position.index), backup.time, backup.base());
         break;
     }
@@ -72,12 +72,12 @@ pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<S
 }
 
 /// The keys of this epoch's chunks that are older than the base of all points, and no layer of a checkpoint.
-pub(crate) async fn unused_chunks(tier: &BucketTier, folder: &BucketPrefix) -> Result<Vec<String>, ColdError> {
+pub(crate) async fn unused_chunks(tier: &BucketTier, prefix: &BucketPrefix) -> Result<Vec<String>, ColdError> {
     let Some(history) = tier.history else { return Ok(Vec::new()) };
     let base = manifest::id(history.oldest.base, tier.epoch.0);
     let old = |name: &str| Some((own_id(tier, name).filter(|id| *id < base)?, format!("{CATALOGS}/{name}")));
-    let mut chunks = folder.list(CATALOGS, old).await?;
-    let manifests = folder.list(MANIFESTS, manifest::parse_id).await?;
+    let mut chunks = prefix.list(CATALOGS, old).await?;
+    let manifests = prefix.list(MANIFESTS, manifest::parse_id).await?;
     // A manifest without a record waits for the removal delay, and keeps its chunks until then.
     let mut kept: BTreeSet<String> = manifests.keys().filter_map(|name| own_id(tier, name)).collect();
     for checkpoint in tier.checkpoints.iter().filter(|it| it.epoch == tier.epoch) {
@@ -90,7 +90,7 @@ pub(crate) async fn unused_chunks(tier: &BucketTier, folder: &BucketPrefix) -> R
         if chunks.is_empty() {
             break;
         }
-        let backup = read_manifest(folder, MANIFESTS, &own, manifests.get(&own).copied().unwrap_or(0)).await?;
+        let backup = read_manifest(prefix, MANIFESTS, &own, manifests.get(&own).copied().unwrap_or(0)).await?;
         let layers: Option<BTreeSet<String>> = backup.map(|it| it.layers().into_iter().map(|it| it.id).collect());
         // Without the manifest, any earlier chunk may be a layer.
         chunks.retain(|(id, _), _| layers.as_ref().map_or(own < *id, |layers| !layers.contains(id)));

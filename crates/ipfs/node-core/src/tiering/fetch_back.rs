@@ -5,12 +5,12 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{TieredBlock, CommandPosition};
+use blockraft_catalog::tiering::{CommandPosition, TieredBlock};
 use futures::future::try_join_all;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::gather::spans;
+use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
@@ -25,22 +25,22 @@ impl BlockFetcher {
         if *round.work.fetched_back.lock() == Some(since) {
             return Ok(IDLE);
         }
-        if !round.policy.has_room_for(&round.host.rows().state()) {
-            return Err(ColdError::NoRoom);
+        if !round.policy.has_space_for(&round.host.rows().state()) {
+            return Err(ColdError::NoSpace);
         }
         // Otherwise a power cut could take the catalog back to a state that allows evictions.
         if round.member.want_compaction(since.index()).await? < since.index() {
             return Ok(1);
         }
         let mut after = if self.done.0 == since { self.done.1 } else { CommandPosition::ZERO };
-        let (mut folder, mut lacking) = (None, None);
+        let (mut prefix, mut lacking) = (None, None);
         loop {
             let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             let Some(last) = packs.last() else { break };
             after = last.id;
             for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
                 round.tier_now()?;
-                lacking = lacking.or(fetch_pack(round, &mut folder, pack.id).await?);
+                lacking = lacking.or(fetch_pack(round, &mut prefix, pack.id).await?);
                 if lacking.is_none() {
                     self.done = (since, pack.id);
                 }
@@ -57,7 +57,7 @@ impl BlockFetcher {
 /// Returns a block without a good copy, if there is one. A member with all blocks doesn't need the bucket.
 pub(crate) async fn fetch_pack(
     round: &TaskRound<'_>,
-    folder: &mut Option<BucketPrefix>,
+    prefix: &mut Option<BucketPrefix>,
     id: CommandPosition,
 ) -> Result<Option<Multihash>, ColdError> {
     let (mut after, mut lacking) = (None, None);
@@ -72,11 +72,11 @@ pub(crate) async fn fetch_pack(
             missing.extend(span.iter().zip(copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| block));
         }
         for span in spans(&missing) {
-            let folder = match folder {
-                Some(folder) => folder,
-                None => folder.insert(round.folder().await?),
+            let prefix = match prefix {
+                Some(prefix) => prefix,
+                None => prefix.insert(round.prefix().await?),
             };
-            let copies = round.collect(folder, span, lacking.is_some()).await?;
+            let copies = round.collect(prefix, span, lacking.is_some()).await?;
             for (block, _) in span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()) {
                 lacking = lacking.or(round.host.rows().located(&block.name)?.map(|_| block.name));
             }

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::tiering::{Epoch, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, Epoch};
 use bytes::Bytes;
 
 use crate::packs::chunk;

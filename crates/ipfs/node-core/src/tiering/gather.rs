@@ -1,13 +1,13 @@
 //! Collects blocks from the local store, the bucket and the peers, and fills packs.
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::tiering::{BlockTotals, TieredBlock, CommandPosition};
+use blockraft_catalog::tiering::{BlockTotals, CommandPosition, TieredBlock};
 use futures::future::join_all;
 
 use crate::tiering::error::ColdError;
 use crate::tiering::prefix::{BucketPrefix, pack_key};
-use crate::tiering::upload::{PackBuffer, ReservedPack, PackUploader};
 use crate::tiering::tiering_context::TaskRound;
+use crate::tiering::upload::{PackBuffer, PackUploader, ReservedPack};
 
 /// Divides blocks into packs.
 #[derive(Debug, Default)]
@@ -43,29 +43,36 @@ impl PackBatcher {
 
 impl TaskRound<'_> {
     /// Packs the blocks with a good copy. Returns the pack, and the blocks without a copy.
-    pub(crate) async fn pack(&self, blocks: &[TieredBlock]) -> Result<(Option<CommandPosition>, Vec<TieredBlock>), ColdError> {
-        let folder = self.folder().await?;
-        let GatheredPack { reserved, lacking } = self.gather(&folder, blocks).await?;
+    pub(crate) async fn pack(
+        &self,
+        blocks: &[TieredBlock],
+    ) -> Result<(Option<CommandPosition>, Vec<TieredBlock>), ColdError> {
+        let prefix = self.prefix().await?;
+        let GatheredPack { reserved, lacking } = self.gather(&prefix, blocks).await?;
         let Some(reserved) = reserved else { return Ok((None, lacking)) };
-        Ok((Some(reserved.upload(self.host, &self.tier, &folder).await?), lacking))
+        Ok((Some(reserved.upload(self.host, &self.tier, &prefix).await?), lacking))
     }
 
     /// Fills and reserves a pack.
-    pub(crate) async fn gather(&self, folder: &BucketPrefix, blocks: &[TieredBlock]) -> Result<GatheredPack, ColdError> {
-        let (mut filling, mut lacking) = (PackBuffer::new(blocks.iter().map(|block| block.length)), Vec::new());
+    pub(crate) async fn gather(
+        &self,
+        prefix: &BucketPrefix,
+        blocks: &[TieredBlock],
+    ) -> Result<GatheredPack, ColdError> {
+        let (mut pack_buffer, mut lacking) = (PackBuffer::new(blocks.iter().map(|block| block.length)), Vec::new());
         for span in spans(blocks) {
-            let copies = self.collect(folder, span, !lacking.is_empty()).await?;
+            let copies = self.collect(prefix, span, !lacking.is_empty()).await?;
             lacking.extend(span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| *block));
-            filling.extend(copies.into_iter().flatten());
+            pack_buffer.extend(copies.into_iter().flatten());
         }
-        let reserved = self.work.uploader.reserve(self.host, &self.tier, filling, self.seen).await?;
+        let reserved = self.work.uploader.reserve(self.host, &self.tier, pack_buffer, self.seen).await?;
         Ok(GatheredPack { reserved, lacking })
     }
 
     /// A good copy of each block of a [span](spans); `None` without a copy. `has_lost` tells of a miss in an earlier span.
     pub(crate) async fn collect(
         &self,
-        folder: &BucketPrefix,
+        prefix: &BucketPrefix,
         span: &[TieredBlock],
         has_lost: bool,
     ) -> Result<Vec<Option<Block>>, ColdError> {
@@ -74,22 +81,22 @@ impl TaskRound<'_> {
         let missing = |copies: &[Option<Block>]| -> Vec<(usize, TieredBlock)> {
             span.iter().copied().enumerate().zip(copies).filter(|(_, copy)| copy.is_none()).map(|(at, _)| at).collect()
         };
-        let (places, blocks): (Vec<usize>, Vec<TieredBlock>) = missing(&copies).into_iter().unzip();
-        let packed = self.read_packed(folder, &blocks).await?;
-        fill(&mut copies, places, packed);
+        let (indexes, blocks): (Vec<usize>, Vec<TieredBlock>) = missing(&copies).into_iter().unzip();
+        let packed = self.read_packed(prefix, &blocks).await?;
+        fill(&mut copies, indexes, packed);
         // Peers deny a lost block slowly. So the questions end after a miss, and the next attempt begins elsewhere.
-        let (mut asked, chance) = (missing(&copies), self.host.random() as usize);
-        let first = chance.checked_rem(asked.len()).unwrap_or(0);
+        let (mut asked, random) = (missing(&copies), self.host.random() as usize);
+        let first = random.checked_rem(asked.len()).unwrap_or(0);
         asked.rotate_left(first);
-        for group in asked.chunks(ASKED_MAX).filter(|_| !has_lost || (chance >> 16).is_multiple_of(4)) {
+        for group in asked.chunks(ASKED_MAX).filter(|_| !has_lost || (random >> 16).is_multiple_of(4)) {
             let mut visible = Vec::new();
-            for (place, block) in group {
-                visible.extend(self.host.rows().visible(&block.name)?.value.map(|_| (*place, *block)));
+            for (index, block) in group {
+                visible.extend(self.host.rows().visible(&block.name)?.value.map(|_| (*index, *block)));
             }
             let asked =
                 join_all(visible.iter().map(|(_, block)| self.member.ask_peers(block.name, block.length))).await;
-            let (places, names): (Vec<usize>, Vec<Multihash>) = visible.iter().map(|(at, it)| (*at, it.name)).unzip();
-            fill(&mut copies, places, self.member.copies(&names).await?);
+            let (indexes, names): (Vec<usize>, Vec<Multihash>) = visible.iter().map(|(at, it)| (*at, it.name)).unzip();
+            fill(&mut copies, indexes, self.member.copies(&names).await?);
             if asked.contains(&false) {
                 break;
             }
@@ -98,14 +105,18 @@ impl TaskRound<'_> {
     }
 
     /// Reads blocks of a span from the pack, with one request. Queued blocks and blocks of a forgotten pack are missing.
-    pub(crate) async fn read_packed(&self, folder: &BucketPrefix, span: &[TieredBlock]) -> Result<Vec<Option<Block>>, ColdError> {
+    pub(crate) async fn read_packed(
+        &self,
+        prefix: &BucketPrefix,
+        span: &[TieredBlock],
+    ) -> Result<Vec<Option<Block>>, ColdError> {
         let id = span.first().and_then(|block| block.pack);
         let Some(pack) = id.map(|id| self.host.rows().pack(id)).transpose()?.and_then(|pack| pack.value) else {
             return Ok(vec![None; span.len()]);
         };
-        let blocks = self.read_ranges(folder, &pack_key(&pack), span).await?;
+        let blocks = self.read_ranges(prefix, &pack_key(&pack), span).await?;
         if !pack.is_damaged && blocks.iter().any(Option::is_none) {
-            self.work.gauge.suspect(pack.id);
+            self.work.tiering_state.suspect(pack.id);
         }
         Ok(blocks)
     }
@@ -113,14 +124,14 @@ impl TaskRound<'_> {
     /// Reads and hashes blocks of one object, at the given offsets.
     pub(crate) async fn read_ranges(
         &self,
-        folder: &BucketPrefix,
+        prefix: &BucketPrefix,
         key: &str,
         span: &[TieredBlock],
     ) -> Result<Vec<Option<Block>>, ColdError> {
         let blocks: Vec<_> = span.iter().map(|block| (block.name, block.at, block.length)).collect();
         let start = blocks.iter().map(|(_, at, _)| *at).min().unwrap_or(0);
         let end = blocks.iter().map(|(_, at, length)| at.saturating_add(u64::from(*length))).max().unwrap_or(0);
-        let bytes = folder.read(key, start..end).await?.unwrap_or_default();
+        let bytes = prefix.read(key, start..end).await?.unwrap_or_default();
         let body = move |(name, at, length): (Multihash, u64, u32)| {
             let body = bytes.get((at - start) as usize..).and_then(|rest| rest.get(..length as usize));
             (name, bytes.slice_ref(body.unwrap_or_default()))
@@ -147,9 +158,9 @@ pub(crate) fn spans(mut blocks: &[TieredBlock]) -> impl Iterator<Item = &[Tiered
     })
 }
 
-fn fill(copies: &mut [Option<Block>], places: Vec<usize>, found: Vec<Option<Block>>) {
-    for (place, block) in places.into_iter().zip(found) {
-        copies.get_mut(place).into_iter().for_each(|copy| copy.clone_from(&block));
+fn fill(copies: &mut [Option<Block>], indexes: Vec<usize>, found: Vec<Option<Block>>) {
+    for (index, block) in indexes.into_iter().zip(found) {
+        copies.get_mut(index).into_iter().for_each(|copy| copy.clone_from(&block));
     }
 }
 

@@ -24,15 +24,15 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::tiering::{Epoch, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, Epoch};
 use futures::future::try_join4;
 
 use crate::packs::forks::adoption_key;
 use crate::packs::layout::{MANIFESTS, POINTS};
 use crate::packs::manifest;
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::{BucketPrefix, epoch_of, unless_absent};
 use crate::tiering::ownership::PrefixOwnership;
+use crate::tiering::prefix::{BucketPrefix, epoch_of, unless_absent};
 use crate::tiering::replacement::ReplacementMarker;
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
@@ -40,22 +40,22 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 /// alarm is raised. Packs, indexes, chunks and manifests are deleted only through this type.
 pub(crate) struct DeleteGuard<'a> {
     round: &'a TaskRound<'a>,
-    folder: BucketPrefix,
+    prefix: BucketPrefix,
 }
 
 impl DeleteGuard<'_> {
     /// Renews the proof if it has expired. The marker is read every time, because a takeover doesn't wait for that.
     pub(crate) async fn delete(&self, key: &str) -> Result<(), ColdError> {
         self.round.allow_deletes().await?;
-        self.folder.check_marker().await?;
-        unless_absent(self.folder.store.delete(&self.folder.path(key)).await)
+        self.prefix.check_marker().await?;
+        unless_absent(self.prefix.store.delete(&self.prefix.path(key)).await)
     }
 }
 
 impl TaskRound<'_> {
     pub(crate) async fn delete_guard(&self) -> Result<DeleteGuard<'_>, ColdError> {
         self.allow_deletes().await?;
-        Ok(DeleteGuard { round: self, folder: self.folder().await? })
+        Ok(DeleteGuard { round: self, prefix: self.prefix().await? })
     }
 
     /// Fails if the cluster was replaced. A state that it saved would look newer than those of its successor.
@@ -78,7 +78,7 @@ impl TaskRound<'_> {
 
     /// The result of a check that ended at most `age_max` beats ago.
     async fn ownership(&self, age_max: u32) -> Result<PrefixOwnership, ColdError> {
-        let (_turn, known) = (self.work.check_turn.lock().await, &self.work.gauge.ownership);
+        let (_turn, known) = (self.work.check_lock.lock().await, &self.work.tiering_state.ownership);
         if let Some((time, ownership)) = known.get(self.tier.id) {
             let age_max = match ownership {
                 PrefixOwnership::Sole => age_max,
@@ -113,7 +113,7 @@ pub(crate) struct OwnershipWatcher {
 
 impl OwnershipWatcher {
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
-        let (tier, known) = (&round.tier, &round.work.gauge.ownership);
+        let (tier, known) = (&round.tier, &round.work.tiering_state.ownership);
         let failures: Vec<Label> = tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
         // The record is read first: only a check that began later may clear it.
         let record = ReplacementMarker::read(round.host.rows())?.value;
@@ -149,10 +149,10 @@ impl OwnershipWatcher {
 }
 
 async fn check(round: &TaskRound<'_>) -> Result<PrefixOwnership, ColdError> {
-    let folder = round.folder().await?;
-    let list = async |name| Ok(folder.list(name, manifest::parse_id).await?);
+    let prefix = round.prefix().await?;
+    let list = async |name| Ok(prefix.list(name, manifest::parse_id).await?);
     let ((), rival, checkpoints, points) =
-        try_join4(folder.check_marker(), folder.rival(), list(MANIFESTS), list(POINTS)).await?;
+        try_join4(prefix.check_marker(), prefix.rival(), list(MANIFESTS), list(POINTS)).await?;
     // A state is recorded in the log before it is uploaded. So a catalog that has caught up after the listing knows
     // every listed state of its own history.
     let ids = || checkpoints.keys().chain(points.keys());
@@ -164,7 +164,7 @@ async fn check(round: &TaskRound<'_>) -> Result<PrefixOwnership, ColdError> {
     if let Some(id) = newer_state(&tier, ids()) {
         return Ok(PrefixOwnership::Replaced(ColdError::NewerHistory { id: id.clone() }));
     }
-    Ok(match (recovered_elsewhere(round, &tier, &folder, &checkpoints).await?, rival) {
+    Ok(match (recovered_elsewhere(round, &tier, &prefix, &checkpoints).await?, rival) {
         (PrefixOwnership::Sole, Some(key)) => PrefixOwnership::Shared(ColdError::Shared { key }),
         (ownership, _) => ownership,
     })
@@ -187,17 +187,17 @@ fn unknown_epoch(tier: &BucketTier, id: &str) -> Option<Epoch> {
 async fn recovered_elsewhere(
     round: &TaskRound<'_>,
     tier: &BucketTier,
-    folder: &BucketPrefix,
+    prefix: &BucketPrefix,
     checkpoints: &BTreeMap<String, u64>,
 ) -> Result<PrefixOwnership, ColdError> {
     let mut ownership = PrefixOwnership::Sole;
     for (id, length) in checkpoints {
         let Some(epoch) = unknown_epoch(tier, id) else { continue };
-        let state = folder.read(&manifest::key(id), 0..*length).await?.unwrap_or_default();
+        let state = prefix.read(&manifest::key(id), 0..*length).await?.unwrap_or_default();
         let Ok(state) = manifest::BackupManifest::decode(id, &state) else { continue };
         if state.is_checkpoint && state.cluster == round.member.cluster().to_string() {
             let states = format!("{MANIFESTS}/*-{0:08x} and {POINTS}/*-{0:08x}", epoch.0);
-            if folder.has_adopted(epoch).await? {
+            if prefix.has_adopted(epoch).await? {
                 let keys = format!("{}, {states}", adoption_key(epoch.0));
                 return Ok(PrefixOwnership::Replaced(ColdError::Adopted { keys }));
             }

@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, Page};
-use blockraft_catalog::tiering::{ColdChange, ColdCommand, TieredBlock, CommandPosition, BucketTier};
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::{CatalogReader, CatalogExport, ReferenceChange, RowError, Table};
+use blockraft_catalog::tiering::{BucketTier, ColdChange, ColdCommand, CommandPosition, TieredBlock};
+use blockraft_catalog::{CatalogExport, CatalogReader, ReferenceChange, RowError, Table};
 use blockraft_types::{ClusterId, LogIndex, NodeId};
 use futures::stream::{self, BoxStream};
 use tokio::sync::oneshot;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::policy::ColdPolicy;
+use crate::tiering::prefix::BucketPrefix;
 
 /// The catalog of the member.
 pub type TieringCatalog = CatalogReader<Arc<dyn Table>>;
@@ -42,7 +42,7 @@ pub trait TieringHost: Send + Sync {
     async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError>;
 
     /// The [opened](BucketPrefix::open) folder of the cluster.
-    async fn folder(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError>;
+    async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError>;
 }
 
 /// A running member, with a block store and peers.
@@ -137,7 +137,9 @@ pub enum CheckpointPart {
 }
 
 /// The parts of a state, in order.
-pub fn checkpoint_parts<'a>(export: &'a CatalogExport<'_>) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+pub fn checkpoint_parts<'a>(
+    export: &'a CatalogExport<'_>,
+) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
     parts(export, export.dump())
 }
 

@@ -6,14 +6,14 @@
 //! object, which disappear once their blocks are uploaded again or deleted.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{BlockTotals, ColdChange, BlockOffsets, TierLocation, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BlockOffsets, BlockTotals, BucketTier, ColdChange, CommandPosition, TierLocation};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::packs::index::Index;
 use crate::packs::layout::{INDEXES, PACKS, PackId};
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::origin_of;
 use crate::tiering::host::TieringHost;
+use crate::tiering::prefix::origin_of;
 
 /// Gives unpacked blocks their places in the packs whose keys `accepts`. `state` is the position of the checkpoint.
 ///
@@ -28,15 +28,15 @@ pub async fn inherit(
     state: CommandPosition,
     accepts: &(dyn Fn(&str) -> bool + Sync),
 ) -> Result<(), ColdError> {
-    let folder = &host.folder(tier).await?;
-    let packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
-    let indexes = folder.list(INDEXES, PackId::parse).await?;
+    let prefix = &host.prefix(tier).await?;
+    let packs = prefix.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+    let indexes = prefix.list(INDEXES, PackId::parse).await?;
     let indexed = packs.into_iter().filter_map(|(object, bytes)| Some((object, bytes, *indexes.get(&object)?)));
     let mut packs: Vec<_> = indexed.filter(|(object, ..)| accepts(&object.pack_key())).collect();
     // Of several copies, the checkpoint most likely holds the last one before its state, or else the first after it.
     packs.sort_by_key(|(object, ..)| (state < origin_of(*object).1, origin_of(*object).1.0.abs_diff(state.0)));
     let read = |(object, bytes, index_bytes): (PackId, u64, u64)| async move {
-        let index = folder.read(&object.index_key(), 0..index_bytes).await?.unwrap_or_default();
+        let index = prefix.read(&object.index_key(), 0..index_bytes).await?.unwrap_or_default();
         Ok::<_, ColdError>((object, Index::decode(&index).ok().filter(|index| index.pack_bytes == bytes)))
     };
     let mut indexes = stream::iter(packs).map(read).buffered(READS_MAX);
@@ -53,10 +53,10 @@ async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut i
     index.blocks.sort_by_key(|(name, ..)| *name);
     for blocks in index.blocks.chunks(LIST_LIMIT_MAX) {
         let names: Vec<_> = blocks.iter().map(|(name, ..)| *name).collect();
-        let found = rows.visible_many(&names)?.value.into_iter().zip(rows.places(&names)?);
-        for (&(name, offset, length), (row, place)) in blocks.iter().zip(found) {
+        let found = rows.visible_many(&names)?.value.into_iter().zip(rows.locations(&names)?);
+        for (&(name, offset, length), (row, location)) in blocks.iter().zip(found) {
             written.add(length);
-            if row.is_some_and(|row| row.length == length) && !matches!(place, Some(TierLocation::Packed { .. })) {
+            if row.is_some_and(|row| row.length == length) && !matches!(location, Some(TierLocation::Packed { .. })) {
                 offsets.push((name, offset));
             }
         }

@@ -3,13 +3,13 @@
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{BlockTotals, ColdChange, PackRecord, PackState, CommandPosition};
+use blockraft_catalog::tiering::{BlockTotals, ColdChange, CommandPosition, PackRecord, PackState};
 use blockraft_objects::ErrorKind;
 use tracing::debug;
 
 use crate::tiering::error::{ColdError, DeferredErrors};
-use crate::tiering::prefix::object_of;
 use crate::tiering::gather::PackBatcher;
+use crate::tiering::prefix::object_of;
 use crate::tiering::sweep::may_have_unplaced_blocks;
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
@@ -35,7 +35,8 @@ impl PackCompactor {
             self.healed_at = if self.heals { Some(round.host.now()) } else { self.healed_at };
         }
         // A page that fails mustn't keep the walk from the other pages.
-        self.after = packs.last().filter(|_| packs.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |last| last.id);
+        self.after =
+            packs.last().filter(|_| packs.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |last| last.id);
         let mut refusals = DeferredErrors::default();
         for pack in &packs {
             match pack.state {
@@ -104,10 +105,10 @@ async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdErr
 
 /// Repacks without the packs whose reads are refused, as in an archive.
 async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
-    let (folder, mut readable) = (round.folder().await?, Vec::new());
-    folder.check_marker().await?;
+    let (prefix, mut readable) = (round.prefix().await?, Vec::new());
+    prefix.check_marker().await?;
     for &pack in packs {
-        match folder.has(pack).await {
+        match prefix.has(pack).await {
             Ok(_) => readable.push(pack),
             Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => {}
             Err(error) => return Err(error),

@@ -56,21 +56,24 @@ impl ParentManifests {
         let tier = &round.tier;
         let newest = tier.published().next_back().filter(|it| it.epoch == tier.epoch);
         let Some((newest, history)) = newest.zip(tier.history) else { return Ok([None, None]) };
-        let folder = round.folder().await?;
+        let prefix = round.prefix().await?;
         if self.checkpoint.as_ref().is_none_or(|it| it.time != newest.time) {
-            self.checkpoint = find_manifest(&folder, MANIFESTS, &checkpoint_id(newest)).await?;
+            self.checkpoint = find_manifest(&prefix, MANIFESTS, &checkpoint_id(newest)).await?;
         }
         if history.newest.time <= newest.time {
             self.point = None;
         } else if self.point.as_ref().is_none_or(|it| it.time != history.newest.time) {
-            self.point = find_manifest(&folder, POINTS, &manifest::id(history.newest.time, tier.epoch.0)).await?;
+            self.point = find_manifest(&prefix, POINTS, &manifest::id(history.newest.time, tier.epoch.0)).await?;
         }
         let checkpoint = self.checkpoint.as_ref().filter(|it| history.begun.base <= it.base());
         Ok([checkpoint, self.point.as_ref().filter(|it| Some(it.base()) == checkpoint.map(BackupManifest::base))])
     }
 }
 
-async fn first_in_journal(round: &TaskRound<'_>, candidates: [Option<&BackupManifest>; 2]) -> Result<Option<BackupManifest>, ColdError> {
+async fn first_in_journal(
+    round: &TaskRound<'_>,
+    candidates: [Option<&BackupManifest>; 2],
+) -> Result<Option<BackupManifest>, ColdError> {
     for parent in candidates {
         if let Some(since) = parent.map(|it| it.position.index)
             && round.host.scan(move |rows| rows.knows_changes(since)).await?
@@ -87,20 +90,24 @@ pub(crate) struct ChunkChecker(BTreeSet<String>);
 
 impl ChunkChecker {
     /// The lengths of the stored chunks by key, without those that are known to be damaged.
-    pub(crate) async fn list(&mut self, folder: &BucketPrefix) -> Result<BTreeMap<String, u64>, ColdError> {
-        let mut listing = folder.list(CATALOGS, chunk::listed_key).await?;
+    pub(crate) async fn list(&mut self, prefix: &BucketPrefix) -> Result<BTreeMap<String, u64>, ColdError> {
+        let mut listing = prefix.list(CATALOGS, chunk::listed_key).await?;
         self.0.retain(|key| listing.remove(key).is_some());
         Ok(listing)
     }
 
     /// Hashes a random sample of the chunks that `states` need.
-    pub(crate) async fn hash_sample(&mut self, round: &TaskRound<'_>, states: &[&BackupManifest]) -> Result<(), ColdError> {
+    pub(crate) async fn hash_sample(
+        &mut self,
+        round: &TaskRound<'_>,
+        states: &[&BackupManifest],
+    ) -> Result<(), ColdError> {
         let distinct: BTreeSet<_> = states.iter().flat_map(|state| state.needed_chunks()).collect();
-        let (folder, mut all) = (round.folder().await?, Vec::from_iter(distinct));
+        let (prefix, mut all) = (round.prefix().await?, Vec::from_iter(distinct));
         let (first, mut sampled) = (round.host.random() as usize % all.len().max(1), 0);
         all.rotate_left(first);
         for (key, length, digest) in all {
-            let bytes = unless_refused(folder.read(&key, 0..length).await.map_err(ColdError::from))?;
+            let bytes = unless_refused(prefix.read(&key, 0..length).await.map_err(ColdError::from))?;
             if round.host.aside(move || manifest::digest(&bytes.unwrap_or_default())).await? == digest {
                 self.0.remove(&key);
             } else {
@@ -115,11 +122,15 @@ impl ChunkChecker {
     }
 
     /// `None` if `parent` has lost a chunk, which all later states would lack too.
-    async fn if_intact(&mut self, round: &TaskRound<'_>, parent: BackupManifest) -> Result<Option<BackupManifest>, ColdError> {
-        let folder = round.folder().await?;
-        let Some(lost) = parent.missing_chunk(&self.list(&folder).await?) else { return Ok(Some(parent)) };
-        folder.check_marker().await?;
-        warn!(state = parent.id, key = folder.path(&lost), "saved_state_damaged");
+    async fn if_intact(
+        &mut self,
+        round: &TaskRound<'_>,
+        parent: BackupManifest,
+    ) -> Result<Option<BackupManifest>, ColdError> {
+        let prefix = round.prefix().await?;
+        let Some(lost) = parent.missing_chunk(&self.list(&prefix).await?) else { return Ok(Some(parent)) };
+        prefix.check_marker().await?;
+        warn!(state = parent.id, key = prefix.path(&lost), "saved_state_damaged");
         Ok(None)
     }
 }
@@ -145,19 +156,26 @@ fn is_outgrown(round: &TaskRound<'_>, parent: &BackupManifest) -> bool {
 }
 
 /// `None` if the manifest is missing or damaged.
-pub(crate) async fn find_manifest(folder: &BucketPrefix, subfolder: &str, id: &str) -> Result<Option<BackupManifest>, ColdError> {
-    let found = folder.list(subfolder, |name| (name == id).then_some(())).await?.remove(&());
-    read_manifest(folder, subfolder, id, found.unwrap_or(0)).await
+pub(crate) async fn find_manifest(
+    prefix: &BucketPrefix,
+    subfolder: &str,
+    id: &str,
+) -> Result<Option<BackupManifest>, ColdError> {
+    let found = prefix.list(subfolder, |name| (name == id).then_some(())).await?.remove(&());
+    read_manifest(prefix, subfolder, id, found.unwrap_or(0)).await
 }
 
 /// As [`find_manifest`], with a known length.
 pub(crate) async fn read_manifest(
-    folder: &BucketPrefix,
+    prefix: &BucketPrefix,
     subfolder: &str,
     id: &str,
     length: u64,
 ) -> Result<Option<BackupManifest>, ColdError> {
-    Ok(folder.read(&format!("{subfolder}/{id}"), 0..length).await?.and_then(|bytes| BackupManifest::decode(id, &bytes).ok()))
+    Ok(prefix
+        .read(&format!("{subfolder}/{id}"), 0..length)
+        .await?
+        .and_then(|bytes| BackupManifest::decode(id, &bytes).ok()))
 }
 
 const SAMPLE_BYTES: u64 = 16 << 20;

@@ -39,7 +39,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::tiering::{ColdChange, HistoryChange, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, CommandPosition, HistoryChange};
 use tracing::debug;
 
 use crate::packs::manifest::{self, BackupManifest};
@@ -60,31 +60,36 @@ impl PointTimer {
         self.0 = Some((newest.stamp, time));
         // A point packs the queue, so it mustn't shorten the delay of packs.
         let is_old = round.policy.point_interval.max(round.policy.pack_delay) <= now.saturating_sub(time);
-        let lags = |checkpoint: CommandPosition| newest.stamp < checkpoint || is_old && newest.stamp < round.tier.changed;
+        let lags =
+            |checkpoint: CommandPosition| newest.stamp < checkpoint || is_old && newest.stamp < round.tier.changed;
         newest.stamp < history.wanted || round.tier.published().next_back().is_some_and(|it| lags(it.begun))
     }
 }
 
 /// Stores the present state as an increment over `parent`.
 pub(crate) async fn create(round: &TaskRound<'_>, parent: &BackupManifest) -> Result<BackupManifest, ColdError> {
-    let folder = round.folder().await?;
+    let prefix = round.prefix().await?;
     // An outage mustn't use up times: they would run ahead of the clock.
-    folder.check_marker().await?;
+    prefix.check_marker().await?;
     round.allow_saving().await?;
-    let turn = round.work.queue_turn.lock().await;
+    let lock_guard = round.work.queue_lock.lock().await;
     let begun = change(round, HistoryChange::Begin(round.host.seconds(), parent.base())).await?;
     let history = round.tier_now()?.0.history.filter(|it| it.begun.stamp == begun).ok_or(ColdError::Outdated)?;
     let mut draft = CheckpointDraft::take(round, history.begun.time, Some(parent)).await?;
-    drop(turn);
+    drop(lock_guard);
     while let Some((key, bytes)) = draft.next_chunk(round).await? {
-        folder.put_checked(&key, bytes).await?;
+        prefix.put_checked(&key, bytes).await?;
     }
     publish(round, begun, &draft.backup).await?;
     Ok(draft.backup)
 }
 
 /// Makes the checkpoint `begun` a point too, which outlasts the checkpoint. If that is too late, asks for a point.
-pub(crate) async fn share(round: &TaskRound<'_>, begun: CommandPosition, backup: &BackupManifest) -> Result<(), ColdError> {
+pub(crate) async fn share(
+    round: &TaskRound<'_>,
+    begun: CommandPosition,
+    backup: &BackupManifest,
+) -> Result<(), ColdError> {
     match change(round, HistoryChange::Share(begun, backup.base())).await {
         Ok(_) => publish(round, begun, backup).await,
         Err(ColdError::Outdated) => change(round, HistoryChange::Want).await.map(drop),
@@ -93,7 +98,7 @@ pub(crate) async fn share(round: &TaskRound<'_>, begun: CommandPosition, backup:
 }
 
 async fn publish(round: &TaskRound<'_>, begun: CommandPosition, backup: &BackupManifest) -> Result<(), ColdError> {
-    round.folder().await?.put_checked(&manifest::point_key(&backup.id), backup.encode()).await?;
+    round.prefix().await?.put_checked(&manifest::point_key(&backup.id), backup.encode()).await?;
     change(round, HistoryChange::Publish(begun)).await?;
     debug!(id = backup.id, "stored_restore_point");
     Ok(())

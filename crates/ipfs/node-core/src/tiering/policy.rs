@@ -59,8 +59,9 @@ impl Default for ColdPolicy {
 impl ColdPolicy {
     /// Whether all blocks of a cluster fit into the local room, and leave room for puts.
     #[must_use]
-    pub fn has_room_for(&self, state: &CatalogState) -> bool {
-        self.eighths(7).is_none_or(|room| state.bytes.saturating_add(state.blocks.saturating_mul(room_for(0))) <= room)
+    pub fn has_space_for(&self, state: &CatalogState) -> bool {
+        self.eighths(7)
+            .is_none_or(|space| state.bytes.saturating_add(state.blocks.saturating_mul(disk_bytes_for(0))) <= space)
     }
 
     /// The bytes at which a pack is closed: the local room holds several packs.
@@ -87,7 +88,7 @@ impl ColdPolicy {
 }
 
 /// The room that a copy takes, with the store's records for its put and its delete.
-pub(crate) fn room_for(length: u32) -> u64 {
+pub(crate) fn disk_bytes_for(length: u32) -> u64 {
     u64::from(length) + 256
 }
 

@@ -12,7 +12,7 @@ use core::ops::Range;
 use std::sync::Arc;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::tiering::{Checkpoint, Epoch, PackRecord, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, Checkpoint, CommandPosition, Epoch, PackRecord};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
@@ -56,9 +56,9 @@ impl BucketPrefix {
     /// # Errors
     /// The request failed.
     pub async fn create(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
-        let folder = Self::new(store, name, None);
-        folder.mark().await?;
-        Ok(folder)
+        let bucket_prefix = Self::new(store, name, None);
+        bucket_prefix.mark().await?;
+        Ok(bucket_prefix)
     }
 
     /// Opens a marked folder. The marker proves that the member reaches the same server as the others.
@@ -66,9 +66,9 @@ impl BucketPrefix {
     /// # Errors
     /// The request failed, or the marker is missing.
     pub async fn open(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
-        let folder = Self::new(store, name, None);
-        folder.check_marker().await?;
-        Ok(folder)
+        let bucket_prefix = Self::new(store, name, None);
+        bucket_prefix.check_marker().await?;
+        Ok(bucket_prefix)
     }
 
     /// As [`open`](Self::open), but replaces a deleted marker if one of the `live` packs is there, or if there are none.
@@ -76,16 +76,16 @@ impl BucketPrefix {
     /// # Errors
     /// As [`open`](Self::open).
     pub async fn reopen(store: Arc<dyn ObjectStore>, name: String, live: &[PackRecord]) -> Result<Self, ColdError> {
-        let folder = Self::new(store, name, None);
-        folder.mend_marker(live).await?;
-        Ok(folder)
+        let bucket_prefix = Self::new(store, name, None);
+        bucket_prefix.repair_marker(live).await?;
+        Ok(bucket_prefix)
     }
 
     /// Replaces a deleted marker as [`reopen`](Self::reopen) does.
     ///
     /// # Errors
     /// As [`open`](Self::open). The marker of another cluster is never overruled.
-    pub async fn mend_marker(&self, live: &[PackRecord]) -> Result<(), ColdError> {
+    pub async fn repair_marker(&self, live: &[PackRecord]) -> Result<(), ColdError> {
         let unmarked = match self.check_marker().await {
             Err(error @ ColdError::Unmarked { .. }) => error,
             checked => return checked,
@@ -187,7 +187,7 @@ impl BucketPrefix {
     }
 
     /// Shows a [takeover](Self::take_over), or the adoption of another epoch, that this cluster runs, by deleting its call.
-    pub(crate) async fn answer_call(&self, epoch: Epoch) -> Result<(), ColdError> {
+    pub(crate) async fn respond_to_takeover(&self, epoch: Epoch) -> Result<(), ColdError> {
         if self.read(&call_key(), 0..1).await?.is_some() && !self.has_call(call_prefix(epoch)).await? {
             self.delete_signal(&call_key()).await?;
         }
@@ -270,10 +270,10 @@ impl BucketPrefix {
     /// The lengths of the objects in a subfolder, by their parsed names.
     pub(crate) async fn list<N: Ord + Send>(
         &self,
-        folder: &str,
+        bucket_prefix: &str,
         parse: impl Fn(&str) -> Option<N> + Send + Sync,
     ) -> Result<std::collections::BTreeMap<N, u64>, ObjectError> {
-        layout::list(&*self.store, &self.path(folder), parse).await
+        layout::list(&*self.store, &self.path(bucket_prefix), parse).await
     }
 }
 

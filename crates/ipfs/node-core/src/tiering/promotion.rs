@@ -7,32 +7,33 @@
 use blockraft_blocks::Block;
 use futures::future::join_all;
 
-use crate::tiering::policy::room_for;
+use crate::tiering::policy::disk_bytes_for;
 use crate::tiering::tiering_context::TieringContext;
 
 /// Never ends.
-pub(crate) async fn store_offers(work: &TieringContext) {
-    let mut patience = ROOM_BEATS;
+pub(crate) async fn store_promotions(work: &TieringContext) {
+    let mut beats_left = SPACE_BEATS;
     loop {
-        let blocks = work.gauge.offers.first(KEPT_AT_ONCE).await;
+        let blocks = work.tiering_state.promotion_queue.first(KEPT_AT_ONCE).await;
         let count = fitting(work, &blocks);
         if 0 < count {
-            patience = ROOM_BEATS;
+            beats_left = SPACE_BEATS;
             join_all(blocks.into_iter().take(count).map(|block| keep(work, block))).await;
-        } else if 0 < patience {
-            patience -= 1;
+        } else if 0 < beats_left {
+            beats_left -= 1;
             work.member.sleep(work.member.policy().beat).await;
             continue;
         }
-        work.gauge.offers.remove(count.max(1));
+        work.tiering_state.promotion_queue.remove(count.max(1));
     }
 }
 
 /// How many of the blocks fit below 11/16 of the room: enough to cause an eviction, and too little to slow puts.
 fn fitting(work: &TieringContext, blocks: &[Block]) -> usize {
-    let (bytes_max, mut bytes) = (work.member.policy().local_bytes.unwrap_or(0) / 16 * 11, work.gauge.local_bytes());
+    let (bytes_max, mut bytes) =
+        (work.member.policy().local_bytes.unwrap_or(0) / 16 * 11, work.tiering_state.local_bytes());
     let fits = |block: &&Block| {
-        bytes += room_for(block.bytes().len() as u32);
+        bytes += disk_bytes_for(block.bytes().len() as u32);
         bytes <= bytes_max
     };
     blocks.iter().take_while(fits).count()
@@ -49,4 +50,4 @@ async fn keep(work: &TieringContext, block: Block) {
 const KEPT_AT_ONCE: usize = 64;
 
 /// How long blocks wait for an eviction.
-const ROOM_BEATS: u32 = 30;
+const SPACE_BEATS: u32 = 30;

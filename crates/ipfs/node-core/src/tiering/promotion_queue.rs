@@ -17,8 +17,8 @@ pub(crate) struct PromotionQueue {
 impl PromotionQueue {
     pub(crate) fn add(&self, block: &Block) {
         let (blocks, bytes) = &mut *self.queue.lock();
-        let has_room = blocks.len() < BLOCKS_MAX && *bytes < BYTES_MAX;
-        if has_room && blocks.iter().all(|other| other.multihash() != block.multihash()) {
+        let has_space = blocks.len() < BLOCKS_MAX && *bytes < BYTES_MAX;
+        if has_space && blocks.iter().all(|other| other.multihash() != block.multihash()) {
             *bytes += block.bytes().len();
             blocks.push_back(block.clone());
             self.added.notify_one();

@@ -3,7 +3,7 @@
 //! The walk through the packs repacks and removes. This chore takes the checkpoints and restore points out of its way.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{ColdChange, PackState, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, CommandPosition, PackState};
 use tracing::info;
 
 use crate::tiering::error::ColdError;
@@ -42,7 +42,8 @@ pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError
         return Ok(IDLE);
     };
     // The first checkpoint after the request is full, so no layer keeps the names of the blocks.
-    let changed = if tier.history.is_some() { changed.max(CommandPosition::end_of(tier.purge_wanted.index())) } else { changed };
+    let changed =
+        if tier.history.is_some() { changed.max(CommandPosition::end_of(tier.purge_wanted.index())) } else { changed };
     // Two independent checkpoints replace the old ones, so that one lost object can't destroy all saved states.
     if round.policy.checkpoints_kept.clamp(1, 2) <= tier.published().filter(|it| changed < it.begun).count() {
         round.delete_guard().await?;

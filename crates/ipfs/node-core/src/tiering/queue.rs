@@ -12,10 +12,10 @@ use tracing::info;
 
 use crate::tiering::backlog::PACKING;
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::gather::PackBatcher;
-use crate::tiering::upload::PackUploader;
+use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::tiering_context::{PauseBeats, TaskRound};
+use crate::tiering::upload::PackUploader;
 
 #[derive(Debug, Default)]
 pub(crate) struct Packer {
@@ -39,7 +39,7 @@ impl Packer {
         if !is_overdue && !PackUploader::is_full(&round.policy, round.tier.queued, 0) {
             return Ok(1);
         }
-        let _turn = round.work.queue_turn.lock().await;
+        let _turn = round.work.queue_lock.lock().await;
         let (batches, is_end) = next_batches(round, self.after, is_overdue).await?;
         let last = batches.last().and_then(|batch| batch.last()).copied();
         if last.is_some() {
@@ -60,7 +60,9 @@ async fn backfill(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
     let page = round.host.scan(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
     let names: Vec<_> = page.rows.iter().map(|(name, _)| *name).collect();
     let names = Names::lists(&names).next().unwrap_or_default();
-    round.change(ColdChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through))).await?;
+    round
+        .change(ColdChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through)))
+        .await?;
     Ok(0)
 }
 
@@ -87,19 +89,19 @@ async fn next_batches(
 
 /// Fills a pack while the one before is uploaded. Packs are reserved in order, so that a reader can read ahead.
 async fn upload(round: &TaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result<(), ColdError> {
-    let (folder, filling) = (&round.folder().await?, &Mutex::new(()));
+    let (prefix, fill_lock) = (&round.prefix().await?, &Mutex::new(()));
     let (mut batches, mut uploads) = (batches.into_iter(), FuturesUnordered::new());
     loop {
         while uploads.len() < UPLOADS_MAX
             && let Some(batch) = batches.next()
         {
-            uploads.push(upload_one(round, folder, filling, batch));
+            uploads.push(upload_one(round, prefix, fill_lock, batch));
         }
         if uploads.try_next().await?.is_none() {
             return Ok(());
         }
         // On a slow link, the end of the round is far away.
-        if round.work.gauge.note(PACKING, None) {
+        if round.work.tiering_state.note(PACKING, None) {
             info!(chore = PACKING, "bucket_chore_works");
         }
     }
@@ -107,14 +109,14 @@ async fn upload(round: &TaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result
 
 async fn upload_one(
     round: &TaskRound<'_>,
-    folder: &BucketPrefix,
-    filling: &Mutex<()>,
+    prefix: &BucketPrefix,
+    fill_lock: &Mutex<()>,
     batch: Vec<TieredBlock>,
 ) -> Result<(), ColdError> {
-    let turn = filling.lock().await;
-    let Some(reserved) = round.gather(folder, &batch).await?.reserved else { return Ok(()) };
-    drop(turn);
-    reserved.upload(round.host, &round.tier, folder).await.map(drop)
+    let lock_guard = fill_lock.lock().await;
+    let Some(reserved) = round.gather(prefix, &batch).await?.reserved else { return Ok(()) };
+    drop(lock_guard);
+    reserved.upload(round.host, &round.tier, prefix).await.map(drop)
 }
 
 /// Packs in memory at a time.

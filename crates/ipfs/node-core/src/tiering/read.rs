@@ -4,19 +4,24 @@ use core::ops::Range;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::tiering::{PackedBlock, PackRecord};
+use blockraft_catalog::tiering::{PackRecord, PackedBlock};
 use bytes::Bytes;
 
 use crate::tiering::error::ColdError;
+use crate::tiering::host::TieringCatalog;
 use crate::tiering::prefix::pack_key;
 use crate::tiering::tiering_state::TieringState;
-use crate::tiering::host::TieringCatalog;
 
 /// The packs of a cluster, perhaps behind a cache.
 #[async_trait]
 pub trait PackSource: Send + Sync {
     /// The bytes of a range; `None` if the pack is missing or too short.
-    async fn bytes(&self, pack: &PackRecord, range: Range<u64>, attempt: ReadAttempt) -> Result<Option<Bytes>, ColdError>;
+    async fn bytes(
+        &self,
+        pack: &PackRecord,
+        range: Range<u64>,
+        attempt: ReadAttempt,
+    ) -> Result<Option<Bytes>, ColdError>;
 
     /// The block, if the bytes hash to the name.
     async fn verify(&self, name: Multihash, bytes: Bytes) -> Option<Block> {
@@ -43,7 +48,7 @@ pub enum ReadAttempt {
 pub async fn read(
     source: &dyn PackSource,
     rows: &TieringCatalog,
-    gauge: &TieringState,
+    tiering_state: &TieringState,
     name: Multihash,
 ) -> Result<Option<Block>, ColdError> {
     let mut failed = None;
@@ -59,7 +64,7 @@ pub async fn read(
         // The block may have moved, and its old pack may be gone.
         source.catch_up().await?;
         if attempt == ReadAttempt::Again && rows.located(&name)?.is_some_and(|now| now.pack.id == pack.id) {
-            gauge.suspect(pack.id);
+            tiering_state.suspect(pack.id);
             return Err(ColdError::Damaged { key: pack_key(&pack) });
         }
         failed = Some(pack.id);

@@ -9,7 +9,7 @@ use core::sync::atomic::Ordering;
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{PackRecord, CommandPosition};
+use blockraft_catalog::tiering::{CommandPosition, PackRecord};
 use blockraft_objects::ErrorKind;
 
 use crate::tiering::error::ColdError;
@@ -32,7 +32,7 @@ impl LocalStoreRefiller {
     /// Fetches the blocks of one pack.
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let is_due = self.counted.is_none_or(|(at, rest)| round.has_passed(Some(at), rest));
-        let is_outdated = round.work.gauge.current_lacking_bytes(round.host.rows()).is_none();
+        let is_outdated = round.work.tiering_state.current_lacking_bytes(round.host.rows()).is_none();
         if is_due || is_outdated || self.adopted != round.tier.adopted.len() {
             self.count(round).await?;
         }
@@ -58,12 +58,12 @@ impl LocalStoreRefiller {
         let fetched = fetch_pack(round, &mut None, pack.id).await;
         let gained = before.saturating_sub(lacking(round, pack.id).await?);
         self.wanted = self.wanted.saturating_sub(gained);
-        if let Some(bytes) = &mut *round.work.gauge.lacking_bytes.lock() {
+        if let Some(bytes) = &mut *round.work.tiering_state.lacking_bytes.lock() {
             *bytes = bytes.saturating_sub(gained);
         }
         // An archived pack mustn't keep the walk from the others.
         let is_refused = matches!(&fetched, Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused);
-        if fetched.is_ok() || is_refused && round.folder().await?.check_marker().await.is_ok() {
+        if fetched.is_ok() || is_refused && round.prefix().await?.check_marker().await.is_ok() {
             self.after = pack.id;
         }
         fetched.map(|_| 0)
@@ -86,8 +86,8 @@ impl LocalStoreRefiller {
                 wanted += if is_wanted(round, pack) { bytes } else { 0 };
             }
         }
-        *round.work.gauge.lacking_bytes.lock() = Some(all);
-        round.work.gauge.counted_snapshots.store(snapshots, Ordering::SeqCst);
+        *round.work.tiering_state.lacking_bytes.lock() = Some(all);
+        round.work.tiering_state.counted_snapshots.store(snapshots, Ordering::SeqCst);
         let now = round.host.now();
         // The upper bound is for a clock that jumps.
         let rest = (100 * now.saturating_sub(begun)).min(REST_MAX).max(round.policy.beat * RECOUNT_BEATS);

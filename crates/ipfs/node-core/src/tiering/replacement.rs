@@ -6,7 +6,7 @@
 //! It is the reference `blockraft/replaced`. Only a successful check that began after the record was read deletes it.
 
 use blockraft_catalog::tiering::BucketTier;
-use blockraft_catalog::{AsOf, Label, ReferenceChange, Reserved, RowError, ReferenceTarget};
+use blockraft_catalog::{AsOf, Label, ReferenceChange, ReferenceTarget, Reserved, RowError};
 
 use crate::tiering::host::TieringCatalog;
 
@@ -47,7 +47,7 @@ fn record(tier: &BucketTier) -> ReferenceTarget {
 
 #[cfg(test)]
 mod tests {
-    use blockraft_catalog::tiering::{Epoch, BucketTier};
+    use blockraft_catalog::tiering::{BucketTier, Epoch};
 
     use super::{ReplacementMarker, record};
 

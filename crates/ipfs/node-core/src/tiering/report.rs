@@ -3,14 +3,14 @@
 use core::time::Duration;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::tiering::{ColdChange, TierPhase, Report, CommandPosition, BucketTier};
 use blockraft_catalog::label::LABEL_BYTES_MAX;
+use blockraft_catalog::tiering::{BucketTier, ColdChange, CommandPosition, Report, TierPhase};
 use tracing::{info, warn};
 
 use crate::tiering::copy_check;
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::pack_key;
 use crate::tiering::ownership::PrefixOwnership;
+use crate::tiering::prefix::pack_key;
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
@@ -24,11 +24,11 @@ pub(crate) struct StatusReporter {
 
 impl StatusReporter {
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
-        let (tier, node, gauge) = (&round.tier, round.member.node(), &round.work.gauge);
+        let (tier, node, tiering_state) = (&round.tier, round.member.node(), &round.work.tiering_state);
         if let Some(moved) = tier.moved() {
             return self.report_copy(round, &moved).await;
         }
-        let suspects = gauge.take_suspects();
+        let suspects = tiering_state.take_suspects();
         for &id in &suspects {
             if let Some(pack) =
                 round.host.rows().pack(id)?.value.filter(|pack| !pack.is_damaged && 0 < pack.live.blocks)
@@ -43,7 +43,7 @@ impl StatusReporter {
             TierPhase::Detaching => *round.work.fetched_back.lock() == Some(tier.since),
             _ => self.proved == Some(tier.since) || tier.is_ready(node),
         };
-        let report = Report { node, is_ready, trouble: failure.or_else(|| gauge.trouble()).map(shortened) };
+        let report = Report { node, is_ready, trouble: failure.or_else(|| tiering_state.failure()).map(shortened) };
         let gist =
             |report: &Report| (report.is_ready, report.trouble.as_ref().map(|it| it.as_str().starts_with(REPLACED)));
         let may_reword = round.has_passed(self.reported_at, round.policy.beat * REWORD_BEATS);
@@ -63,8 +63,8 @@ impl StatusReporter {
             return Ok(1);
         }
         let failure = copy_check::check(round, moved).await.err().map(|error| format!("{error}; "));
-        let (is_ready, trouble) = (failure.is_none(), Some(shortened(failure.unwrap_or_default() + MOVING)));
-        round.change(ColdChange::Report(round.tier.since, Report { node, is_ready, trouble })).await.map(|_| 1)
+        let (is_ready, problem) = (failure.is_none(), Some(shortened(failure.unwrap_or_default() + MOVING)));
+        round.change(ColdChange::Report(round.tier.since, Report { node, is_ready, trouble: problem })).await.map(|_| 1)
     }
 
     /// The failure of the last try.
@@ -76,26 +76,30 @@ impl StatusReporter {
             return failure.flatten();
         }
         let tried = async {
-            let folder = round.folder().await?;
+            let prefix = round.prefix().await?;
             if !is_asked {
-                folder.answer_call(round.tier.epoch).await?;
+                prefix.respond_to_takeover(round.tier.epoch).await?;
             }
             match self.proved == Some(round.tier.since) && !has_failed {
-                true => folder.check_marker().await,
-                false => folder.probe(round.member.node(), round.host.random()).await,
+                true => prefix.check_marker().await,
+                false => prefix.probe(round.member.node(), round.host.random()).await,
             }
         };
         let failure = tried.await.err();
         if let Some(error @ ColdError::TakenOver { .. }) = &failure {
-            round.work.gauge.ownership.set(round.tier.id, round.host.now(), PrefixOwnership::Replaced(error.clone()));
+            round.work.tiering_state.ownership.set(
+                round.tier.id,
+                round.host.now(),
+                PrefixOwnership::Replaced(error.clone()),
+            );
         }
-        let is_replaced = round.work.gauge.replaced_in() == Some(round.tier.id);
+        let is_replaced = round.work.tiering_state.replaced_in() == Some(round.tier.id);
         let failure = failure.map(|error| match error {
             error if is_replaced && !matches!(error, ColdError::TakenOver { .. }) => format!("{REPLACED}: {error}"),
             error => error.to_string(),
         });
         match failure {
-            Some(_) => round.work.gauge.failed(),
+            Some(_) => round.work.tiering_state.failed(),
             None => self.proved = Some(round.tier.since),
         }
         self.tried = Some((round.host.now(), failure.clone()));

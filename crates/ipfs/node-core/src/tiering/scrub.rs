@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{ColdChange, PackRecord, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, CommandPosition, PackRecord};
 
 use crate::tiering::error::ColdError;
 use crate::tiering::gather::spans;
@@ -35,7 +35,8 @@ impl Scrubber {
         let after = self.after;
         if after != CommandPosition::ZERO || self.due.is_empty() {
             let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
-            self.after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |pack| pack.id);
+            self.after =
+                page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |pack| pack.id);
             self.due.extend(page.iter().filter(|pack| is_due(pack)).map(|pack| (pack.checked, pack.id)));
             self.oldest = page.iter().filter(|pack| is_in_use(pack)).map(|pack| pack.checked).chain(self.oldest).min();
             while DUE_MAX < self.due.len() {
@@ -44,7 +45,7 @@ impl Scrubber {
             if self.after != CommandPosition::ZERO {
                 return Ok(if self.due.is_empty() { IDLE } else { 1 });
             }
-            *round.work.gauge.oldest_check.lock() = self.oldest.take();
+            *round.work.tiering_state.oldest_check.lock() = self.oldest.take();
         }
         let Some((_, id)) = self.due.pop_first() else { return Ok(IDLE) };
         let Some(pack) = round.host.rows().pack(id)?.value.filter(is_due) else { return Ok(0) };
@@ -57,14 +58,14 @@ impl Scrubber {
 }
 
 async fn is_whole(round: &TaskRound<'_>, id: CommandPosition) -> Result<bool, ColdError> {
-    let (folder, mut after) = (round.folder().await?, None);
+    let (prefix, mut after) = (round.prefix().await?, None);
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
         let Some(last) = page.last() else { return Ok(true) };
         after = Some(*last);
         for span in spans(&page) {
             let begun = round.host.now();
-            if round.read_packed(&folder, span).await?.iter().any(Option::is_none) {
+            if round.read_packed(&prefix, span).await?.iter().any(Option::is_none) {
                 return Ok(false);
             }
             let bytes =

@@ -12,7 +12,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{ColdChange, Epoch, PackRecord, PackState, TierLocation, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, ColdChange, CommandPosition, Epoch, PackRecord, PackState, TierLocation};
 use blockraft_types::LogIndex;
 use tracing::{info, warn};
 
@@ -21,11 +21,11 @@ use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::manifest;
 use crate::tiering::error::{ColdError, DeferredErrors};
 use crate::tiering::expiry::unused_chunks;
-use crate::tiering::prefix::{BucketPrefix, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
 use crate::tiering::gather::{PackBatcher, spans};
 use crate::tiering::orphans::is_manifest;
-use crate::tiering::upload::PackBuffer;
+use crate::tiering::prefix::{BucketPrefix, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::upload::PackBuffer;
 
 #[derive(Debug, Default)]
 pub(crate) struct BucketSweeper {
@@ -68,16 +68,16 @@ pub(crate) fn has_checkpoint(tier: &BucketTier) -> bool {
 /// Whether the pack may hold the only copy of a queued block: its upload may have ended in the history before a forced
 /// recovery, without this catalog.
 pub(crate) fn may_have_unplaced_blocks(tier: &BucketTier, pack: &PackRecord) -> bool {
-    let lacks_places = pack.state == PackState::Open || pack.dead_since == Some(pack.id);
-    lacks_places && pack.epoch != tier.epoch && !has_checkpoint(tier)
+    let lacks_locations = pack.state == PackState::Open || pack.dead_since == Some(pack.id);
+    lacks_locations && pack.epoch != tier.epoch && !has_checkpoint(tier)
 }
 
 pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(), ColdError> {
-    let folder = round.folder().await?;
-    folder.check_marker().await?;
-    folder.update_notices(&round.tier).await?;
-    let mut packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
-    let mut indexes = folder.list(INDEXES, PackId::parse).await?;
+    let prefix = round.prefix().await?;
+    prefix.check_marker().await?;
+    prefix.update_notices(&round.tier).await?;
+    let mut packs = prefix.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+    let mut indexes = prefix.list(INDEXES, PackId::parse).await?;
     // The records are read after the listing, and no earlier than the state of the round.
     let (mut after, mut unfinished) = (CommandPosition::ZERO, BTreeMap::new());
     loop {
@@ -93,19 +93,19 @@ pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(
             }
             indexes.remove(&object_of(pack));
             if packs.remove(&object_of(pack)) != Some(pack.length.into()) && 0 < pack.live.blocks && !pack.is_damaged {
-                confirm_missing(round, &folder, pack).await?;
+                confirm_missing(round, &prefix, pack).await?;
             }
         }
     }
     let is_recovering = !has_checkpoint(&round.tier) && 0 < round.tier.former.len() + round.tier.adopted.len();
     if !is_recovering && round.tier.holder().is_some() {
         for (object, length) in indexes.iter().filter(|(it, _)| round.tier.adopted.contains(&origin_of(**it).0)) {
-            check_chosen_copies(round, &folder, *object, *length).await?;
+            check_chosen_copies(round, &prefix, *object, *length).await?;
         }
     }
     if is_recovering || 0 < round.tier_now()?.0.damaged_packs {
-        rescue(round, &folder, &unfinished).await?;
-        rescue(round, &folder, &indexes).await?;
+        rescue(round, &prefix, &unfinished).await?;
+        rescue(round, &prefix, &indexes).await?;
     }
     if round.tier.is_in_doubt {
         round.change(ColdChange::Surveyed(round.tier.epoch)).await?;
@@ -120,7 +120,7 @@ pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(
     };
     let packs = packs.into_keys().filter(is_orphan).map(PackId::pack_key);
     let orphans = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
-    match remove_orphans(round, &folder, orphans, cause).await {
+    match remove_orphans(round, &prefix, orphans, cause).await {
         // The check of the prefix reports this, and repeating the sweep wouldn't help.
         Err(ColdError::Shared { .. }) if cause == SweepReason::Time => Ok(()),
         removed => removed,
@@ -130,13 +130,13 @@ pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(
 /// Removes the `orphans` among the packs and indexes, and the saved states that have no record.
 async fn remove_orphans(
     round: &TaskRound<'_>,
-    folder: &BucketPrefix,
+    prefix: &BucketPrefix,
     mut orphans: Vec<String>,
     cause: SweepReason,
 ) -> Result<(), ColdError> {
     for subfolder in [CATALOGS, POINTS, MANIFESTS] {
         let names =
-            folder.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
+            prefix.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
         orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
     }
     if cause == SweepReason::Time && 0 < round.tier_now()?.0.damaged_packs {
@@ -155,7 +155,7 @@ async fn remove_orphans(
         if key.starts_with(MANIFESTS) { delete.await } else { refusals.attempt(delete).await }?;
     }
     round.work.orphans.lock().cleared_epochs = round.tier.adopted.len();
-    for key in unused_chunks(&round.tier, folder).await? {
+    for key in unused_chunks(&round.tier, prefix).await? {
         refusals.attempt(guard.delete(&key)).await?;
     }
     refusals.end()?;
@@ -173,18 +173,18 @@ fn is_inherited(tier: &BucketTier, pack: &PackRecord) -> bool {
 /// original may have made the spare to heal them.
 async fn check_chosen_copies(
     round: &TaskRound<'_>,
-    folder: &BucketPrefix,
+    prefix: &BucketPrefix,
     spare: PackId,
     index_bytes: u64,
 ) -> Result<(), ColdError> {
     let (index, tier) =
-        (folder.read(&spare.index_key(), 0..index_bytes).await?.unwrap_or_default(), round.tier.clone());
+        (prefix.read(&spare.index_key(), 0..index_bytes).await?.unwrap_or_default(), round.tier.clone());
     let chosen = round.host.scan(move |rows| {
         let mut chosen = Vec::new();
         for (name, ..) in Index::decode(&index).unwrap_or_default().blocks {
             if let Some(at) = rows.located(&name)?.filter(|at| is_inherited(&tier, &at.pack) && !at.pack.is_damaged) {
-                let place = TierLocation::Packed { pack: at.pack.id, offset: at.offset, needed: LogIndex::ZERO };
-                chosen.push(place.of(name, at.length));
+                let location = TierLocation::Packed { pack: at.pack.id, offset: at.offset, needed: LogIndex::ZERO };
+                chosen.push(location.of(name, at.length));
             }
         }
         chosen.sort_by_key(|block| (block.pack, block.at));
@@ -192,7 +192,7 @@ async fn check_chosen_copies(
     });
     let chosen = chosen.await?;
     for span in spans(&chosen) {
-        let is_damaged = round.read_packed(folder, span).await?.iter().any(Option::is_none);
+        let is_damaged = round.read_packed(prefix, span).await?.iter().any(Option::is_none);
         if is_damaged && let Some(pack) = span.first().and_then(|block| block.pack) {
             round.change(ColdChange::MarkDamaged(pack)).await?;
         }
@@ -201,9 +201,9 @@ async fn check_chosen_copies(
 }
 
 /// A listing may be older than the pack.
-async fn confirm_missing(round: &TaskRound<'_>, folder: &BucketPrefix, pack: &PackRecord) -> Result<(), ColdError> {
-    if !folder.has(pack).await? {
-        warn!(key = folder.path(&pack_key(pack)), "pack_missing");
+async fn confirm_missing(round: &TaskRound<'_>, prefix: &BucketPrefix, pack: &PackRecord) -> Result<(), ColdError> {
+    if !prefix.has(pack).await? {
+        warn!(key = prefix.path(&pack_key(pack)), "pack_missing");
         round.change(ColdChange::MarkDamaged(pack.id)).await?;
     }
     Ok(())
@@ -226,16 +226,20 @@ fn is_stale(tier: &BucketTier, subfolder: &str, name: &str) -> bool {
 
 /// Packs blocks anew from packs in which they have no place: the blocks of damaged packs, and queued blocks, whose copies a
 /// full follower may have dropped before its forced recovery.
-async fn rescue(round: &TaskRound<'_>, folder: &BucketPrefix, indexes: &BTreeMap<PackId, u64>) -> Result<(), ColdError> {
+async fn rescue(
+    round: &TaskRound<'_>,
+    prefix: &BucketPrefix,
+    indexes: &BTreeMap<PackId, u64>,
+) -> Result<(), ColdError> {
     for (&object, length) in indexes {
-        let index = folder.read(&object.index_key(), 0..*length).await?.unwrap_or_default();
+        let index = prefix.read(&object.index_key(), 0..*length).await?.unwrap_or_default();
         let wanted = round.host.scan(move |rows| {
             let (mut wanted, mut names) = (Vec::new(), BTreeSet::new());
             for (name, offset, length) in Index::decode(&index).unwrap_or_default().blocks {
                 let is_visible = rows.visible(&name)?.value.is_some_and(|row| row.length == length);
                 if is_visible && rows.located(&name)?.is_none_or(|at| at.pack.is_damaged) && names.insert(name) {
-                    let place = TierLocation::Packed { pack: origin_of(object).1, offset, needed: LogIndex::ZERO };
-                    wanted.push(place.of(name, length));
+                    let location = TierLocation::Packed { pack: origin_of(object).1, offset, needed: LogIndex::ZERO };
+                    wanted.push(location.of(name, length));
                 }
             }
             Ok(wanted)
@@ -244,12 +248,14 @@ async fn rescue(round: &TaskRound<'_>, folder: &BucketPrefix, indexes: &BTreeMap
         let mut batches: Vec<_> = wanted.await?.into_iter().filter_map(|block| open.push(round, block)).collect();
         batches.push(open.take());
         for batch in batches {
-            let mut filling = PackBuffer::new(batch.iter().map(|block| block.length));
+            let mut pack_buffer = PackBuffer::new(batch.iter().map(|block| block.length));
             for span in spans(&batch) {
-                filling.extend(round.read_ranges(folder, &object.pack_key(), span).await?.into_iter().flatten());
+                pack_buffer.extend(round.read_ranges(prefix, &object.pack_key(), span).await?.into_iter().flatten());
             }
-            if let Some(reserved) = round.work.uploader.reserve(round.host, &round.tier, filling, round.seen).await? {
-                reserved.upload(round.host, &round.tier, folder).await?;
+            if let Some(reserved) =
+                round.work.uploader.reserve(round.host, &round.tier, pack_buffer, round.seen).await?
+            {
+                reserved.upload(round.host, &round.tier, prefix).await?;
             }
         }
     }

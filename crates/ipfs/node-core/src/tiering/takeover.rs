@@ -29,7 +29,7 @@ use crate::packs::forks::{FORKS, origins, parse_fork};
 use crate::packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::manifest;
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::{CALL, BucketPrefix, PROBES, epoch_of, origin_of};
+use crate::tiering::prefix::{BucketPrefix, CALL, PROBES, epoch_of, origin_of};
 
 /// How long a takeover waits for a sign of the original.
 #[derive(Clone, Copy, Debug)]
@@ -47,9 +47,14 @@ impl BucketPrefix {
     /// # Errors
     /// [`ColdError::InUse`] if another cluster shows a sign of life. That cluster keeps the folder.
     /// [`ColdError::Outdated`] if the folder lacks the manifest of `id`.
-    pub async fn take_over(&self, id: &str, epoch: Epoch, hearing: TakeoverWait) -> Result<ColdChange, ColdError> {
-        if self.is_answered(hearing).await? {
-            return Err(ColdError::InUse { folder: self.name.clone() });
+    pub async fn take_over(
+        &self,
+        id: &str,
+        epoch: Epoch,
+        takeover_wait: TakeoverWait,
+    ) -> Result<ColdChange, ColdError> {
+        if self.has_response(takeover_wait).await? {
+            return Err(ColdError::InUse { prefix: self.name.clone() });
         }
         self.check_manifest(id).await?;
         // The put precedes the listing: of two takeovers, at least one sees and removes the other's marker.
@@ -70,14 +75,14 @@ impl BucketPrefix {
     /// # Errors
     /// That cluster still runs, may have deleted objects of the original, or has saved a state and `accepts_loss` is false.
     /// Nothing was changed then.
-    pub async fn undo_takeover(&self, hearing: TakeoverWait, accepts_loss: bool) -> Result<(), ColdError> {
+    pub async fn undo_takeover(&self, takeover_wait: TakeoverWait, accepts_loss: bool) -> Result<(), ColdError> {
         let refusal = |reason: &str| Err(ColdError::Local(format!("nothing was changed, because {reason}")));
         let holders = self.names(HOLDERS).await?;
         let Some(holder) = holders.first() else { return refusal("no takeover holds this prefix: check the address") };
         let Some(epoch) = epoch_of(holder).filter(|_| holders.len() == 1) else {
             return refusal("several clusters or an unknown one claim this prefix: use `blockraft backup restore`");
         };
-        if self.is_answered(hearing).await? {
+        if self.has_response(takeover_wait).await? {
             return refusal("the new cluster is running: stop all its members permanently");
         }
         let mut states = self.list(MANIFESTS, manifest::parse_id).await?;
@@ -138,21 +143,21 @@ impl BucketPrefix {
     }
 
     /// Leaves a call, and tells whether a member deletes it in time.
-    async fn is_answered(&self, TakeoverWait { time, sleep }: TakeoverWait) -> Result<bool, ColdError> {
+    async fn has_response(&self, TakeoverWait { time, sleep }: TakeoverWait) -> Result<bool, ColdError> {
         if time.is_zero() {
             return Ok(false);
         }
         let key = format!("{PROBES}/{CALL}");
         self.put_unmarked(&key, Bytes::from_static(b"\n")).await?;
         let mut left = time;
-        let mut is_answered = false;
-        while !left.is_zero() && !is_answered {
+        let mut has_response = false;
+        while !left.is_zero() && !has_response {
             sleep(left.min(LOOK_PAUSE)).await;
             left = left.saturating_sub(LOOK_PAUSE);
-            is_answered = !self.names(PROBES).await?.contains(CALL);
+            has_response = !self.names(PROBES).await?.contains(CALL);
         }
         self.delete_unmarked(&key).await?;
-        Ok(is_answered)
+        Ok(has_response)
     }
 
     async fn check_manifest(&self, id: &str) -> Result<(), ColdError> {
@@ -161,8 +166,8 @@ impl BucketPrefix {
         if is_there { Ok(()) } else { Err(ColdError::Outdated) }
     }
 
-    async fn names(&self, folder: &str) -> Result<BTreeSet<String>, ColdError> {
-        Ok(self.list(folder, |name| Some(name.to_owned())).await?.into_keys().collect())
+    async fn names(&self, prefix: &str) -> Result<BTreeSet<String>, ColdError> {
+        Ok(self.list(prefix, |name| Some(name.to_owned())).await?.into_keys().collect())
     }
 }
 

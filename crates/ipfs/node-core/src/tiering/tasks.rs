@@ -15,19 +15,19 @@ use crate::tiering::error::ColdError;
 use crate::tiering::eviction::Evictor;
 use crate::tiering::expiry::PointExpirer;
 use crate::tiering::fetch_back::BlockFetcher;
-use crate::tiering::tiering_state::TieringState;
 use crate::tiering::guard::OwnershipWatcher;
 use crate::tiering::host::TieringMember;
 use crate::tiering::ownership::KnownOwnership;
+use crate::tiering::pack_compaction::PackCompactor;
+use crate::tiering::promotion::store_promotions;
 use crate::tiering::queue::Packer;
 use crate::tiering::refill::LocalStoreRefiller;
 use crate::tiering::report::{self, StatusReporter};
-use crate::tiering::promotion::store_offers;
 use crate::tiering::scrub::Scrubber;
 use crate::tiering::sweep::BucketSweeper;
-use crate::tiering::pack_compaction::PackCompactor;
-use crate::tiering::upload::PackUploader;
 use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound, TieringContext};
+use crate::tiering::tiering_state::TieringState;
+use crate::tiering::upload::PackUploader;
 use crate::tiering::{checkpoint, purge};
 
 /// The work of one member on the cluster's bucket. Without a bucket, the chores only look at the catalog now and then.
@@ -39,10 +39,18 @@ type TaskStep<S> = for<'a> fn(&'a mut S, &'a TaskRound<'a>) -> BoxFuture<'a, Res
 impl TieringTasks {
     /// The chores of `member`.
     #[must_use]
-    pub fn new(member: Arc<dyn TieringMember>, gauge: Arc<TieringState>) -> Self {
-        let (uploader, queue_turn) = (PackUploader::default(), tokio::sync::Mutex::new(()));
-        let (check_turn, orphans) = Default::default();
-        Self(TieringContext { member, gauge, uploader, queue_turn, check_turn, orphans, fetched_back: Mutex::default() })
+    pub fn new(member: Arc<dyn TieringMember>, tiering_state: Arc<TieringState>) -> Self {
+        let (uploader, queue_lock) = (PackUploader::default(), tokio::sync::Mutex::new(()));
+        let (check_lock, orphans) = Default::default();
+        Self(TieringContext {
+            member,
+            tiering_state,
+            uploader,
+            queue_lock,
+            check_lock,
+            orphans,
+            fetched_back: Mutex::default(),
+        })
     }
 
     /// The chores of every member. Never ends.
@@ -53,22 +61,25 @@ impl TieringTasks {
         let copies = self.repeat(
             "keeping copies",
             &[TierPhase::Attached, TierPhase::Detaching],
-            |(fetcher, refiller, evictor): &mut (BlockFetcher, LocalStoreRefiller, Evictor), round| match round.tier.phase {
+            |(fetcher, refiller, evictor): &mut (BlockFetcher, LocalStoreRefiller, Evictor), round| match round
+                .tier
+                .phase
+            {
                 TierPhase::Detaching => fetcher.round(round).boxed(),
                 // The successor may delete the packs.
-                _ if round.work.gauge.replaced_in() == Some(round.tier.id) => ready(Ok(IDLE)).boxed(),
+                _ if round.work.tiering_state.replaced_in() == Some(round.tier.id) => ready(Ok(IDLE)).boxed(),
                 _ if round.policy.local_bytes.is_none() => refiller.round(round).boxed(),
                 _ => {
-                    (*refiller, *round.work.gauge.lacking_bytes.lock()) = Default::default();
+                    (*refiller, *round.work.tiering_state.lacking_bytes.lock()) = Default::default();
                     evictor.round(round).boxed()
                 }
             },
         );
         let copies = async {
-            self.0.gauge.ownership.started().await;
+            self.0.tiering_state.ownership.started().await;
             copies.await;
         };
-        join5(self.watch_prefix(), self.follow_replacement(), reports, copies, store_offers(&self.0)).await;
+        join5(self.watch_prefix(), self.follow_replacement(), reports, copies, store_promotions(&self.0)).await;
     }
 
     async fn watch_prefix(&self) {
@@ -79,14 +90,15 @@ impl TieringTasks {
             member.sleep(member.policy().beat).await;
         }
         if !has_bucket() {
-            self.0.gauge.ownership.end_startup();
+            self.0.tiering_state.ownership.end_startup();
         }
-        self.repeat("checking the prefix", phases, |state: &mut OwnershipWatcher, round| state.round(round).boxed()).await;
+        self.repeat("checking the prefix", phases, |state: &mut OwnershipWatcher, round| state.round(round).boxed())
+            .await;
     }
 
     /// Tells the member what the cluster has recorded, however long its own checks take or fail.
     async fn follow_replacement(&self) {
-        let (member, known) = (&self.0.member, &self.0.gauge.ownership);
+        let (member, known) = (&self.0.member, &self.0.tiering_state.ownership);
         let _release = InformOnDrop(known);
         loop {
             let is_current = known.is_informed() || self.catch_up_and_check().await.is_ok();
@@ -122,30 +134,34 @@ impl TieringTasks {
         {
             member.sleep(member.policy().beat * IDLE).await;
         }
-        self.0.gauge.ownership.started().await;
-        self.0.gauge.ownership.informed().await;
+        self.0.tiering_state.ownership.started().await;
+        self.0.tiering_state.ownership.informed().await;
         join_all([
             self.repeat(PACKING, attached, |state: &mut Packer, round| state.round(round).boxed()),
-            self.repeat(checkpoint::CHORE, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),
-            self.repeat("removing restore points", attached, |state: &mut PointExpirer, round| state.round(round).boxed()),
+            self.repeat(checkpoint::TASK, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),
+            self.repeat("removing restore points", attached, |state: &mut PointExpirer, round| {
+                state.round(round).boxed()
+            }),
             self.repeat("tidying packs", attached, |state: &mut PackCompactor, round| state.round(round).boxed()),
             self.repeat("sweeping", attached, |state: &mut BucketSweeper, round| state.round(round).boxed()),
             self.repeat("purging", attached, |(): &mut (), round| purge::round(round).boxed()),
             self.repeat("scrubbing", attached, |state: &mut Scrubber, round| state.round(round).boxed()),
-            self.repeat("detaching", &[TierPhase::Detaching], |(): &mut (), round| report::end_detachment(round).boxed()),
+            self.repeat("detaching", &[TierPhase::Detaching], |(): &mut (), round| {
+                report::end_detachment(round).boxed()
+            }),
         ])
         .await;
     }
 
     fn repeat<S: Default + Send + 'static>(
         &self,
-        chore: &'static str,
+        task: &'static str,
         phases: &'static [TierPhase],
         step: TaskStep<S>,
     ) -> BoxFuture<'_, ()> {
         let work = &self.0;
         let rounds = async move {
-            let (mut state, mut failures, trouble) = (S::default(), 0_u32, TaskFailure(&work.gauge, chore));
+            let (mut state, mut failures, failure) = (S::default(), 0_u32, TaskFailure(&work.tiering_state, task));
             loop {
                 let done = match work.round(phases) {
                     Ok(Some(round)) => step(&mut state, &round).await,
@@ -156,7 +172,7 @@ impl TieringTasks {
                     Err(error) => Err(error),
                 };
                 failures = if done.is_ok() { 0 } else { failures.saturating_add(1) };
-                trouble.note(done.as_ref().err());
+                failure.note(done.as_ref().err());
                 let beats = done.unwrap_or(1 << failures.min(BACKOFF_DOUBLINGS));
                 work.member.sleep(work.member.policy().beat * beats).await;
             }
@@ -185,12 +201,14 @@ struct TaskFailure<'a>(&'a TieringState, &'static str);
 
 impl TaskFailure<'_> {
     fn note(&self, error: Option<&ColdError>) {
-        let Self(gauge, chore) = *self;
+        let Self(tiering_state, task) = *self;
         match error {
             // Elections and other changes of the cluster are no trouble of the bucket.
             Some(ColdError::Outdated | ColdError::Cluster(_)) => {}
-            Some(error) if !gauge.note(chore, Some(error.to_string())) => warn!(chore, %error, "bucket_chore_failed"),
-            None if gauge.note(chore, None) => info!(chore, "bucket_chore_works"),
+            Some(error) if !tiering_state.note(task, Some(error.to_string())) => {
+                warn!(chore = task, %error, "bucket_chore_failed")
+            }
+            None if tiering_state.note(task, None) => info!(chore = task, "bucket_chore_works"),
             Some(_) | None => {}
         }
     }

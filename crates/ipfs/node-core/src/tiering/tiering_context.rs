@@ -3,25 +3,25 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::tiering::{ColdChange, TierPhase, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, ColdChange, CommandPosition, TierPhase};
 use parking_lot::Mutex;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::BucketPrefix;
-use crate::tiering::tiering_state::TieringState;
 use crate::tiering::host::{TieringHost, TieringMember};
 use crate::tiering::orphans::OrphanTracker;
 use crate::tiering::policy::ColdPolicy;
+use crate::tiering::prefix::BucketPrefix;
+use crate::tiering::tiering_state::TieringState;
 use crate::tiering::upload::PackUploader;
 
 pub(crate) struct TieringContext {
     pub(crate) member: Arc<dyn TieringMember>,
-    pub(crate) gauge: Arc<TieringState>,
+    pub(crate) tiering_state: Arc<TieringState>,
     pub(crate) uploader: PackUploader,
     /// Held while queued blocks are packed, so that no block is uploaded twice.
-    pub(crate) queue_turn: tokio::sync::Mutex<()>,
+    pub(crate) queue_lock: tokio::sync::Mutex<()>,
     /// Held during a check of the prefix, so that concurrent tasks share its result.
-    pub(crate) check_turn: tokio::sync::Mutex<()>,
+    pub(crate) check_lock: tokio::sync::Mutex<()>,
     pub(crate) orphans: Mutex<OrphanTracker>,
     /// The [question](BucketTier::since) for which this member has fetched all blocks back.
     pub(crate) fetched_back: Mutex<Option<CommandPosition>>,
@@ -51,7 +51,7 @@ impl TieringContext {
         let (seen, policy) = (CommandPosition::end_of(found.position.index), member.policy());
         let tier = found.value.filter(|tier| phases.contains(&tier.phase));
         // The tasks that change packs and checkpoints pause during a move, and in a cluster that was replaced.
-        let pauses = |tier: &BucketTier| tier.is_moving() || self.gauge.replaced_in() == Some(tier.id);
+        let pauses = |tier: &BucketTier| tier.is_moving() || self.tiering_state.replaced_in() == Some(tier.id);
         let tier = tier.filter(|tier| !pauses(tier) || phases != [TierPhase::Attached]);
         Ok(tier.map(|tier| TaskRound { work: self, member, host: member, tier, seen, policy }))
     }
@@ -62,8 +62,8 @@ impl TaskRound<'_> {
         self.host.change(&self.tier, change).await
     }
 
-    pub(crate) async fn folder(&self) -> Result<BucketPrefix, ColdError> {
-        self.host.folder(&self.tier).await
+    pub(crate) async fn prefix(&self) -> Result<BucketPrefix, ColdError> {
+        self.host.prefix(&self.tier).await
     }
 
     /// Fails while the catalog proves no object to be unneeded.

@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 
 use crate::tiering::access_times::AccessTimes;
 use crate::tiering::host::TieringCatalog;
-use crate::tiering::promotion_queue::PromotionQueue;
 use crate::tiering::ownership::KnownOwnership;
-use crate::tiering::policy::{ColdPolicy, room_for};
+use crate::tiering::policy::{ColdPolicy, disk_bytes_for};
+use crate::tiering::promotion_queue::PromotionQueue;
 
 /// A member's local bytes and present failures.
 #[derive(Debug, Default)]
@@ -29,11 +29,11 @@ pub struct TieringState {
     /// The catalog's installed snapshots when that count began. Set after the count.
     pub(crate) counted_snapshots: AtomicU64,
     pub(crate) oldest_check: Mutex<Option<u64>>,
-    pub(crate) heat: Mutex<AccessTimes>,
-    pub(crate) offers: PromotionQueue,
+    pub(crate) access_times: Mutex<AccessTimes>,
+    pub(crate) promotion_queue: PromotionQueue,
     pub(crate) ownership: KnownOwnership,
     suspects: Mutex<BTreeSet<CommandPosition>>,
-    troubles: Mutex<BTreeMap<&'static str, String>>,
+    failures: Mutex<BTreeMap<&'static str, String>>,
 }
 
 impl TieringState {
@@ -43,19 +43,19 @@ impl TieringState {
 
     /// Notes that a client reads a block, while `applied` is the last applied entry. The block's copy then stays longer.
     pub fn note_read(&self, name: &Multihash, applied: LogIndex) {
-        self.heat.lock().note_read(name, applied);
+        self.access_times.lock().note_read(name, applied);
     }
 
     /// Offers a block from a pack for a local copy. Only a block with a [noted read](Self::note_read) is taken.
     pub fn offer(&self, block: &Block) {
-        if self.heat.lock().is_recent(block.multihash()) {
-            self.offers.add(block);
+        if self.access_times.lock().is_recent(block.multihash()) {
+            self.promotion_queue.add(block);
         }
     }
 
     /// Counts a stored copy.
     pub fn stored(&self, length: u32) {
-        self.local_bytes.fetch_add(room_for(length), Ordering::Relaxed);
+        self.local_bytes.fetch_add(disk_bytes_for(length), Ordering::Relaxed);
     }
 
     /// About the room that the local copies take. Only a member with a bound measures them.
@@ -152,8 +152,8 @@ impl TieringState {
 
     /// The failure of a chore that hasn't succeeded since.
     #[must_use]
-    pub fn trouble(&self) -> Option<String> {
-        self.troubles.lock().first_key_value().map(|(chore, trouble)| format!("{chore}: {trouble}"))
+    pub fn failure(&self) -> Option<String> {
+        self.failures.lock().first_key_value().map(|(task, failure)| format!("{task}: {failure}"))
     }
 
     /// Replaces the `counted` bytes with their measurement, in one step: no reader sees the sum of both.
@@ -162,7 +162,7 @@ impl TieringState {
     }
 
     pub(crate) fn evicted(&self, length: u32) {
-        self.local_bytes.fetch_sub(room_for(length).min(self.local_bytes()), Ordering::Relaxed);
+        self.local_bytes.fetch_sub(disk_bytes_for(length).min(self.local_bytes()), Ordering::Relaxed);
         self.evicted_bytes.fetch_add(length.into(), Ordering::Relaxed);
     }
 
@@ -175,11 +175,11 @@ impl TieringState {
     }
 
     /// Sets or clears the failure of a chore. Tells whether the chore had one.
-    pub(crate) fn note(&self, chore: &'static str, trouble: Option<String>) -> bool {
-        let mut troubles = self.troubles.lock();
-        match trouble {
-            Some(trouble) => troubles.insert(chore, trouble).is_some(),
-            None => troubles.remove(chore).is_some(),
+    pub(crate) fn note(&self, task: &'static str, failure: Option<String>) -> bool {
+        let mut failures = self.failures.lock();
+        match failure {
+            Some(failure) => failures.insert(task, failure).is_some(),
+            None => failures.remove(task).is_some(),
         }
     }
 }

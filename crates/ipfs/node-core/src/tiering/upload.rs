@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_catalog::tiering::{BlockTotals, ColdChange, BlockOffsets, PackRecord, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BlockOffsets, BlockTotals, BucketTier, ColdChange, CommandPosition, PackRecord};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::packs::index::Index;
 use crate::packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::{BucketPrefix, object_of};
 use crate::tiering::host::TieringHost;
 use crate::tiering::policy::ColdPolicy;
+use crate::tiering::prefix::{BucketPrefix, object_of};
 
 /// Stores packs, and knows the packs that are under way.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ pub(crate) struct ReservedPack {
     pack: PackRecord,
     bytes: Bytes,
     index: Index,
-    _under_way: InFlightUpload,
+    _in_flight: InFlightUpload,
 }
 
 #[derive(Debug)]
@@ -55,11 +55,11 @@ impl PackUploader {
     /// # Errors
     /// See [`ColdError`].
     pub async fn store(&self, host: &dyn TieringHost, tier: &BucketTier, blocks: Vec<Block>) -> Result<(), ColdError> {
-        let (folder, seen) = (host.folder(tier).await?, CommandPosition::end_of(host.rows().state().position.index));
-        let mut filling = PackBuffer::new(blocks.iter().map(|block| block.bytes().len() as u32));
-        filling.extend(blocks);
-        let Some(reserved) = self.reserve(host, tier, filling, seen).await? else { return Ok(()) };
-        reserved.upload(host, tier, &folder).await.map(drop)
+        let (prefix, seen) = (host.prefix(tier).await?, CommandPosition::end_of(host.rows().state().position.index));
+        let mut pack_buffer = PackBuffer::new(blocks.iter().map(|block| block.bytes().len() as u32));
+        pack_buffer.extend(blocks);
+        let Some(reserved) = self.reserve(host, tier, pack_buffer, seen).await? else { return Ok(()) };
+        reserved.upload(host, tier, &prefix).await.map(drop)
     }
 
     /// Opens a pack for blocks that were visible at `seen` or later; `None` without blocks.
@@ -73,10 +73,10 @@ impl PackUploader {
         let Some((bytes, index)) = pack.map(OpenPack::close) else { return Ok(None) };
         let (nonce, length, time) = (host.random(), bytes.len() as u32, host.seconds());
         self.nonces.lock().insert(nonce);
-        let _under_way = InFlightUpload(Arc::clone(&self.nonces), nonce);
+        let _in_flight = InFlightUpload(Arc::clone(&self.nonces), nonce);
         let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen, time }).await?;
         let pack = host.rows().pack(id)?.value.ok_or(ColdError::Outdated)?;
-        Ok(Some(ReservedPack { pack, bytes, index, _under_way }))
+        Ok(Some(ReservedPack { pack, bytes, index, _in_flight }))
     }
 
     /// Whether this process is at work on an open pack.
@@ -106,16 +106,21 @@ impl PackBuffer {
 
 impl ReservedPack {
     /// Uploads the pack, reads it back, and records the places of its blocks. Returns the id of the pack.
-    pub(crate) async fn upload(self, host: &dyn TieringHost, tier: &BucketTier, folder: &BucketPrefix) -> Result<CommandPosition, ColdError> {
-        let Self { pack, bytes, index, _under_way } = self;
+    pub(crate) async fn upload(
+        self,
+        host: &dyn TieringHost,
+        tier: &BucketTier,
+        prefix: &BucketPrefix,
+    ) -> Result<CommandPosition, ColdError> {
+        let Self { pack, bytes, index, _in_flight } = self;
         let (object, digest) = (object_of(&pack), |bytes: Bytes| move || Multihash::of(HashCode::Blake3, &bytes));
         // With a digest, the pack and the read pack needn't be in memory together.
         let written = host.aside(digest(bytes.clone())).await?;
-        folder.put(&object.pack_key(), bytes).await?;
-        folder.put(&object.index_key(), index.encode()).await?;
-        let stored = folder.read(&object.pack_key(), 0..pack.length.into()).await?;
+        prefix.put(&object.pack_key(), bytes).await?;
+        prefix.put(&object.index_key(), index.encode()).await?;
+        let stored = prefix.read(&object.pack_key(), 0..pack.length.into()).await?;
         if host.aside(digest(stored.unwrap_or_default())).await? != written {
-            return Err(ColdError::NotStored { key: folder.path(&object.pack_key()) });
+            return Err(ColdError::NotStored { key: prefix.path(&object.pack_key()) });
         }
         let offsets: Vec<_> = index.blocks.into_iter().map(|(name, offset, _)| (name, offset)).collect();
         for offsets in BlockOffsets::lists(&offsets) {

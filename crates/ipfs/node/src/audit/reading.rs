@@ -48,13 +48,14 @@ impl AuditReadStarter {
     pub(super) fn begin(&self) {
         let Some(round) = AuditRecords::read(&self.rows).ok().and_then(|records| records.value.round()) else { return };
         let (finding, (viewing, viewed)) = (Arc::new(OnceLock::new()), mpsc::sync_channel(0));
-        let (rows, place, ended) = (self.rows.clone(), Arc::downgrade(&finding), Arc::clone(&self.readings.ended));
+        let (rows, finding_slot, ended) =
+            (self.rows.clone(), Arc::downgrade(&finding), Arc::clone(&self.readings.ended));
         let work_token = self.work_token.clone();
         let spawned = runtime::spawn_thread("audit", move || async move {
-            let read = read(rows, round.scope, viewing, &place);
+            let read = read(rows, round.scope, viewing, &finding_slot);
             drop(work_token);
-            if let Some(place) = place.upgrade() {
-                place.get_or_init(|| read.unwrap_or_else(|error| unreadable(&error)));
+            if let Some(finding_slot) = finding_slot.upgrade() {
+                finding_slot.get_or_init(|| read.unwrap_or_else(|error| unreadable(&error)));
                 ended.notify_one();
             }
         });
@@ -76,11 +77,11 @@ fn read(
     rows: CatalogReader<Arc<dyn Table>>,
     scope: AuditScope,
     viewing: mpsc::SyncSender<()>,
-    place: &Weak<OnceLock<AuditFinding>>,
+    finding_slot: &Weak<OnceLock<AuditFinding>>,
 ) -> Result<AuditFinding, AuditError> {
     let export = rows.export()?;
     drop(viewing);
-    let goes_on = || 0 < place.strong_count();
+    let goes_on = || 0 < finding_slot.strong_count();
     let digest = export.digest(&goes_on)?;
     let recount = (scope == AuditScope::Holds).then(|| export.recount(&goes_on)).transpose()?;
     for fault in recount.iter().flat_map(|recount| &recount.examples) {

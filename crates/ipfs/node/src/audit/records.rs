@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::audit::{AUDIT_ALARM, AUDIT_REFERENCES, AUDIT_ROUND};
-use blockraft_catalog::{AsOf, CatalogReader, Label, Reference, ReferenceChange, RowError, Table, ReferenceTarget};
+use blockraft_catalog::{AsOf, CatalogReader, Label, Reference, ReferenceChange, ReferenceTarget, RowError, Table};
 use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 use blockraft_types::{LogIndex, NodeId};
 use serde::Serialize;
@@ -98,7 +98,8 @@ impl AuditRecords {
         ReferenceChange {
             name: Label::new(name).expect("the names are short"),
             expected: self.0.get(name).map(|reference| reference.target.clone()),
-            target: record.map(|record| ReferenceTarget::of_record(&record).expect("the longest record has NAMED_MAX ids")),
+            target: record
+                .map(|record| ReferenceTarget::of_record(&record).expect("the longest record has NAMED_MAX ids")),
         }
     }
 }

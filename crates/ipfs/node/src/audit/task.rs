@@ -24,7 +24,8 @@ use crate::work_tracker::WorkToken;
 
 /// Takes part in rounds from this call on, until the future or the last handle of the node is dropped.
 pub(crate) fn audit(shared: &Arc<NodeState>, work_token: WorkToken) -> impl Future<Output = ()> + use<> {
-    let starter = AuditReadStarter { readings: Arc::clone(&shared.readings), rows: shared.reader.rows.clone(), work_token };
+    let starter =
+        AuditReadStarter { readings: Arc::clone(&shared.readings), rows: shared.reader.rows.clone(), work_token };
     let hook: Arc<dyn Fn() + Send + Sync> = Arc::new(move || starter.begin());
     shared.rows.on_audit(Arc::downgrade(&hook));
     let (ended, shared) = (Arc::clone(&shared.readings.ended), Arc::downgrade(shared));

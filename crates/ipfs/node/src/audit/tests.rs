@@ -84,7 +84,7 @@ async fn a_named_member_neither_leads_nor_serves_backups() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_differing_member_stops_the_collection_until_all_members_are_found_equal() {
+async fn a_differing_member_stops_the_gc_until_all_members_are_found_equal() {
     let (nodes, tables, [lose, restore]) = trio().await;
     let (node, differs) = (&nodes[0], Some(CatalogAlarm::Differs(vec![NodeId(3)])));
     let writes = async {
@@ -111,7 +111,7 @@ async fn a_differing_member_stops_the_collection_until_all_members_are_found_equ
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn equal_wrong_counts_stop_the_collection_until_they_are_accepted() {
+async fn equal_wrong_counts_stop_the_gc_until_they_are_accepted() {
     let (nodes, tables, [lose, _]) = trio().await;
     let node = &nodes[0];
     put(node, 1).await;

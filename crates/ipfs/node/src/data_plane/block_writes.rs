@@ -11,7 +11,11 @@ use tokio::time::timeout;
 use tracing::warn;
 
 /// Stores one block in `space`.
-pub(crate) async fn write_one(store: &dyn BlockStore, block: VouchedBlock, space: WriteSpace) -> Result<(), WriteError> {
+pub(crate) async fn write_one(
+    store: &dyn BlockStore,
+    block: VouchedBlock,
+    space: WriteSpace,
+) -> Result<(), WriteError> {
     match (store.vouched(), space) {
         (Some(store), WriteSpace::Common) => store.put_vouched(&[block]).await.map(drop),
         (Some(store), WriteSpace::Reserve) => store.put_vouched_reserved(block).await.map(drop),
@@ -37,7 +41,7 @@ pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBloc
 /// is down, and a recovery from a damaged log may drop their entries. If the write fails, the next start finds the bytes
 /// in the log.
 pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlock>) {
-    let error: Box<dyn Error> = match timeout(STOP_PATIENCE, write_committed(store, &blocks)).await {
+    let error: Box<dyn Error> = match timeout(STOP_TIMEOUT, write_committed(store, &blocks)).await {
         // `Closed`: a cancelled stop has made its own attempt.
         Ok(Ok(()) | Err(WriteError::Closed)) => return,
         Ok(Err(error)) => error.into(),
@@ -48,7 +52,7 @@ pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlo
 
 /// Closes the store of a node that stops. Acknowledged blocks don't depend on this last write.
 pub(crate) async fn close_at_stop(store: &dyn BlockStore) {
-    let error: Box<dyn Error> = match timeout(CLOSE_PATIENCE, store.close()).await {
+    let error: Box<dyn Error> = match timeout(CLOSE_TIMEOUT, store.close()).await {
         Ok(Ok(())) => return,
         Ok(Err(error)) => error.into(),
         Err(late) => late.into(),
@@ -72,11 +76,11 @@ async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Res
 }
 
 /// How long a stopping node waits for the writes of its inlined blocks.
-const STOP_PATIENCE: Duration = Duration::from_secs(2);
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a stopping node waits for its store to close. Longer than the 10 s that `blockraft serve` allows for a
 /// stop, so that the program reports a store that hangs as a failure.
-const CLOSE_PATIENCE: Duration = Duration::from_secs(15);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Blocks in one write of a stopping node.
 const GROUP_BLOCKS_MAX: usize = 512;

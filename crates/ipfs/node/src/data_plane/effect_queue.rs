@@ -78,7 +78,9 @@ impl QueuedEffects {
             ExchangeEffect::Push { to, ticket, payload } if payload.bytes().len() <= SMALL_BYTES_MAX => {
                 self.parcels.entry(to).or_default().pushes.push((ticket, payload));
             }
-            ExchangeEffect::Store { payload, space: WriteSpace::Common, .. } if payload.bytes().len() <= SMALL_BYTES_MAX => {
+            ExchangeEffect::Store { payload, space: WriteSpace::Common, .. }
+                if payload.bytes().len() <= SMALL_BYTES_MAX =>
+            {
                 self.stores.push(payload);
             }
             ExchangeEffect::Serve { to, serve, ticket, name } => {

@@ -18,7 +18,7 @@ use blockraft_node_core::payloads::input::{PushOutcome, ServeOutcome, StoreFailu
 use blockraft_node_core::payloads::message::{BulkHeader, ExchangeMessage};
 use blockraft_node_core::payloads::payload::BlockDescriptor;
 use blockraft_node_core::payloads::ticket::{CheckTicket, ExportTicket};
-use blockraft_node_core::payloads::{SnapshotChunk, ExchangeEffect, ExchangeInput};
+use blockraft_node_core::payloads::{ExchangeEffect, ExchangeInput, SnapshotChunk};
 use blockraft_node_core::tiering::TieringState;
 use blockraft_protocol::snapshot::{SnapshotRow, encode_rows};
 use blockraft_transport::{Bulk, Transport};
@@ -29,16 +29,16 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, trace, warn};
 
-use crate::driver::NodeDriver;
 use crate::data_plane::block_writes::{write_one, write_together};
 use crate::data_plane::deferred_stores::DeferredStores;
-use crate::data_plane::effect_queue::{EffectReceiver, QueuedEffects, PeerBatch, ServeJob};
+use crate::data_plane::effect_queue::{EffectReceiver, PeerBatch, QueuedEffects, ServeJob};
 use crate::data_plane::exchange_frame::{self, DeliveryReason, GROUP_MEMBERS_MAX};
 use crate::data_plane::group_gate::InputBatch;
 use crate::data_plane::snapshot_tasks::OpenExports;
+use crate::driver::NodeDriver;
 use crate::runtime;
 use crate::scrub::state::ScrubState;
-use crate::waiters::{RepairOutcome, PayloadWaiters};
+use crate::waiters::{PayloadWaiters, RepairOutcome};
 use crate::work_tracker::WorkToken;
 use crate::write::put_timer::PutTimer;
 
@@ -71,14 +71,14 @@ impl EffectExecutor {
         while let Some(QueuedEffects { parcels, stores, stats, deletes, ready, others }) = effects.take().await {
             others.into_iter().for_each(|effect| self.perform(effect));
             for names in in_groups(stats, STATS_TOGETHER_MAX) {
-                self.spawn(|plane| async move { plane.stat_together(names).await });
+                self.spawn(|executor| async move { executor.stat_together(names).await });
             }
             if !deletes.is_empty() {
-                self.spawn(|plane| async move { plane.delete(deletes).await });
+                self.spawn(|executor| async move { executor.delete(deletes).await });
             }
             ready.iter().for_each(|op| self.waiting.puts.settle(op, Ok(())));
-            for (to, parcel) in parcels {
-                self.send_parcel(to, parcel);
+            for (to, peer_batch) in parcels {
+                self.send_peer_batch(to, peer_batch);
             }
             in_groups(stores, STORED_TOGETHER_MAX).for_each(|blocks| self.store_small(blocks));
         }
@@ -87,16 +87,16 @@ impl EffectExecutor {
     /// Begins one write for the blocks, except for inlined blocks that may wait.
     fn store_small(&self, mut blocks: Vec<VouchedBlock>) {
         let mut deferred: Vec<_> = blocks.extract_if(.., |block| self.inline.may_wait(block.multihash())).collect();
-        if !deferred.is_empty() && !self.inline.has_room() {
+        if !deferred.is_empty() && !self.inline.has_space() {
             // Entries wait until these are stored.
             blocks.extend(self.deferred.take());
             blocks.append(&mut deferred);
         }
         if !blocks.is_empty() {
-            self.spawn(|plane| async move { plane.store_together(blocks).await });
+            self.spawn(|executor| async move { executor.store_together(blocks).await });
         }
         if self.deferred.add(deferred) {
-            self.spawn(|plane| async move { plane.store_deferred().await });
+            self.spawn(|executor| async move { executor.store_deferred().await });
         }
     }
 
@@ -104,20 +104,24 @@ impl EffectExecutor {
     fn perform(&self, effect: ExchangeEffect<VouchedBlock>) {
         match effect {
             ExchangeEffect::Store { payload, space, .. } => {
-                self.spawn(|plane| async move { plane.store(payload, space).await });
+                self.spawn(|executor| async move { executor.store(payload, space).await });
             }
-            ExchangeEffect::Stat { name } => self.spawn(|plane| async move { plane.stat(name).await }),
-            ExchangeEffect::Delete { name } => self.spawn(|plane| async move { plane.delete(vec![name]).await }),
-            ExchangeEffect::ListStore { after, limit } => self.spawn(|plane| async move { plane.list(after, limit).await }),
+            ExchangeEffect::Stat { name } => self.spawn(|executor| async move { executor.stat(name).await }),
+            ExchangeEffect::Delete { name } => self.spawn(|executor| async move { executor.delete(vec![name]).await }),
+            ExchangeEffect::ListStore { after, limit } => {
+                self.spawn(|executor| async move { executor.list(after, limit).await })
+            }
             ExchangeEffect::CheckRows { ticket, names } => {
-                let plane = self.clone();
-                drop(runtime::spawn_blocking(move || plane.check_rows(ticket, names)));
+                let executor = self.clone();
+                drop(runtime::spawn_blocking(move || executor.check_rows(ticket, names)));
             }
             ExchangeEffect::Send { to, message } => self.send(to, &message),
             ExchangeEffect::Push { to, ticket, payload } => {
-                self.spawn(|plane| async move { plane.push(to, ticket, &payload).await });
+                self.spawn(|executor| async move { executor.push(to, ticket, &payload).await });
             }
-            ExchangeEffect::Serve { to, serve, ticket, name } => self.serve_alone(to, ServeJob { id: serve, ticket, name }),
+            ExchangeEffect::Serve { to, serve, ticket, name } => {
+                self.serve_alone(to, ServeJob { id: serve, ticket, name })
+            }
             ExchangeEffect::InlineStored { index, name } => self.inline.stored(index, &name),
             ExchangeEffect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
             ExchangeEffect::PutFailed { op, reason } => self.waiting.puts.settle(&op, Err(reason)),
@@ -130,9 +134,9 @@ impl EffectExecutor {
                 self.exports.begin(export, self.driver.clone());
             }
             ExchangeEffect::SendChunk { to, export, remote, after, rows_max, payload_bytes_max } => {
-                self.spawn(|plane| async move {
-                    let chunk = plane.exports.read(export, after, rows_max, payload_bytes_max).await;
-                    plane.send_chunk(to, export, remote, chunk).await;
+                self.spawn(|executor| async move {
+                    let chunk = executor.exports.read(export, after, rows_max, payload_bytes_max).await;
+                    executor.send_chunk(to, export, remote, chunk).await;
                 });
             }
             ExchangeEffect::CloseExport { export } => self.exports.close(export),
@@ -200,7 +204,10 @@ impl EffectExecutor {
         self.put_timer.block_write.end(begun);
         if together {
             blocks.iter().for_each(|block| self.gauge.stored(block.bytes().len() as u32));
-            return self.tell(InputBatch::each(blocks, |block| ExchangeInput::Stored { name: *block.multihash(), result: Ok(()) }));
+            return self.tell(InputBatch::each(blocks, |block| ExchangeInput::Stored {
+                name: *block.multihash(),
+                result: Ok(()),
+            }));
         }
         for block in blocks {
             self.store(block, WriteSpace::Common).await;
@@ -268,8 +275,11 @@ impl EffectExecutor {
     async fn list(&self, after: Option<Multihash>, limit: usize) {
         match self.blocks.list(after, limit).await {
             Ok(page) => {
-                let entries =
-                    page.entries.iter().map(|listed| BlockDescriptor { name: listed.multihash, length: listed.length }).collect();
+                let entries = page
+                    .entries
+                    .iter()
+                    .map(|listed| BlockDescriptor { name: listed.multihash, length: listed.length })
+                    .collect();
                 self.tell(ExchangeInput::StoreListed { entries, next: page.next });
             }
             Err(error) => {
@@ -281,7 +291,7 @@ impl EffectExecutor {
     }
 
     /// Sends what goes to one peer at the same time: small blocks share transfers, and messages a frame.
-    fn send_parcel(&self, to: NodeId, PeerBatch { messages, pushes, serves }: PeerBatch) {
+    fn send_peer_batch(&self, to: NodeId, PeerBatch { messages, pushes, serves }: PeerBatch) {
         if messages.len() > 1 {
             for group in in_groups(messages, GROUP_MEMBERS_MAX) {
                 self.send_frame(to, exchange_frame::encode_messages(group));
@@ -290,17 +300,17 @@ impl EffectExecutor {
             messages.iter().for_each(|message| self.send(to, message));
         }
         for group in in_groups(pushes, GROUP_MEMBERS_MAX) {
-            self.spawn(|plane| async move {
+            self.spawn(|executor| async move {
                 match group.as_slice() {
-                    [(ticket, payload)] => plane.push(to, *ticket, payload).await,
-                    _ => plane.push_together(to, group).await,
+                    [(ticket, payload)] => executor.push(to, *ticket, payload).await,
+                    _ => executor.push_together(to, group).await,
                 }
             });
         }
         for group in in_groups(serves, GROUP_MEMBERS_MAX) {
             match group.as_slice() {
                 [serve] => self.serve_alone(to, *serve),
-                _ => self.spawn(|plane| async move { plane.serve_by_length(to, group).await }),
+                _ => self.spawn(|executor| async move { executor.serve_by_length(to, group).await }),
             }
         }
     }
@@ -310,7 +320,10 @@ impl EffectExecutor {
             Ok((header, body)) => self.transfer(to, Bulk { header, body }).await,
             Err(_) => PushOutcome::Failed,
         };
-        self.tell_pushed(outcome, InputBatch::each(pushes, move |(ticket, _)| ExchangeInput::PushEnded { to, ticket, outcome }));
+        self.tell_pushed(
+            outcome,
+            InputBatch::each(pushes, move |(ticket, _)| ExchangeInput::PushEnded { to, ticket, outcome }),
+        );
     }
 
     fn send(&self, to: NodeId, message: &ExchangeMessage) {
@@ -350,7 +363,7 @@ impl EffectExecutor {
                 Some(length) if length <= SMALL_BYTES_MAX => {
                     if SERVED_BYTES_MAX < bytes + length {
                         let full = core::mem::take(&mut group);
-                        self.spawn(|plane| async move { plane.serve_together(to, full).await });
+                        self.spawn(|executor| async move { executor.serve_together(to, full).await });
                         bytes = 0;
                     }
                     group.push(serve);
@@ -390,7 +403,7 @@ impl EffectExecutor {
     }
 
     fn serve_alone(&self, to: NodeId, serve: ServeJob) {
-        self.spawn(|plane| async move { plane.serve(to, serve).await });
+        self.spawn(|executor| async move { executor.serve(to, serve).await });
     }
 
     async fn serve(&self, to: NodeId, ServeJob { id, ticket, name }: ServeJob) {
@@ -406,7 +419,7 @@ impl EffectExecutor {
             }
             Ok(Lookup::Absent) => ServeOutcome::Absent,
             Ok(Lookup::Damaged) => {
-                self.scrub.send_modify(|scrub| scrub.found_if_room(name));
+                self.scrub.send_modify(|scrub| scrub.record_if_capacity(name));
                 ServeOutcome::Damaged
             }
             Err(error) => {

@@ -127,7 +127,9 @@ pub(crate) fn encode_blocks(
 
 /// Reads the header of a bulk transfer.
 pub(crate) fn decode_transfer(frame: Bytes) -> Result<BulkContent, DecodeError> {
-    if let Some(delivery) = [DeliveryReason::Push, DeliveryReason::Fetched].into_iter().find(|kind| has_mark(&frame, kind.mark())) {
+    if let Some(delivery) =
+        [DeliveryReason::Push, DeliveryReason::Fetched].into_iter().find(|kind| has_mark(&frame, kind.mark()))
+    {
         return decode_group(frame, "blocks").map(|blocks| BulkContent::Blocks(delivery, blocks));
     }
     decode_bulk_header(frame).map(|(header, checksum)| BulkContent::One(header, checksum))

@@ -9,7 +9,7 @@ use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;
 use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent, SnapshotSupport};
 use blockraft_node_core::member::gate::NodeGate;
-use blockraft_node_core::payloads::{ExchangeEffect, Exchange, ExchangeInput};
+use blockraft_node_core::payloads::{Exchange, ExchangeEffect, ExchangeInput};
 use blockraft_types::{Entry, LogIndex};
 use bytes::Bytes;
 use tokio::sync::mpsc;
@@ -140,8 +140,8 @@ impl AppendGate for GroupGate {
         self.gate.prefers_short_log()
     }
 
-    fn lacks_room(&self) -> bool {
-        self.gate.lacks_room()
+    fn lacks_space(&self) -> bool {
+        self.gate.lacks_space()
     }
 
     fn snapshot_support(&self) -> SnapshotSupport {

@@ -12,7 +12,7 @@ use blockraft_blocks::{BlockStore, Multihash};
 use blockraft_catalog::{CatalogReader, Table};
 use blockraft_node_core::member::inline_pending::InlinePending;
 use blockraft_node_core::member::replay::{self, ReferencedBlock};
-use blockraft_node_core::payloads::{ExchangeInput, BlockDescriptor};
+use blockraft_node_core::payloads::{BlockDescriptor, ExchangeInput};
 use thiserror::Error;
 use tokio::sync::watch;
 use tokio::task::yield_now;
@@ -46,15 +46,15 @@ enum RepairError {
 /// A block requested from peers.
 #[derive(Clone, Copy, Debug)]
 struct RequestedBlock {
-    spoken: ReferencedBlock,
+    referenced: ReferencedBlock,
     until: Instant,
 }
 
 impl LogRepair {
     /// Runs until every block in `named` has a copy or is deleted, or until the node stops.
     pub(crate) async fn run(self, named: Vec<ReferencedBlock>) {
-        match self.mend(named).await {
-            Ok(mended) => info!(mended, "checked_blocks"),
+        match self.repair(named).await {
+            Ok(repaired) => info!(mended = repaired, "checked_blocks"),
             Err(RepairError::Stopped) => {}
             Err(error) => warn!(error = &error as &dyn std::error::Error, "mending_ended"),
         }
@@ -62,51 +62,52 @@ impl LogRepair {
     }
 
     /// Returns how many blocks had no copy.
-    async fn mend(&self, spoken: Vec<ReferencedBlock>) -> Result<usize, RepairError> {
+    async fn repair(&self, referenced: Vec<ReferencedBlock>) -> Result<usize, RepairError> {
         let mut lost = VecDeque::new();
-        for piece in spoken.chunks(CHECKED_AT_ONCE) {
+        for piece in referenced.chunks(CHECKED_AT_ONCE) {
             lost.extend(self.lost(piece.to_vec()).await?);
             // A store may answer without ever waiting, and heartbeats may share this thread.
             yield_now().await;
         }
-        drop(spoken);
+        drop(referenced);
         let count = lost.len();
         if 0 < count {
             warn!(blocks = count, "blocks_without_copy");
         }
         let mut asked: Vec<RequestedBlock> = Vec::new();
-        let mut looks = interval(LOOK_EVERY);
+        let mut looks = interval(POLL_INTERVAL);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while !lost.is_empty() || !asked.is_empty() {
             while asked.len() < ASKED_MAX {
-                let Some(spoken) = lost.pop_front() else { break };
-                let BlockDescriptor { name, length } = spoken.named;
+                let Some(referenced) = lost.pop_front() else { break };
+                let BlockDescriptor { name, length } = referenced.named;
                 self.driver.gate(ExchangeInput::Repair { name, length }.into()).map_err(|_| RepairError::Stopped)?;
-                asked.push(RequestedBlock { spoken, until: Instant::now() + ASKED_FOR });
+                asked.push(RequestedBlock { referenced, until: Instant::now() + ASKED_FOR });
             }
-            let lacking = lost.iter().chain(asked.iter().map(|asked| &asked.spoken)).map(|spoken| spoken.named.name);
+            let lacking =
+                lost.iter().chain(asked.iter().map(|asked| &asked.referenced)).map(|referenced| referenced.named.name);
             self.scrub.send_if_modified(|state| {
                 state.log_lacks = (lost.len() + asked.len() <= COMPARED_MAX).then(|| lacking.collect());
                 // Only reports read this, and no task waits for it.
                 false
             });
             looks.tick().await;
-            let missing = self.lost(asked.iter().map(|asked| asked.spoken).collect()).await?;
-            let missing: Vec<Multihash> = missing.iter().map(|spoken| spoken.named.name).collect();
-            asked.retain(|asked| missing.contains(&asked.spoken.named.name));
+            let missing = self.lost(asked.iter().map(|asked| asked.referenced).collect()).await?;
+            let missing: Vec<Multihash> = missing.iter().map(|referenced| referenced.named.name).collect();
+            asked.retain(|asked| missing.contains(&asked.referenced.named.name));
             let (late, on_time) = asked.into_iter().partition(|asked| asked.until <= Instant::now());
             asked = on_time;
             let late: Vec<RequestedBlock> = late;
-            lost.extend(late.iter().map(|asked| asked.spoken));
+            lost.extend(late.iter().map(|asked| asked.referenced));
         }
         Ok(count)
     }
 
-    async fn lost(&self, spoken: Vec<ReferencedBlock>) -> Result<Vec<ReferencedBlock>, RepairError> {
+    async fn lost(&self, referenced: Vec<ReferencedBlock>) -> Result<Vec<ReferencedBlock>, RepairError> {
         // A row may have been renewed by an entry since the start, and deleted behind.
         let applied = self.rows.state().position.index;
-        let mut lost = replay::lost(self.blocks.as_ref(), &self.rows, applied, spoken).await?;
-        lost.retain(|spoken| !self.inline.holds(&spoken.named.name));
+        let mut lost = replay::lost(self.blocks.as_ref(), &self.rows, applied, referenced).await?;
+        lost.retain(|referenced| !self.inline.holds(&referenced.named.name));
         Ok(lost)
     }
 }
@@ -114,7 +115,7 @@ impl LogRepair {
 /// Less than the data plane's limit for concurrent repairs, since reads need repairs as well.
 const ASKED_MAX: usize = 64;
 const CHECKED_AT_ONCE: usize = 1_000;
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Longer than the data plane tries.
 const ASKED_FOR: Duration = Duration::from_secs(12);
 

@@ -11,7 +11,7 @@ use blockraft_catalog::{CatalogReader, RowError, SnapshotImporter, Table};
 use blockraft_node_core::member::export_reader::ExportReader;
 use blockraft_node_core::member::snapshot::{SnapshotImportJob, manifest_of, perform};
 use blockraft_node_core::payloads::ticket::ExportTicket;
-use blockraft_node_core::payloads::{SnapshotChunk, ExchangeInput};
+use blockraft_node_core::payloads::{ExchangeInput, SnapshotChunk};
 use blockraft_types::Membership;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -39,7 +39,7 @@ struct ChunkRequest {
     after: Option<Multihash>,
     rows_max: usize,
     payload_bytes_max: u64,
-    answer: oneshot::Sender<SnapshotChunk>,
+    reply: oneshot::Sender<SnapshotChunk>,
 }
 
 impl OpenExports {
@@ -50,12 +50,12 @@ impl OpenExports {
     /// Opens an export on a dedicated thread, which ends when the export is closed or `self` is dropped. An export may
     /// live for long, so it takes no thread of the runtime.
     pub(crate) fn begin(&self, export: ExportTicket, driver: NodeDriver) {
-        let (questions, asked) = unbounded_channel();
+        let (chunk_requests, asked) = unbounded_channel();
         let work_token = self.work_token.clone();
         let held = CatalogSnapshot { export, rows: self.rows.clone(), genesis: self.genesis.clone(), asked };
         let teller = driver.clone();
         match runtime::spawn_thread("snapshot", move || held.run(driver, work_token)) {
-            Ok(()) => drop(self.open().insert(export, questions)),
+            Ok(()) => drop(self.open().insert(export, chunk_requests)),
             Err(error) => {
                 error!(error = &error as &dyn std::error::Error, "snapshot_not_begun");
                 let _ = teller.gate(ExchangeInput::ExportReady { export, manifest: None }.into());
@@ -71,8 +71,8 @@ impl OpenExports {
         rows_max: usize,
         payload_bytes_max: u64,
     ) -> Option<SnapshotChunk> {
-        let (answer, chunk) = oneshot::channel();
-        self.open().get(&export)?.send(ChunkRequest { after, rows_max, payload_bytes_max, answer }).ok()?;
+        let (reply, chunk) = oneshot::channel();
+        self.open().get(&export)?.send(ChunkRequest { after, rows_max, payload_bytes_max, reply }).ok()?;
         chunk.await.ok()
     }
 
@@ -104,27 +104,27 @@ impl CatalogSnapshot {
         let manifest = held.as_ref().map(|held| manifest_of(held.manifest(), &genesis)).ok();
         // A stopped driver sends no requests: the loop below ends at once.
         let _ = driver.gate(ExchangeInput::ExportReady { export, manifest }.into());
-        let answered = async {
+        let responding = async {
             let held = held?;
             info!(position = %held.manifest().state.position, "gives_snapshot");
             let mut chunks = ExportReader::new(&held)?;
-            while let Some(question) = asked.recv().await {
-                question.answer_from(&mut chunks)?;
+            while let Some(chunk_request) = asked.recv().await {
+                chunk_request.respond_from(&mut chunks)?;
             }
             Ok::<_, RowError>(())
         };
-        if let Err(error) = answered.await {
+        if let Err(error) = responding.await {
             error!(error = &error as &dyn std::error::Error, "snapshot_unreadable");
         }
     }
 }
 
 impl ChunkRequest {
-    fn answer_from(self, chunks: &mut ExportReader<'_>) -> Result<(), RowError> {
-        let Self { after, rows_max, payload_bytes_max, answer } = self;
+    fn respond_from(self, chunks: &mut ExportReader<'_>) -> Result<(), RowError> {
+        let Self { after, rows_max, payload_bytes_max, reply } = self;
         if let Some(chunk) = chunks.chunk(after, rows_max, payload_bytes_max)? {
             // The caller may have gone away.
-            let _ = answer.send(chunk);
+            let _ = reply.send(chunk);
         }
         Ok(())
     }

@@ -42,7 +42,7 @@ struct RunningDumps {
 /// A client's use of a dump.
 #[derive(Debug)]
 pub(crate) enum DumpCall {
-    Page { number: u64, answer: oneshot::Sender<Result<Bytes, RowError>> },
+    Page { number: u64, reply: oneshot::Sender<Result<Bytes, RowError>> },
     KeepOpen,
 }
 
@@ -76,7 +76,7 @@ impl OpenDumps {
     /// Passes the call to the dump's thread, or drops the call.
     pub(crate) fn call(&self, dump: u64, call: DumpCall) {
         if let Some(RunningDumps { dumps, .. }) = self.running.lock().as_mut()
-            && let Some(used) = dumps.iter().position(|(id, _)| *id == dump).and_then(|place| dumps.remove(place))
+            && let Some(used) = dumps.iter().position(|(id, _)| *id == dump).and_then(|index| dumps.remove(index))
         {
             let _ended_or_busy = used.1.try_send(call);
             dumps.push_back(used);
@@ -118,9 +118,9 @@ impl DumpWorker {
         let pages = error.map(Err).into_iter().chain(export.iter().flat_map(|export| export.dump()));
         let pages = pages.map(|page| page.map(|page| page.encode())).chain([Ok(Bytes::new())]);
         for (next, page) in (0..).zip(pages) {
-            let DumpCall::Page { number, answer } = self.next_call().await? else { return None };
-            let is_sound = page.is_ok();
-            if number != next || answer.send(page).is_err() || !is_sound {
+            let DumpCall::Page { number, reply } = self.next_call().await? else { return None };
+            let is_intact = page.is_ok();
+            if number != next || reply.send(page).is_err() || !is_intact {
                 return None;
             }
         }

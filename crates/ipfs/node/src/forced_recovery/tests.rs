@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
-use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryRefusal, RecoveryBatch, TERMS_AHEAD};
+use blockraft_driver::forced_recovery::{RecoveryBatch, RecoveryPlan, RecoveryRefusal, TERMS_AHEAD};
 use blockraft_log::LogStore;
 use blockraft_node_core::member::config::{Identity, NodeConfig};
 use blockraft_node_core::member::consistency::Consistency;
@@ -60,7 +60,7 @@ fn appended(plan: RecoveryPlan) -> RecoveryBatch {
 /// The catalog has applied entries that the log has lost, so the log must first be reset to the catalog's position.
 /// Otherwise a new entry would get the index of another entry that the catalog has already applied.
 #[tokio::test(crate = "virtual_time")]
-async fn a_lone_node_whose_log_lost_its_end_goes_on_with_what_its_catalog_holds() {
+async fn a_single_node_whose_log_lost_its_end_continues_with_what_its_catalog_holds() {
     let disks = Disks::of_voters(1);
     let node = disks.start().await.expect("it starts from nothing");
     node.put(block(1)).await.expect("put");
@@ -106,7 +106,7 @@ async fn a_body_that_only_the_log_holds_outlives_the_reset_of_the_log() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn one_of_two_goes_on_alone_in_a_term_of_its_own_and_takes_writes() {
+async fn one_of_two_continues_alone_in_a_term_of_its_own_and_takes_writes() {
     let disks = Disks::of_voters(2);
     disks.start().await.expect("it starts from nothing").shutdown().await;
     let succession = appended(disks.recover(&[2]).await.expect("half of two can't go on"));

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::consistent_view::RowError;
-use blockraft_catalog::{DagCommand, DagOutcome, Names, BlockRecord};
+use blockraft_catalog::{BlockRecord, DagCommand, DagOutcome, Names};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{LogIndex, Role};
@@ -15,7 +15,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::{debug, info, warn};
 
 use crate::driver::NodeDriver;
-use crate::gc::policy::{GcState, GcMode, GcPolicy};
+use crate::gc::policy::{GcMode, GcPolicy, GcState};
 use crate::gc::sweep::GcPage;
 use crate::node::{Node, NodeState};
 use crate::read::read_error::ReadError;
@@ -37,7 +37,7 @@ pub struct GarbageSurvey {
 /// Collects blocks while this node leads and its policy says so.
 #[derive(Debug)]
 pub(crate) struct GarbageCollector {
-    pub(crate) collection: Arc<GcState>,
+    pub(crate) gc: Arc<GcState>,
     pub(crate) driver: NodeDriver,
     pub(crate) reader: BlockReader,
     pub(crate) writer: CommandWriter,
@@ -96,7 +96,7 @@ enum WalkError {
 impl GarbageCollector {
     pub(crate) fn of(shared: &Arc<NodeState>) -> Self {
         Self {
-            collection: Arc::clone(&shared.collection),
+            gc: Arc::clone(&shared.gc),
             driver: shared.driver.clone(),
             reader: shared.reader.clone(),
             writer: shared.writer.clone(),
@@ -106,7 +106,7 @@ impl GarbageCollector {
 
     /// Runs until the node has stopped. Every node notes the ages of entries, so that a new leader knows the ages.
     pub(crate) async fn run(self) {
-        let mut looks = interval(LOOK_PERIOD);
+        let mut looks = interval(POLL_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut walk = GcWalk::default();
         let mut pause = GcPause::default();
@@ -117,7 +117,7 @@ impl GarbageCollector {
                 _ = looks.tick() => {}
             }
             let policy = match self.settled() {
-                Ok(settled) => self.collection.note(settled),
+                Ok(settled) => self.gc.note(settled),
                 Err(error) => {
                     warn!(error = &error as &dyn core::error::Error, "ages_not_noted");
                     continue;
@@ -127,9 +127,7 @@ impl GarbageCollector {
             if let Err(error @ ReadError::Storage { .. }) = self.reader.follow_pins().await {
                 warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
             }
-            if policy.mode == GcMode::Off
-                || runtime::task_roles(self.driver.roles()).borrow().role != Role::Leader
-            {
+            if policy.mode == GcMode::Off || runtime::task_roles(self.driver.roles()).borrow().role != Role::Leader {
                 (walk, pause) = (GcWalk::default(), GcPause::default());
                 continue;
             }
@@ -163,16 +161,16 @@ impl GarbageCollector {
                 walk.stage = GcStage::Walks;
             }
         }
-        let before = self.collection.old_before();
+        let before = self.gc.old_before();
         // Blocks that lost their last pin before the first collection have the age of their put.
         if self.reader.rows.collects_since().is_none_or(|since| before <= since) {
             return Ok(());
         }
-        let mut room = policy.blocks_per_second.max(1) as usize;
+        let mut budget = policy.blocks_per_second.max(1) as usize;
         for _ in 0..PAGES_PER_LOOK {
             let page = self.reader.collectable(walk.after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
             let is_old = |(_, row): &&(Multihash, BlockRecord)| row.created.index < before;
-            let names: Vec<Multihash> = page.rows.iter().filter(is_old).map(|(name, _)| *name).take(room).collect();
+            let names: Vec<Multihash> = page.rows.iter().filter(is_old).map(|(name, _)| *name).take(budget).collect();
             if !names.is_empty() {
                 let node = Node { shared: self.shared.upgrade().ok_or(WriteError::Stopping)? };
                 node.hold_all_references().await?;
@@ -186,8 +184,8 @@ impl GarbageCollector {
                 walk.blocks += blocks;
                 walk.bytes += bytes;
             }
-            room -= names.len();
-            if room == 0 {
+            budget -= names.len();
+            if budget == 0 {
                 walk.after = names.last().copied();
                 return Ok(());
             }
@@ -208,7 +206,7 @@ impl GarbageCollector {
         // An empty list is a command as well.
         let lists = if names.is_empty() { vec![Names::default()] } else { Names::lists(names).collect() };
         for names in lists {
-            match self.writer.run(DagCommand::CollectOlder { names, before }).await?.graph {
+            match self.writer.run(DagCommand::CollectOlder { names, before }).await?.dag {
                 Some(DagOutcome::Collected { blocks, bytes }) => all = (all.0 + u64::from(blocks), all.1 + bytes),
                 _ => return Ok(None),
             }
@@ -225,7 +223,7 @@ impl GarbageCollector {
 }
 
 /// How often a leader collects, and each node notes the age of entries.
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD: Duration = Duration::from_secs(1);
 
 /// A pause that is worth a warning.
 const LONG_PAUSE: Duration = Duration::from_secs(600);

@@ -4,8 +4,8 @@ use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::ImportId;
 use thiserror::Error;
 
-use crate::read_response::Written;
 use crate::node::Node;
+use crate::read_response::Written;
 use crate::task_handle::TaskHandle;
 
 /// An open import.

@@ -8,9 +8,9 @@ use blockraft_input::shell::ShellCommand;
 use blockraft_node_core::keeper::KeeperError;
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::read_response::ReadResponse;
 use crate::read::read_error::ReadError;
 use crate::read::reader::BlockReader;
+use crate::read_response::ReadResponse;
 use crate::runtime;
 use crate::simulation::TaskEvent;
 
@@ -21,37 +21,37 @@ impl BlockReader {
         mut names: BTreeSet<Multihash>,
     ) -> Result<Option<BTreeSet<Multihash>>, ReadError> {
         runtime::report(|| TaskEvent::SelectsGarbage(self.rows.state().position.index));
-        let pause = self.collection.guard.spare(self, &mut names).await.map_err(|error| self.unfollowed(&error))?;
-        *self.collection.paused_by.lock() = pause.as_ref().map(|pause| pause.pin);
+        let pause = self.gc.guard.spare(self, &mut names).await.map_err(|error| self.unfollowed(&error))?;
+        *self.gc.paused_by.lock() = pause.as_ref().map(|pause| pause.pin);
         Ok(pause.is_none().then_some(names))
     }
 
     /// Whether an incomplete pin may need one of these blocks.
     pub(crate) async fn may_need_any(&self, names: &[Multihash]) -> Result<bool, ReadError> {
         let mut unneeded = BTreeSet::from_iter(names.iter().copied());
-        let pause = self.collection.guard.spare(self, &mut unneeded).await.map_err(|error| self.unfollowed(&error))?;
+        let pause = self.gc.guard.spare(self, &mut unneeded).await.map_err(|error| self.unfollowed(&error))?;
         Ok(pause.is_some() || names.iter().any(|name| !unneeded.contains(name)))
     }
 
     /// The pins that were removed before this call and still hold blocks.
     pub(crate) async fn releasing_pins(&self) -> Result<ReadResponse<Vec<PinId>>, ReadError> {
         let position = self.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?.position;
-        let value = self.collection.guard.releasing(self).await.map_err(|error| self.unfollowed(&error))?;
+        let value = self.gc.guard.releasing(self).await.map_err(|error| self.unfollowed(&error))?;
         Ok(ReadResponse { value, position })
     }
 
     pub(crate) async fn follow_pins(&self) -> Result<(), ReadError> {
         if self.bucket.gauge.take_failure() {
-            self.collection.guard.note_bucket_failure(self.collection.begun.elapsed());
+            self.gc.guard.note_bucket_failure(self.gc.begun.elapsed());
         }
-        self.collection.guard.follow(self).await.map_err(|error| self.unfollowed(&error))
+        self.gc.guard.follow(self).await.map_err(|error| self.unfollowed(&error))
     }
 
     pub(crate) async fn pause_advice(&self) -> Option<String> {
-        let id = (*self.collection.paused_by.lock())?;
+        let id = (*self.gc.paused_by.lock())?;
         let pin = self.look_up(Consistency::Local, move |rows| rows.gradual_pin(&id)).await.ok()?.value?;
         let cid = pin.spelled_root().cid();
-        if pin.is_of_folders() {
+        if pin.is_mfs_pin() {
             return Some(format!(
                 "a change of the mutable folders pins {cid}; the pause ends with that `files` command"
             ));

@@ -16,8 +16,8 @@ use crate::write::writer::CommandWriter;
 /// Serves requests for renewals: all waiting requests share a command.
 pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<RenewalRequest>, writer: CommandWriter) {
     let mut round = Vec::new();
-    while queue.recv_many(&mut round, ROUND_ASKERS_MAX).await != 0 {
-        round.retain(|renewal: &RenewalRequest| !renewal.asker.is_closed());
+    while queue.recv_many(&mut round, ROUND_REQUESTERS_MAX).await != 0 {
+        round.retain(|renewal: &RenewalRequest| !renewal.requester.is_closed());
         let names: BTreeSet<Multihash> = round.iter().flat_map(|renewal| renewal.names.iter().copied()).collect();
         let names: Vec<Multihash> = names.into_iter().collect();
         let renewed = match renew(&names, &writer).await {
@@ -27,9 +27,9 @@ pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<RenewalRequest>, writ
                 None
             }
         };
-        for RenewalRequest { asker, .. } in round.drain(..) {
+        for RenewalRequest { requester, .. } in round.drain(..) {
             // The client may have gone away.
-            let _ = asker.send(renewed);
+            let _ = requester.send(renewed);
         }
     }
 }
@@ -47,7 +47,7 @@ async fn renew(names: &[Multihash], writer: &CommandWriter) -> Result<LogIndex, 
 pub(crate) const RENEWALS_MAX: usize = 64;
 
 /// Callers that share a round, at most.
-const ROUND_ASKERS_MAX: usize = 64;
+const ROUND_REQUESTERS_MAX: usize = 64;
 
 /// Lists that are renewed at once.
 const LISTS_MAX: usize = 64;

@@ -54,9 +54,9 @@ impl ScopedImport {
 
     pub(crate) async fn end(self) {
         drop(self.in_use);
-        let _goes_on = timeout(END_PATIENCE, self.task).await;
+        let _goes_on = timeout(END_TIMEOUT, self.task).await;
     }
 }
 
 /// How long an upload's answer waits for the end of the import.
-const END_PATIENCE: Duration = Duration::from_secs(5);
+const END_TIMEOUT: Duration = Duration::from_secs(5);

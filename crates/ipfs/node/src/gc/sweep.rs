@@ -25,7 +25,7 @@ pub enum CollectError {
     #[error("an import is open that may need any block: nothing is collected until it has ended")]
     Held,
     /// A large pin takes hold of its blocks, which nothing else may protect.
-    /// [`Node::collection_pause`](crate::Node::collection_pause) names the pin.
+    /// [`Node::gc_pause`](crate::Node::gc_pause) names the pin.
     #[error("a DAG is being pinned: nothing is collected until the pin is complete, or has stalled for two minutes")]
     Pinning,
     /// A [comparison](crate::Node::catalog_audit) has found the members' catalogs unequal or miscounted.

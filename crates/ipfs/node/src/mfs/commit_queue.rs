@@ -6,7 +6,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{LogIndex, NodeId};
@@ -26,12 +26,12 @@ pub(crate) struct CommitPermit {
 
 impl CommitPermit {
     pub(crate) async fn take(node: &Node) -> Result<Self, WriteError> {
-        let lock = Some(Arc::clone(&node.shared.folders_turn).lock_owned().await);
-        let mut turn = Self { node: node.clone(), lock, is_queued: false };
+        let lock = Some(Arc::clone(&node.shared.mfs_commit_lock).lock_owned().await);
+        let mut permit = Self { node: node.clone(), lock, is_queued: false };
         if !CommitQueue::read(node, Consistency::Local).await?.nodes.is_empty() {
-            turn.queue().await?;
+            permit.queue().await?;
         }
-        Ok(turn)
+        Ok(permit)
     }
 
     /// Joins the queue, and waits until this node is first.
@@ -46,12 +46,12 @@ impl CommitPermit {
             }
             let nodes = if !queue.nodes.contains(&own) {
                 [queue.nodes.as_slice(), &[own]].concat()
-            } else if PATIENCE <= since.elapsed() {
+            } else if QUEUE_TIMEOUT <= since.elapsed() {
                 // The first node may be dead.
                 queue.nodes.iter().skip(1).copied().collect()
             } else {
                 let applied = runtime::ordered(node.shared.driver.wait_applied(queue.read_at.next()));
-                if let Ok(Err(_)) = timeout_at(since + PATIENCE, applied).await {
+                if let Ok(Err(_)) = timeout_at(since + QUEUE_TIMEOUT, applied).await {
                     return Err(WriteError::Stopping);
                 }
                 queue = CommitQueue::read(node, Consistency::Local).await?;
@@ -122,4 +122,4 @@ fn name() -> Label {
 pub(crate) const ATTEMPTS_MAX: usize = 64;
 
 /// How long the first node may take before the next one removes that node from the queue.
-const PATIENCE: Duration = Duration::from_secs(2);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,7 +1,7 @@
 //! Applies the waiting changes one after the other in memory, and commits only the last root.
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_catalog::{MfsCommit, DagOutcome, PinId, RequestCommand, ReferenceTarget};
+use blockraft_catalog::{DagOutcome, MfsCommit, PinId, ReferenceTarget, RequestCommand};
 use blockraft_files::mfs::{MfsDraft, MfsError};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node_core::member::mfs_commit_machine::{CommitOutcome, MfsCommitMachine, MfsCommitStep, RootPinMode};
@@ -12,9 +12,9 @@ use tokio::sync::oneshot;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout};
 
-use crate::mfs::inbox::{MfsEdit, JobOutcome, CommitFailure, MfsJob};
-use crate::mfs::stage::{StagingAccess, StagedDag};
 use crate::mfs::commit_queue::{ATTEMPTS_MAX, CommitPermit};
+use crate::mfs::inbox::{CommitFailure, JobOutcome, MfsEdit, MfsJob};
+use crate::mfs::stage::{StagedDag, StagingAccess};
 use crate::node::Node;
 use crate::node::blocks::{driven, foreign_outcome};
 use crate::runtime;
@@ -35,15 +35,16 @@ pub(crate) fn submit<'a>(
             Some(Vec::new())
         };
         let Some(links) = links else { return JobOutcome::Halted(CommitFailure::Deferred) };
-        let (caller, fate) = oneshot::channel();
+        let (caller, outcome) = oneshot::channel();
         let job = MfsJob { edit, only_adds, links, caller };
         if payer.is_some() {
             Box::pin(CommitGroup { node: node.clone(), payer, jobs: vec![(job, None)] }.run()).await;
-        } else if node.shared.folders_inbox.push(job) {
+        } else if node.shared.mfs_inbox.push(job) {
             runtime::spawn(MfsCommitter { node: node.clone(), is_done: false }.serve());
         }
-        fate.await
-            .unwrap_or(JobOutcome::Halted(CommitFailure::Write(WriteError::Unknown { reason: "the commit of the change broke off" })))
+        outcome.await.unwrap_or(JobOutcome::Halted(CommitFailure::Write(WriteError::Unknown {
+            reason: "the commit of the change broke off",
+        })))
     })
 }
 
@@ -56,7 +57,7 @@ struct MfsCommitter {
 impl MfsCommitter {
     /// Commits until no change waits.
     async fn serve(mut self) {
-        let inbox = &self.node.shared.folders_inbox;
+        let inbox = &self.node.shared.mfs_inbox;
         while let Some(first) = inbox.first() {
             let begun = Instant::now();
             let group = CommitGroup { node: self.node.clone(), payer: None, jobs: vec![(first, None)] };
@@ -75,7 +76,7 @@ impl Drop for MfsCommitter {
     /// The task runs on a caller's runtime, which may end before the node does.
     fn drop(&mut self) {
         while !self.is_done
-            && let Some(job) = self.node.shared.folders_inbox.first()
+            && let Some(job) = self.node.shared.mfs_inbox.first()
         {
             job.end(JobOutcome::Halted(CommitFailure::Deferred));
         }
@@ -93,12 +94,12 @@ struct CommitGroup<'a> {
 impl CommitGroup<'_> {
     /// Returns the number of callers: the answered ones, and those that waited meanwhile.
     async fn run(mut self) -> usize {
-        let ended = self.commit_in_turn().await;
+        let ended = self.commit_with_permit().await;
         if let Err(halt @ (CommitFailure::Read(_) | CommitFailure::Write(WriteError::NotProposed { .. }))) = &ended {
             // Otherwise each waiting change would wait for a quorum in its turn.
-            self.node.shared.folders_inbox.take_all().into_iter().for_each(|job| job.end(JobOutcome::Halted(halt.clone())));
+            self.node.shared.mfs_inbox.take_all().into_iter().for_each(|job| job.end(JobOutcome::Halted(halt.clone())));
         }
-        let callers = self.jobs.len() + self.node.shared.folders_inbox.waiting();
+        let callers = self.jobs.len() + self.node.shared.mfs_inbox.waiting();
         for (job, refusal) in self.jobs {
             // A refusal may rest on earlier changes of the group, so it counts only with them.
             job.end(match &ended {
@@ -110,19 +111,19 @@ impl CommitGroup<'_> {
     }
 
     /// Returns the pin of the former root, if its release goes on.
-    async fn commit_in_turn(&mut self) -> Result<Option<PinId>, CommitFailure> {
-        let mut turn = CommitPermit::take(&self.node).await.map_err(CommitFailure::Write)?;
+    async fn commit_with_permit(&mut self) -> Result<Option<PinId>, CommitFailure> {
+        let mut permit = CommitPermit::take(&self.node).await.map_err(CommitFailure::Write)?;
         for _ in 0..ATTEMPTS_MAX {
             let before = self.root().await?;
-            let old = self.node.folders_pin(before.as_ref()).map_err(CommitFailure::Read)?;
-            let answer = match self.build(before.clone()).await? {
+            let old = self.node.mfs_pin(before.as_ref()).map_err(CommitFailure::Read)?;
+            let commit_outcome = match self.build(before.clone()).await? {
                 Some((commit, blocks)) => self.follow(commit, blocks).await?,
                 None if self.root().await? == before => return Ok(None),
                 None => CommitOutcome::Raced,
             };
-            match answer {
+            match commit_outcome {
                 CommitOutcome::Done { is_releasing } => return Ok(old.filter(|_| is_releasing)),
-                CommitOutcome::Raced => turn.queue().await.map_err(CommitFailure::Write)?,
+                CommitOutcome::Raced => permit.queue().await.map_err(CommitFailure::Write)?,
                 CommitOutcome::Unpinned => break,
                 CommitOutcome::Foreign => return Err(CommitFailure::Write(foreign_outcome())),
             }
@@ -136,8 +137,8 @@ impl CommitGroup<'_> {
         let mut draft = MfsDraft::new(&stage, before.clone());
         let mut earlier = core::mem::take(&mut self.jobs).into_iter();
         for _ in 0..JOBS_MAX {
-            let has_room = self.payer.is_none() && !stage.is_full() && draft.unstored_bytes() < DRAFT_BYTES_MAX;
-            let further = || if has_room { self.node.shared.folders_inbox.further() } else { None };
+            let has_capacity = self.payer.is_none() && !stage.is_full() && draft.unstored_bytes() < DRAFT_BYTES_MAX;
+            let further = || if has_capacity { self.node.shared.mfs_inbox.further() } else { None };
             let Some(job) = earlier.next().map(|(job, _)| job).or_else(further) else { break };
             if job.caller.is_closed() {
                 continue;
@@ -149,9 +150,9 @@ impl CommitGroup<'_> {
                 MfsEdit::Write(path, options, bytes) => draft.write_in_place(path, *options, bytes.clone()).await,
             };
             match applied {
-                Err(
-                    MfsError::Fetch(_) | MfsError::Access(_) | MfsError::Input(_) | MfsError::Overtaken,
-                ) => job.end(JobOutcome::Halted(CommitFailure::Deferred)),
+                Err(MfsError::Fetch(_) | MfsError::Access(_) | MfsError::Input(_) | MfsError::Overtaken) => {
+                    job.end(JobOutcome::Halted(CommitFailure::Deferred))
+                }
                 applied => self.jobs.push((job, applied.err())),
             }
             // A wide folder takes long, and this thread may have to send heartbeats.
@@ -174,13 +175,15 @@ impl CommitGroup<'_> {
     }
 
     async fn follow(&self, commit: MfsCommit, mut blocks: Vec<Block>) -> Result<CommitOutcome, CommitFailure> {
-        let (mut course, mut step) = MfsCommitMachine::begin(commit, RootPinMode::OneCommand);
+        let (mut machine, mut step) = MfsCommitMachine::begin(commit, RootPinMode::OneCommand);
         loop {
             step = match step {
-                MfsCommitStep::Confirm => course.confirmed(self.root().await?.map(ReferenceTarget).as_ref()),
-                MfsCommitStep::Commit(command) => course.committed(self.send(core::mem::take(&mut blocks), command).await?),
+                MfsCommitStep::Confirm => machine.confirmed(self.root().await?.map(ReferenceTarget).as_ref()),
+                MfsCommitStep::Commit(command) => {
+                    machine.committed(self.send(core::mem::take(&mut blocks), command).await?)
+                }
                 MfsCommitStep::Pin(_) => return Err(CommitFailure::Deferred),
-                MfsCommitStep::Answer(answer) => return Ok(answer),
+                MfsCommitStep::Respond(commit_outcome) => return Ok(commit_outcome),
             };
         }
     }
@@ -195,7 +198,8 @@ impl CommitGroup<'_> {
         let shared = &self.node.shared;
         let register = self.node.own_session(&shared.put_session).await.map_err(CommitFailure::Write)?;
         let begun = register.begin(blocks.len() + 1).await;
-        let (put, done) = shared.writer.put_all_before(&shared.reader, begun.turn(), &blocks, command.into()).await;
+        let (put, done) =
+            shared.writer.put_all_before(&shared.reader, begun.request_id(), &blocks, command.into()).await;
         let note = |error: &WriteError| register.note(error);
         let put = put.inspect_err(note).map_err(|error| match error {
             WriteError::NotProposed { .. } | WriteError::Unknown { .. } | WriteError::Stopping => {
@@ -207,7 +211,7 @@ impl CommitGroup<'_> {
         match done.transpose().inspect_err(note) {
             Ok(Some(done)) => {
                 shared.reader.freshness.returned(done.settled.position);
-                let outcome = done.graph.ok_or(CommitFailure::Write(foreign_outcome()))?;
+                let outcome = done.dag.ok_or(CommitFailure::Write(foreign_outcome()))?;
                 if outcome == DagOutcome::PinIncomplete { put.and(Ok(outcome)) } else { Ok(outcome) }
             }
             Ok(None) | Err(WriteError::SessionExpired) => put.and(Err(CommitFailure::Deferred)),
@@ -217,7 +221,7 @@ impl CommitGroup<'_> {
     }
 
     async fn root(&self) -> Result<Option<Cid>, CommitFailure> {
-        self.node.folders_root().await.map_err(CommitFailure::Read)
+        self.node.mfs_root().await.map_err(CommitFailure::Read)
     }
 }
 

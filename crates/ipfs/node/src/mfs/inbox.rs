@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use blockraft_catalog::{PinId, DagNodeId};
+use blockraft_catalog::{DagNodeId, PinId};
 use blockraft_files::AccessError;
 use blockraft_files::mfs::{Change, MfsError, MfsPath, WriteOptions};
 use blockraft_node_core::member::write_error::WriteError;
@@ -97,7 +97,7 @@ impl MfsInbox {
 }
 
 impl MfsJob {
-    pub(crate) fn end(self, fate: JobOutcome) {
-        let _caller_has_left = self.caller.send(fate);
+    pub(crate) fn end(self, outcome: JobOutcome) {
+        let _caller_has_left = self.caller.send(outcome);
     }
 }

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{FOLDERS_PIN, MfsCommit, PinId, ReferenceTarget, DagNodeId};
+use blockraft_catalog::{DagNodeId, MFS_PIN, MfsCommit, PinId, ReferenceTarget};
 use blockraft_files::mfs::{Change, MfsDraft, MfsError, MfsPath, StoredDraft, WriteOptions, checked_root};
 use blockraft_files::{BlockAccess, EntryKind, PinningImport};
 use blockraft_node_core::member::consistency::Consistency;
@@ -14,9 +14,9 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 use thiserror::Error;
 
-use crate::mfs::group::submit;
-use crate::mfs::inbox::{MfsEdit, JobOutcome, CommitFailure};
 use crate::mfs::commit_queue::{ATTEMPTS_MAX, CommitPermit};
+use crate::mfs::group::submit;
+use crate::mfs::inbox::{CommitFailure, JobOutcome, MfsEdit};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::dag::PinError;
@@ -25,7 +25,7 @@ use crate::read::read_error::ReadError;
 
 /// Changes of the mutable folders through one node. Each change is linearizable, and takes effect once.
 ///
-/// While a value from [`Node::open_folders`] lives, no collection takes the blocks of a root that the value has seen, or
+/// While a value from [`Node::open_mfs`] lives, no collection takes the blocks of a root that the value has seen, or
 /// blocks that are put. [`Node::folders`] saves the log entries of that protection.
 ///
 /// # Examples
@@ -35,8 +35,8 @@ use crate::read::read_error::ReadError;
 /// use blockraft_node::Node;
 ///
 /// async fn make_folder(node: &Node, blocks: &dyn BlockAccess) -> Result<(), Box<dyn std::error::Error>> {
-///     let folders = node.open_folders().await?;
-///     folders.change(blocks, &Change::MakeFolder { path: "/photos".parse()?, parents: false, naming: None }).await?;
+///     let folders = node.open_mfs().await?;
+///     folders.change(blocks, &Change::MakeDirectory { path: "/photos".parse()?, parents: false, cid_format: None }).await?;
 ///     folders.close().await;
 ///     Ok(())
 /// }
@@ -91,7 +91,7 @@ impl Mfs {
     /// # Errors
     /// See [`ReadError`].
     pub async fn draft<'a>(&self, blocks: &'a dyn BlockAccess) -> Result<MfsDraft<'a>, ReadError> {
-        Ok(MfsDraft::new(blocks, self.node.folders_root().await?).adding_only(self.only_adds))
+        Ok(MfsDraft::new(blocks, self.node.mfs_root().await?).adding_only(self.only_adds))
     }
 
     /// Applies a change to the latest root. `blocks` has to be an access to this cluster.
@@ -153,7 +153,9 @@ impl Mfs {
     /// Returns false, without an effect, if the change needs an import.
     async fn try_small(&self, blocks: &dyn BlockAccess, edit: MfsEdit) -> Result<bool, NodeMfsError> {
         let may_free = match &edit {
-            MfsEdit::Change(change) => !matches!(**change, Change::MakeFolder { .. } | Change::Copy { force: false, .. }),
+            MfsEdit::Change(change) => {
+                !matches!(**change, Change::MakeDirectory { .. } | Change::Copy { force: false, .. })
+            }
             MfsEdit::Write(_, options, _) => options.truncate,
         };
         match submit(&self.node, edit, self.only_adds, (!self.shares_commits).then_some(blocks)).await {
@@ -176,7 +178,7 @@ impl Mfs {
         if self.keeping.is_some() {
             return work.await;
         }
-        let import = self.node.open_folders().await?;
+        let import = self.node.open_mfs().await?;
         let done = work.await;
         import.close().await;
         done
@@ -207,7 +209,7 @@ impl Mfs {
             // A trial meets lost and cold blocks while other changes go on. A write has read its path already.
             self.draft(blocks).await?.apply(change).await?;
         }
-        let large = change.content().filter(|it| it.kind == EntryKind::Folder || EARLY_PIN_BYTES < it.total_size);
+        let large = change.content().filter(|it| it.kind == EntryKind::Directory || EARLY_PIN_BYTES < it.total_size);
         self.move_root(blocks, RootSource::Change(change), large.map(|content| &content.cid)).await
     }
 
@@ -222,7 +224,7 @@ impl Mfs {
         if let Some(content) = large.filter(|content| content.multihash().is_some()) {
             spent.extend(self.hold(content).await?);
         }
-        let changed = self.change_in_turn(blocks, goal, &mut spent).await;
+        let changed = self.change_with_permit(blocks, goal, &mut spent).await;
         for pin in spent {
             // The catalog spares the pin of the present root. The leader releases what a failure leaves.
             let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
@@ -231,40 +233,42 @@ impl Mfs {
     }
 
     /// Adds the pins that the change has no more use for to `spent`.
-    async fn change_in_turn(
+    async fn change_with_permit(
         &self,
         blocks: &dyn BlockAccess,
         goal: RootSource<'_>,
         spent: &mut Vec<PinId>,
     ) -> Result<(), NodeMfsError> {
-        let mut turn = CommitPermit::take(&self.node).await?;
+        let mut permit = CommitPermit::take(&self.node).await?;
         for _ in 0..ATTEMPTS_MAX {
-            let before = self.node.folders_root().await?;
-            let old = self.node.folders_pin(before.as_ref())?;
+            let before = self.node.mfs_root().await?;
+            let old = self.node.mfs_pin(before.as_ref())?;
             let root = match goal {
                 RootSource::Change(change) => self.store(blocks, before.clone(), change).await?,
                 RootSource::Root(root) => root.clone(),
             };
             let commit = MfsCommit::new(before.map(ReferenceTarget), ReferenceTarget(root), Vec::new());
-            let ((mut course, mut step), mut new) = (MfsCommitMachine::begin(commit, RootPinMode::PinFirst), None);
+            let ((mut machine, mut step), mut new) = (MfsCommitMachine::begin(commit, RootPinMode::PinFirst), None);
             loop {
                 step = match step {
-                    MfsCommitStep::Confirm => course.confirmed(self.node.folders_root().await?.map(ReferenceTarget).as_ref()),
+                    MfsCommitStep::Confirm => {
+                        machine.confirmed(self.node.mfs_root().await?.map(ReferenceTarget).as_ref())
+                    }
                     MfsCommitStep::Pin(ReferenceTarget(root)) => {
                         new = self.hold(&root).await?;
-                        course.pinned()
+                        machine.pinned()
                     }
-                    MfsCommitStep::Commit(command) => course.committed(self.node.request(None, command).await?.0),
-                    MfsCommitStep::Answer(CommitOutcome::Done { is_releasing }) => {
+                    MfsCommitStep::Commit(command) => machine.committed(self.node.request(None, command).await?.0),
+                    MfsCommitStep::Respond(CommitOutcome::Done { is_releasing }) => {
                         spent.extend(old.filter(|_| is_releasing));
                         return Ok(());
                     }
-                    MfsCommitStep::Answer(CommitOutcome::Raced | CommitOutcome::Unpinned) => break,
-                    MfsCommitStep::Answer(CommitOutcome::Foreign) => return Err(foreign_outcome().into()),
+                    MfsCommitStep::Respond(CommitOutcome::Raced | CommitOutcome::Unpinned) => break,
+                    MfsCommitStep::Respond(CommitOutcome::Foreign) => return Err(foreign_outcome().into()),
                 };
             }
             spent.extend(new);
-            turn.queue().await?;
+            permit.queue().await?;
         }
         Err(NodeMfsError::Contended)
     }
@@ -275,15 +279,15 @@ impl Mfs {
         draft.apply(change).await?;
         let StoredDraft { root, blocks, .. } = draft.store().await?;
         // The pin would find the missing links too, but only after a step in vain.
-        try_join_all(blocks.iter().filter_map(DagNodeId::of).map(|vertex| self.node.record_links(vertex))).await?;
+        try_join_all(blocks.iter().filter_map(DagNodeId::of).map(|dag_node| self.node.record_links(dag_node))).await?;
         Ok(root)
     }
 
     async fn hold(&self, root: &Cid) -> Result<Option<PinId>, NodeMfsError> {
-        let pinned = self.node.pin_set().add(root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
+        let pinned = self.node.pin_set().add(root, &PinOptions::default().named(MFS_PIN).exact_cid()).await?;
         let reader = &self.node.shared.reader;
         reader.come_up_to(Consistency::Confirmed { at_least: pinned.position }, reader.deadline()).await?;
-        Ok(self.node.folders_pin(Some(root))?)
+        Ok(self.node.mfs_pin(Some(root))?)
     }
 }
 

@@ -52,13 +52,13 @@ impl<'a> StagingAccess<'a> {
     pub(crate) fn below(&self, root: &Cid) -> Option<StagedDag> {
         let (new, mut staged) = (self.new.lock(), StagedDag::default());
         let (mut ahead, mut met) = (vec![DagNodeId::of(root)?], BTreeSet::new());
-        while let Some(vertex) = ahead.pop() {
-            let Some(block) = new.get(&vertex.multihash).filter(|_| met.insert(vertex)) else { continue };
+        while let Some(dag_node) = ahead.pop() {
+            let Some(block) = new.get(&dag_node.multihash).filter(|_| met.insert(dag_node)) else { continue };
             staged.blocks.push(block.clone());
-            if !vertex.is_raw() {
-                let links = links_of(vertex, block.bytes()).ok()?.as_slice().to_vec();
+            if !dag_node.is_raw() {
+                let links = links_of(dag_node, block.bytes()).ok()?.as_slice().to_vec();
                 ahead.extend(&links);
-                staged.links.push((vertex, links));
+                staged.links.push((dag_node, links));
             }
         }
         Some(staged)
@@ -68,18 +68,18 @@ impl<'a> StagingAccess<'a> {
     pub(crate) async fn unheld_links(&self, content: &Cid) -> Option<Vec<(DagNodeId, Vec<DagNodeId>)>> {
         let shared = &self.node.shared;
         let (mut ahead, mut found) = (vec![DagNodeId::of(content)?], Vec::new());
-        while let Some(vertex) = ahead.pop() {
-            self.spend(0).ok().filter(|()| shared.reader.sees(&vertex.multihash))?;
-            if !vertex.is_raw() && !shared.rows.is_held_whole(&vertex).ok()?.value {
-                if shared.writer.recent_leaves.contains(&vertex) {
+        while let Some(dag_node) = ahead.pop() {
+            self.spend(0).ok().filter(|()| shared.reader.sees(&dag_node.multihash))?;
+            if !dag_node.is_raw() && !shared.rows.is_held_whole(&dag_node).ok()?.value {
+                if shared.writer.recent_leaves.contains(&dag_node) {
                     self.spend(0).ok()?;
-                    found.push((vertex, Vec::new()));
+                    found.push((dag_node, Vec::new()));
                     continue;
                 }
-                let block = self.get(vertex.multihash).await.ok()??;
-                let links = links_of(vertex, block.bytes()).ok()?.as_slice().to_vec();
+                let block = self.get(dag_node.multihash).await.ok()??;
+                let links = links_of(dag_node, block.bytes()).ok()?.as_slice().to_vec();
                 ahead.extend(&links);
-                found.push((vertex, links));
+                found.push((dag_node, links));
             }
         }
         Some(found)

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_node_core::tiering::ColdError;
-use blockraft_protocol::client::{DumpResult, DumpOperation};
+use blockraft_protocol::client::{DumpOperation, DumpResult};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::oneshot;
@@ -34,8 +34,8 @@ impl Node {
                 if number == 0 {
                     dumps.open(dump)?;
                 }
-                let (answer, page) = oneshot::channel();
-                dumps.call(dump, DumpCall::Page { number, answer });
+                let (reply, page) = oneshot::channel();
+                dumps.call(dump, DumpCall::Page { number, reply });
                 let Ok(page) = page.await else { return Ok(DumpResult::Closed) };
                 page.map(DumpResult::Page).map_err(|error| ReadError::Storage { what: error.to_string() })
             }
@@ -85,9 +85,9 @@ impl Node {
     async fn is_gone_from_pack(&self, name: Multihash) -> bool {
         let reader = &self.shared.reader;
         let Some(tier) = reader.rows.tier().ok().and_then(|tier| tier.value) else { return false };
-        let Ok(folder) = reader.bucket.folder(&tier).await else { return false };
+        let Ok(prefix) = reader.bucket.prefix(&tier).await else { return false };
         let read = Box::pin(blockraft_node_core::tiering::read(reader, &reader.rows, &reader.bucket.gauge, name)).await;
-        matches!(read, Err(ColdError::Damaged { .. })) && folder.check_marker().await.is_ok()
+        matches!(read, Err(ColdError::Damaged { .. })) && prefix.check_marker().await.is_ok()
     }
 }
 

@@ -6,18 +6,18 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, BlockLimits, Multihash};
 use blockraft_catalog::{AnyCommand, Command, DagOutcome, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_protocol::client::PutTimes;
-use blockraft_types::{Position, SessionId, RequestId};
+use blockraft_types::{Position, RequestId, SessionId};
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use tokio::time::timeout;
 
-use crate::read_response::{ReadResponse, BlockCount, ListPage, Written};
 use crate::node::Node;
 use crate::read::batch::ReadBatch;
 use crate::read::read_error::ReadError;
+use crate::read_response::{BlockCount, ListPage, ReadResponse, Written};
 use crate::runtime;
 use crate::write::session_register::{OwnSession, SessionRegister};
 use crate::write::verifier::HashVerifier;
@@ -53,9 +53,9 @@ impl Node {
         self.put_all(None, blocks).await
     }
 
-    async fn put_all(&self, turn: Option<RequestId>, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+    async fn put_all(&self, request_id: Option<RequestId>, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
         self.shared.writer.recent_leaves.note(&blocks);
-        let results = self.shared.writer.put_many(&self.shared.reader, turn, blocks).await;
+        let results = self.shared.writer.put_many(&self.shared.reader, request_id, blocks).await;
         results.iter().flatten().for_each(|written| self.shared.reader.freshness.returned(written.position));
         results
     }
@@ -86,13 +86,17 @@ impl Node {
 
     /// Writes any command that has no payload, for the simulator.
     #[doc(hidden)]
-    pub async fn submit(&self, turn: Option<RequestId>, command: AnyCommand) -> Result<CompletedWrite, WriteError> {
-        let done = self.shared.writer.run_in(turn, command).await?;
+    pub async fn submit(
+        &self,
+        request_id: Option<RequestId>,
+        command: AnyCommand,
+    ) -> Result<CompletedWrite, WriteError> {
+        let done = self.shared.writer.run_in(request_id, command).await?;
         self.shared.reader.freshness.returned(done.settled.position);
         Ok(done)
     }
 
-    /// Puts a block as the command `turn` of a session.
+    /// Puts a block as the command `request_id` of a session.
     ///
     /// The command always goes through the log, so that every replica records its execution. If the block is visible
     /// and whole here, the bytes aren't sent.
@@ -103,15 +107,15 @@ impl Node {
     ///
     /// # Errors
     /// See [`WriteError`]. After [`Unknown`](WriteError::Unknown) the call may be repeated with the same turn.
-    pub async fn put_in(&self, turn: RequestId, block: Block) -> Result<Written, WriteError> {
-        let written = self.shared.writer.put(&self.shared.reader, Some(turn), block).await?;
+    pub async fn put_in(&self, request_id: RequestId, block: Block) -> Result<Written, WriteError> {
+        let written = self.shared.writer.put(&self.shared.reader, Some(request_id), block).await?;
         self.shared.reader.freshness.returned(written.position);
         Ok(written)
     }
 
-    /// Puts blocks concurrently as commands of a session: the first in `turn`, the others in the turns behind.
-    pub async fn put_many_in(&self, turn: RequestId, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
-        self.put_all(Some(turn), blocks).await
+    /// Puts blocks concurrently as commands of a session: the first in `request_id`, the others in the turns behind.
+    pub async fn put_many_in(&self, request_id: RequestId, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+        self.put_all(Some(request_id), blocks).await
     }
 
     /// The block, or `None` if absent at the requested consistency.
@@ -195,27 +199,35 @@ impl Node {
         stream::iter(multihashes).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
     }
 
-    /// Deletes a block as the command `turn` of a session.
+    /// Deletes a block as the command `request_id` of a session.
     ///
     /// # Errors
     /// As [`put_in`](Self::put_in).
-    pub async fn delete_in(&self, turn: RequestId, multihash: Multihash) -> Result<Written, WriteError> {
+    pub async fn delete_in(&self, request_id: RequestId, multihash: Multihash) -> Result<Written, WriteError> {
         self.prepare_deletion(&[multihash]).await?;
-        self.delete_prepared(Some(turn), multihash).await
+        self.delete_prepared(Some(request_id), multihash).await
     }
 
     /// Deletes blocks concurrently as commands of a session, numbered like [`put_many_in`](Self::put_many_in).
-    pub async fn delete_many_in(&self, turn: RequestId, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
+    pub async fn delete_many_in(
+        &self,
+        request_id: RequestId,
+        multihashes: Vec<Multihash>,
+    ) -> Vec<Result<Written, WriteError>> {
         if let Err(error) = self.prepare_deletion(&multihashes).await {
             return vec![Err(error); multihashes.len()];
         }
-        let delete = |(number, multihash)| self.delete_prepared(Some(turn.plus(number)), multihash);
+        let delete = |(number, multihash)| self.delete_prepared(Some(request_id.plus(number)), multihash);
         stream::iter((0..).zip(multihashes)).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
     }
 
     /// Deletes a block after [`prepare_deletion`](Self::prepare_deletion), which a batch needs only once.
-    async fn delete_prepared(&self, turn: Option<RequestId>, multihash: Multihash) -> Result<Written, WriteError> {
-        let written = self.shared.writer.delete(turn, multihash).await?;
+    async fn delete_prepared(
+        &self,
+        request_id: Option<RequestId>,
+        multihash: Multihash,
+    ) -> Result<Written, WriteError> {
+        let written = self.shared.writer.delete(request_id, multihash).await?;
         self.shared.reader.freshness.returned(written.position);
         Ok(written)
     }
@@ -305,15 +317,15 @@ impl Node {
         blocks: Vec<Block>,
     ) -> Vec<Result<Written, WriteError>> {
         let mut results = vec![Err(WriteError::SessionExpired); blocks.len()];
-        for (blocks, results) in blocks.chunks(TURNS_MAX).zip(results.chunks_mut(TURNS_MAX)) {
+        for (blocks, results) in blocks.chunks(REQUEST_IDS_MAX).zip(results.chunks_mut(REQUEST_IDS_MAX)) {
             let is_due = |result: &Result<Written, WriteError>| *result == Err(WriteError::SessionExpired);
             while results.iter().any(is_due) {
                 let due = blocks.iter().cloned().zip(&mut *results).filter(|(_, result)| is_due(result));
-                let (blocks, places): (Vec<Block>, Vec<_>) = due.unzip();
+                let (blocks, slots): (Vec<Block>, Vec<_>) = due.unzip();
                 let written = match self.own_session(own).await {
                     Ok(register) => {
                         let begun = register.begin(blocks.len()).await;
-                        let written = self.put_many_in(begun.turn(), blocks).await;
+                        let written = self.put_many_in(begun.request_id(), blocks).await;
                         written
                             .iter()
                             .filter_map(|written| written.as_ref().err())
@@ -322,7 +334,7 @@ impl Node {
                     }
                     Err(error) => vec![Err(error); blocks.len()],
                 };
-                places.into_iter().zip(written).for_each(|(place, written)| *place = written);
+                slots.into_iter().zip(written).for_each(|(slot, written)| *slot = written);
             }
         }
         results
@@ -338,29 +350,37 @@ impl Node {
     }
 
     /// Carries out a command in the caller's turn, or in a turn of the node.
-    pub(crate) async fn command_once(&self, turn: Option<RequestId>, command: Command) -> Result<Written, WriteError> {
-        Ok(self.once(turn, command.into()).await?.settled.into())
+    pub(crate) async fn command_once(
+        &self,
+        request_id: Option<RequestId>,
+        command: Command,
+    ) -> Result<Written, WriteError> {
+        Ok(self.once(request_id, command.into()).await?.settled.into())
     }
 
     /// Like [`command_once`](Self::command_once), for a request command.
     pub(crate) async fn request(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         command: RequestCommand,
     ) -> Result<(DagOutcome, Position), WriteError> {
-        let done = self.once(turn, command.clone().into()).await?;
-        if matches!(done.graph, Some(DagOutcome::ReferenceMoved | DagOutcome::Published)) {
+        let done = self.once(request_id, command.clone().into()).await?;
+        if matches!(done.dag, Some(DagOutcome::ReferenceMoved | DagOutcome::Published)) {
             self.record_reference_time(command.clone(), done.settled.position).await;
             self.hold_changed_reference(command).await;
         }
-        done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
+        done.dag.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
     }
 
-    pub(crate) fn once(&self, turn: Option<RequestId>, command: AnyCommand) -> BoxFuture<'_, Result<CompletedWrite, WriteError>> {
+    pub(crate) fn once(
+        &self,
+        request_id: Option<RequestId>,
+        command: AnyCommand,
+    ) -> BoxFuture<'_, Result<CompletedWrite, WriteError>> {
         Box::pin(async move {
             let node = self.clone();
-            let done = match turn {
-                Some(_) => self.shared.writer.run_in(turn, command).await?,
+            let done = match request_id {
+                Some(_) => self.shared.writer.run_in(request_id, command).await?,
                 None => driven(async move { node.run_in_own_session(command).await }).await??,
             };
             self.shared.reader.freshness.returned(done.settled.position);
@@ -372,7 +392,7 @@ impl Node {
         loop {
             let register = self.own_session(&self.shared.command_session).await?;
             let begun = register.begin(1).await;
-            let done = self.shared.writer.run_in(Some(begun.turn()), command.clone()).await;
+            let done = self.shared.writer.run_in(Some(begun.request_id()), command.clone()).await;
             match done.inspect_err(|error| register.note(error)) {
                 Err(WriteError::SessionExpired) => {}
                 done => return done,
@@ -420,4 +440,4 @@ pub(crate) const fn foreign_outcome() -> WriteError {
 }
 
 /// Puts of one call that take their turns together: a small part of what a session allows.
-const TURNS_MAX: usize = 256;
+const REQUEST_IDS_MAX: usize = 256;

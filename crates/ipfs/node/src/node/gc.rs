@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    AsOf, CatalogReader, ClusterVersion, Command, EndImportOutcome, DagCommand, DagOutcome, ImportHolder,
+    AsOf, CatalogReader, ClusterVersion, Command, DagCommand, DagOutcome, EndImportOutcome, ImportHolder,
     KeepImportOutcome, Names, Owner, RequestCommand, RowPage, UnchargedBytes,
 };
 use blockraft_node_core::member::consistency::Consistency;
@@ -17,14 +17,14 @@ use futures::future::BoxFuture;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::read_response::{ReadResponse, Written};
 use crate::gc::continuous::GarbageSurvey;
-use crate::gc::policy::GcPolicy;
 use crate::gc::import::{Import, ImportError};
+use crate::gc::policy::GcPolicy;
 use crate::gc::sweep::{CollectError, GcPage};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::read::read_error::ReadError;
+use crate::read_response::{ReadResponse, Written};
 use crate::request_record::{RequestLog, RequestRecord};
 use crate::runtime;
 use crate::write::writer::CommandWriter;
@@ -123,10 +123,8 @@ impl Node {
             let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
             // A block that is put again after this look stays.
             let command = DagCommand::CollectOlder { names, before: position.index.next() };
-            match self.graph_command(command).await?.0 {
-                DagOutcome::Collected { blocks, bytes } => {
-                    Ok(GcPage { blocks: blocks.into(), bytes, next: page.next })
-                }
+            match self.dag_command(command).await?.0 {
+                DagOutcome::Collected { blocks, bytes } => Ok(GcPage { blocks: blocks.into(), bytes, next: page.next }),
                 DagOutcome::CollectionHeld => {
                     let is_suspect = self.shared.reader.read_aside(CatalogReader::is_suspect).await?;
                     Err(if is_suspect { CollectError::Suspect } else { CollectError::Held })
@@ -139,20 +137,20 @@ impl Node {
 
 impl Node {
     /// Sets whether and how fast this node collects blocks while it leads. Use the same policy on all nodes.
-    pub fn set_collection_policy(&self, policy: GcPolicy) {
-        *self.shared.collection.policy.lock() = policy;
+    pub fn set_gc_policy(&self, policy: GcPolicy) {
+        *self.shared.gc.policy.lock() = policy;
     }
 
     /// The policy of this node.
     #[must_use]
-    pub fn collection_policy(&self) -> GcPolicy {
-        *self.shared.collection.policy.lock()
+    pub fn gc_policy(&self) -> GcPolicy {
+        *self.shared.gc.policy.lock()
     }
 
     /// The time since this node began to count the age of blocks. No block is known to be older.
     #[must_use]
     pub fn ages_known_for(&self) -> Duration {
-        self.shared.collection.begun.elapsed()
+        self.shared.gc.begun.elapsed()
     }
 
     /// Counts the unpinned blocks on a page of at most `limit` rows of the listing behind `after`.
@@ -161,7 +159,7 @@ impl Node {
     /// See [`ReadError`].
     pub async fn survey(&self, after: Option<Multihash>, limit: usize) -> Result<GarbageSurvey, ReadError> {
         let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
-        let before = self.shared.collection.old_before();
+        let before = self.shared.gc.old_before();
         let mut survey = GarbageSurvey::default();
         survey.unpinned.next = page.next;
         for (_, row) in page.rows {
@@ -179,7 +177,7 @@ impl Node {
 impl Node {
     /// Names the pin behind this node's last [`CollectError::Pinning`], and the command that
     /// ends the pause. `None` if that pin is gone, or a collection has succeeded since.
-    pub async fn collection_pause(&self) -> Option<String> {
+    pub async fn gc_pause(&self) -> Option<String> {
         self.shared.reader.pause_advice().await
     }
 }
@@ -195,20 +193,20 @@ impl Node {
         Ok(self.kept(self.open_import_for(ImportHolder::Client, None).await?))
     }
 
-    /// Opens an import as the command `turn` of a session. The caller [keeps](Self::keep_import) the import open.
+    /// Opens an import as the command `request_id` of a session. The caller [keeps](Self::keep_import) the import open.
     ///
     /// # Errors
     /// See [`ImportError`].
-    pub async fn open_import_in(&self, turn: RequestId) -> Result<ImportId, ImportError> {
-        self.open_import_for(ImportHolder::Client, Some(turn)).await
+    pub async fn open_import_in(&self, request_id: RequestId) -> Result<ImportId, ImportError> {
+        self.open_import_for(ImportHolder::Client, Some(request_id)).await
     }
 
     pub(crate) async fn open_import_for(
         &self,
         holder: ImportHolder,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
     ) -> Result<ImportId, ImportError> {
-        match self.request(turn, RequestCommand::OpenImport(holder)).await?.0 {
+        match self.request(request_id, RequestCommand::OpenImport(holder)).await?.0 {
             DagOutcome::ImportOpened { import } => Ok(import),
             DagOutcome::ImportsFull => Err(ImportError::TooMany),
             _ => Err(foreign_outcome().into()),
@@ -247,16 +245,16 @@ impl Node {
         self.end_import_once(None, import).await
     }
 
-    /// Ends an import as the command `turn` of a session.
+    /// Ends an import as the command `request_id` of a session.
     ///
     /// # Errors
     /// See [`ImportError`].
-    pub async fn end_import_in(&self, turn: RequestId, import: ImportId) -> Result<Written, ImportError> {
-        self.end_import_once(Some(turn), import).await
+    pub async fn end_import_in(&self, request_id: RequestId, import: ImportId) -> Result<Written, ImportError> {
+        self.end_import_once(Some(request_id), import).await
     }
 
-    async fn end_import_once(&self, turn: Option<RequestId>, import: ImportId) -> Result<Written, ImportError> {
-        let written = self.command_once(turn, Command::EndImport { import }).await?;
+    async fn end_import_once(&self, request_id: Option<RequestId>, import: ImportId) -> Result<Written, ImportError> {
+        let written = self.command_once(request_id, Command::EndImport { import }).await?;
         match EndImportOutcome::try_from(written.outcome).map_err(WriteError::from)? {
             EndImportOutcome::Ended => Ok(written),
             EndImportOutcome::Expired => Err(ImportError::Expired),
@@ -382,7 +380,7 @@ impl Node {
         if level(quota, waste) == WasteLevel::Tolerated {
             return Ok(None);
         }
-        let room = quota.min(quota.saturating_mul(WASTE_QUOTAS_MAX).saturating_sub(waste.requested_bytes));
+        let budget = quota.min(quota.saturating_mul(WASTE_QUOTAS_MAX).saturating_sub(waste.requested_bytes));
         let (mut kept, mut kept_bytes, mut through, mut after) = (BTreeMap::<LogIndex, u64>::new(), 0, None, None);
         loop {
             let owner = owner.clone();
@@ -391,7 +389,7 @@ impl Node {
                 *kept.entry(row.created.index).or_default() += u64::from(row.length);
                 kept_bytes += u64::from(row.length);
             }
-            while (room < kept_bytes || AGES_MAX < kept.len())
+            while (budget < kept_bytes || AGES_MAX < kept.len())
                 && let Some((age, bytes)) = kept.pop_first()
             {
                 (through, kept_bytes) = (Some(age), kept_bytes - bytes);
@@ -408,7 +406,7 @@ impl Node {
     async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, UnchargedBytes), ReadError> {
         let owner = owner.clone();
         let read =
-            self.shared.reader.read_aside(move |rows| Ok((rows.owner(&owner)?.value, rows.waste(&owner)?.value)));
+            self.shared.reader.read_aside(move |rows| Ok((rows.owner(&owner)?.value, rows.uncharged(&owner)?.value)));
         let (record, waste) = read.await?;
         let quota = record.and_then(|record| record.quota.filter(|quota| record.usage.bytes().max(1) <= *quota));
         Ok((quota.unwrap_or(u64::MAX), waste))
@@ -429,7 +427,7 @@ async fn keep(writer: CommandWriter, lease: Duration, import: ImportId) {
             Err(WriteError::Stopping) => return,
             Err(error) => {
                 info!(%import, error = &error as &dyn std::error::Error, "import_not_kept");
-                PAUSE.min(period)
+                KEEP_IMPORT_PAUSE.min(period)
             }
         };
     }
@@ -466,7 +464,7 @@ const fn level(quota: u64, waste: UnchargedBytes) -> WasteLevel {
 const KEPT_PER_LEASE: u32 = 4;
 
 /// Pause after a failed renewal.
-const PAUSE: Duration = Duration::from_secs(1);
+const KEEP_IMPORT_PAUSE: Duration = Duration::from_secs(1);
 
 /// The tolerated garbage, in multiples of the quota. A deletion reads all of it, so it should free a large part.
 const GARBAGE_QUOTAS_MAX: u64 = 2;

@@ -13,17 +13,19 @@ use blockraft_protocol::client::{
     BucketPhase, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth, NodeStatus, PeerReport,
     QuorumReserve, STATUS_ROWS_MAX, StoreHealth,
 };
-use blockraft_protocol::health::{ClockOffset, NoReport, NodeObservation, ClusterObservations, ReadinessInputs, HealthVerdict};
+use blockraft_protocol::health::{
+    ClockOffset, ClusterObservations, HealthVerdict, NoReport, NodeObservation, ReadinessInputs,
+};
 use blockraft_transport::{ConnectFailure, PeerStatus};
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::data_plane::group_gate::InputBatch;
 use crate::node::{Node, NodeState};
 use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::reports;
 use crate::peers::reports::{REQUESTS_MAX, ReportRequest};
-use crate::data_plane::group_gate::InputBatch;
 use crate::runtime;
 
 // The health of this node's disk and copies, and the members without room.
@@ -31,8 +33,10 @@ impl Node {
     /// The health of this node's disk and copies. Waits half a second at most for the disk.
     pub async fn health(&self) -> NodeHealth {
         let mut health = NodeHealth::default();
-        let (free_bytes, awaits_copies) =
-            tokio::join!(timeout(DISK_PATIENCE, self.free_bytes()), timeout(DISK_PATIENCE, self.awaits_copies()));
+        let (free_bytes, awaits_copies) = tokio::join!(
+            timeout(DISK_STALL_TIMEOUT, self.free_bytes()),
+            timeout(DISK_STALL_TIMEOUT, self.awaits_copies())
+        );
         health.free_bytes = free_bytes.ok().flatten();
         self.shared.reader.scrub.borrow().report(&mut health);
         health.store = self.store_health();
@@ -57,7 +61,7 @@ impl Node {
         // The status is a few ticks old, and the first client must not be told that the disk works.
         let mut status = self.shared.exchange.clone();
         let is_reported = async { status.wait_for(|status| status.store != StoreStatus::Working).await.is_ok() };
-        let _has_space = timeout(DISK_PATIENCE, is_reported).await;
+        let _has_space = timeout(DISK_STALL_TIMEOUT, is_reported).await;
     }
 
     /// From now on, the node isn't ready, and `can-stop` doesn't rely on it. It continues to work as a full member.
@@ -86,10 +90,12 @@ impl Node {
         if repairs == 0 || !reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
             return 0 < repairs;
         }
-        let (answer, answered) = oneshot::channel();
+        let (reply_sender, reply_receiver) = oneshot::channel();
         // A stopped driver drops the call, which ends the wait.
-        let _ = reader.driver.gate(InputBatch::Call(Box::new(move |exchange| drop(answer.send(exchange.under_repair())))));
-        let Ok(names) = answered.await else { return true };
+        let _ = reader
+            .driver
+            .gate(InputBatch::Call(Box::new(move |exchange| drop(reply_sender.send(exchange.under_repair())))));
+        let Ok(names) = reply_receiver.await else { return true };
         let count = names.len();
         reader.are_cold(names).await.into_iter().filter(|is_cold| *is_cold).count() < count
     }
@@ -107,8 +113,8 @@ impl Node {
     #[must_use]
     pub fn reserve(&self) -> Option<blockraft_node_core::payloads::QuorumReserve> {
         let (status, full) = (self.status(), self.full_members());
-        let with_room: Vec<_> = status.debts().iter().filter(|debt| !full.contains(&debt.node)).copied().collect();
-        (!status.debts().is_empty()).then(|| reserve(&status.driver.core.membership, &with_room))
+        let with_space: Vec<_> = status.lags().iter().filter(|lag| !full.contains(&lag.node)).copied().collect();
+        (!status.lags().is_empty()).then(|| reserve(&status.driver.core.membership, &with_space))
     }
 }
 
@@ -177,7 +183,7 @@ impl Node {
                 },
                 address: None,
                 match_index: core.progress.get(&node).map(|progress| progress.match_index),
-                payload_lag_bytes: status.debts().iter().find(|debt| debt.node == node).map(|debt| debt.bytes),
+                payload_lag_bytes: status.lags().iter().find(|lag| lag.node == node).map(|lag| lag.bytes),
             }
         };
         GroupStatus {
@@ -276,7 +282,8 @@ impl Node {
         }
         let begun = Instant::now();
         let observations = Box::pin(self.observe()).await;
-        let health = ClusterHealth { verdict: HealthVerdict::of(&observations), observations, begun, ended: Instant::now() };
+        let health =
+            ClusterHealth { verdict: HealthVerdict::of(&observations), observations, begun, ended: Instant::now() };
         Arc::clone(latest.insert(Arc::new(health)))
     }
 
@@ -289,7 +296,8 @@ impl Node {
         let time_max = REPORT_TIMEOUT.saturating_add(round_trip.saturating_mul(3)).min(REPORT_TIMEOUT_MAX);
 
         let (report, mut members) = futures::join!(self.report(), self.ask_peers(&peers, time_max));
-        members.insert(own, NodeObservation { clock: Some(ClockOffset::ZERO), ..NodeObservation::new(own, Ok(report)) });
+        members
+            .insert(own, NodeObservation { clock: Some(ClockOffset::ZERO), ..NodeObservation::new(own, Ok(report)) });
         for node in others {
             members.entry(node).or_insert_with(|| NodeObservation::new(node, Err(self.why_silent(node))));
         }
@@ -303,7 +311,7 @@ impl Node {
     /// The reports that arrive within `time_max`.
     async fn ask_peers(&self, peers: &[PeerStatus], time_max: Duration) -> BTreeMap<NodeId, NodeObservation> {
         let transport = &self.shared.transport;
-        let (round, mut responses) = self.shared.report_mail.begin_round(peers.len());
+        let (round, mut responses) = self.shared.report_router.begin_round(peers.len());
         let (sent, deadline, mut received) = (since_1970(), Instant::now() + time_max, BTreeMap::new());
         let Ok(request) = reports::encode(round, None) else { return received };
         let nodes = peers.iter().map(|peer| peer.node);
@@ -350,7 +358,9 @@ fn reserve_of(reserve: blockraft_node_core::payloads::QuorumReserve) -> QuorumRe
     match reserve {
         blockraft_node_core::payloads::QuorumReserve::Impossible => QuorumReserve::Impossible,
         blockraft_node_core::payloads::QuorumReserve::Enough => QuorumReserve::Enough,
-        blockraft_node_core::payloads::QuorumReserve::Short { far } => QuorumReserve::Short { far: far.into_iter().collect() },
+        blockraft_node_core::payloads::QuorumReserve::Short { far } => {
+            QuorumReserve::Short { far: far.into_iter().collect() }
+        }
     }
 }
 
@@ -363,7 +373,7 @@ fn kind_of(membership: &Membership, node: NodeId) -> MemberKind {
     }
 }
 
-const DISK_PATIENCE: Duration = Duration::from_millis(500);
+const DISK_STALL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The largest chunk that IPFS tools make of a file.
 const LARGE_BLOCK_BYTES: u32 = 1 << 20;

@@ -8,7 +8,8 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::audit::DagCheck;
 use blockraft_catalog::{
-    CatalogReader, DagCommand, DagOutcome, MissingPart, MissingDagNode, PinId, PinMode, PinRoot, ReferenceChange, BlockRecord, DagNodeId,
+    BlockRecord, CatalogReader, DagCommand, DagNodeId, DagOutcome, MissingDagNode, MissingPart, PinId, PinMode,
+    PinRoot, ReferenceChange,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -17,15 +18,15 @@ use blockraft_types::{LogIndex, NodeId, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
-use crate::read_response::{ReadResponse, ListPage};
 use crate::audit::records::AuditRecords;
 use crate::node::Node;
 use crate::pins::dag::{MISSING_MAX, PinError};
 use crate::read::read_error::ReadError;
+use crate::read_response::{ListPage, ReadResponse};
 use crate::scrub::checkpoint::ScrubCheckpoint;
 use crate::scrub::control::ScrubRun;
 use crate::scrub::file_check::FileCheck;
-use crate::scrub::state::{ScrubPolicy, ScrubStatus, CopyVerdict, now};
+use crate::scrub::state::{CopyVerdict, ScrubPolicy, ScrubStatus, now};
 
 // The presence check: a block that the catalog lists is present unless it is known to be lost.
 //
@@ -61,12 +62,16 @@ impl Node {
     ///
     /// # Errors
     /// As [`get`](Self::get), without reading the bytes.
-    pub async fn stat(&self, multihash: Multihash, consistency: Consistency) -> Result<ReadResponse<Option<BlockRecord>>, ReadError> {
-        let mut answer = self.shared.reader.stat(multihash, consistency).await?;
+    pub async fn stat(
+        &self,
+        multihash: Multihash,
+        consistency: Consistency,
+    ) -> Result<ReadResponse<Option<BlockRecord>>, ReadError> {
+        let mut response = self.shared.reader.stat(multihash, consistency).await?;
         if self.has_lost_blocks() {
-            self.hide_lost(&[multihash], core::slice::from_mut(&mut answer.value), consistency).await?;
+            self.hide_lost(&[multihash], core::slice::from_mut(&mut response.value), consistency).await?;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Length and origin of several blocks, all as of one moment, with at most one read index. See [`stat`](Self::stat).
@@ -78,11 +83,11 @@ impl Node {
         multihashes: &[Multihash],
         consistency: Consistency,
     ) -> Result<ReadResponse<Vec<Option<BlockRecord>>>, ReadError> {
-        let mut answer = self.shared.reader.stat_many(multihashes, consistency).await?;
+        let mut response = self.shared.reader.stat_many(multihashes, consistency).await?;
         if self.has_lost_blocks() {
-            self.hide_lost(multihashes, &mut answer.value, consistency).await?;
+            self.hide_lost(multihashes, &mut response.value, consistency).await?;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// The catalog's row of a block, even if the block is lost. For a front end that is about to read the block: the read
@@ -91,7 +96,11 @@ impl Node {
     /// # Errors
     /// As [`stat`](Self::stat).
     #[doc(hidden)]
-    pub async fn catalog_row(&self, multihash: Multihash, consistency: Consistency) -> Result<Option<BlockRecord>, ReadError> {
+    pub async fn catalog_row(
+        &self,
+        multihash: Multihash,
+        consistency: Consistency,
+    ) -> Result<Option<BlockRecord>, ReadError> {
         Ok(self.shared.reader.stat(multihash, consistency).await?.value)
     }
 
@@ -134,12 +143,12 @@ impl Node {
             return Ok(Vec::new());
         }
         let mut lost = Vec::new();
-        for vertex in self.unrepairable_of_pin(pin).await? {
+        for dag_node in self.unrepairable_of_pin(pin).await? {
             if lost.len() >= limit {
                 break;
             }
-            if self.is_lost(vertex.multihash, Duration::ZERO).await? {
-                lost.push(vertex);
+            if self.is_lost(dag_node.multihash, Duration::ZERO).await? {
+                lost.push(dag_node);
             }
         }
         Ok(lost)
@@ -184,11 +193,12 @@ impl Node {
             self.shared.reader.look_up(consistency, CatalogReader::cluster_version).await?;
             let mut held = self.unrepairable_of_pin(pin).await?;
             // The bytes of a stand-in are in the CID.
-            held.retain(|vertex| !PinRoot::any(*vertex).is_stand_in());
-            let lost = self.lost_among(held.iter().map(|vertex| vertex.multihash).collect(), PIN_WAIT).await?;
-            held.retain(|vertex| lost.contains(&vertex.multihash));
+            held.retain(|dag_node| !PinRoot::any(*dag_node).is_placeholder());
+            let lost = self.lost_among(held.iter().map(|dag_node| dag_node.multihash).collect(), PIN_WAIT).await?;
+            held.retain(|dag_node| lost.contains(&dag_node.multihash));
             held.truncate(MISSING_MAX);
-            let missing = Vec::from_iter(held.into_iter().map(|vertex| MissingDagNode { vertex, lack: MissingPart::Block }));
+            let missing =
+                Vec::from_iter(held.into_iter().map(|dag_node| MissingDagNode { dag_node, lack: MissingPart::Block }));
             if missing.is_empty() { Ok(()) } else { Err(PinError::Incomplete { missing, position }) }
         })
     }
@@ -216,17 +226,18 @@ impl Node {
             // Each further round follows the repair of a block, which has left the list.
             while self.has_lost_blocks() {
                 let mut missing = match mode {
-                    PinMode::Direct => vec![MissingDagNode { vertex: root.vertex(), lack: MissingPart::Block }],
-                    PinMode::Recursive => self.missing_below(root.vertex()).await?,
+                    PinMode::Direct => vec![MissingDagNode { dag_node: root.dag_node(), lack: MissingPart::Block }],
+                    PinMode::Recursive => self.missing_below(root.dag_node()).await?,
                 };
                 // The bytes of a stand-in are in the CID.
-                missing
-                    .retain(|it| self.is_unrepairable(&it.vertex.multihash) && !PinRoot::any(it.vertex).is_stand_in());
+                missing.retain(|it| {
+                    self.is_unrepairable(&it.dag_node.multihash) && !PinRoot::any(it.dag_node).is_placeholder()
+                });
                 if missing.is_empty() {
                     break;
                 }
-                let lost = self.lost_among(missing.iter().map(|it| it.vertex.multihash).collect(), PIN_WAIT).await?;
-                missing.retain(|it| lost.contains(&it.vertex.multihash));
+                let lost = self.lost_among(missing.iter().map(|it| it.dag_node.multihash).collect(), PIN_WAIT).await?;
+                missing.retain(|it| lost.contains(&it.dag_node.multihash));
                 if !missing.is_empty() {
                     return Err(PinError::Incomplete { missing, position: self.shared.rows.state().position });
                 }
@@ -276,14 +287,14 @@ impl Node {
         Box::pin(async move {
             let reader = &self.shared.reader;
             let copies = &self.shared.copies;
-            let mut verdict = copies.judge(name).await?;
+            let mut verdict = copies.check_copy(name).await?;
             if verdict == CopyVerdict::Bad
                 && !wait.is_zero()
                 && copies.has_peers()
                 && let Some(row) = reader.look(name)?.value
                 && reader.repair(name, row.length, Instant::now() + wait).await.is_ok()
             {
-                verdict = copies.judge(name).await?;
+                verdict = copies.check_copy(name).await?;
             }
             if verdict != CopyVerdict::Bad {
                 reader.scrub.send_modify(|state| state.settle(name, verdict));
@@ -364,7 +375,7 @@ impl Node {
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn begin_catalog_audit(&self, scope: AuditScope) -> Result<(), WriteError> {
         let read = || self.shared.reader.look_up(Consistency::Linearizable, AuditRecords::read);
-        for _ in 0..ATTEMPTS_MAX {
+        for _ in 0..AUDIT_ATTEMPTS_MAX {
             let records = read().await.map_err(|error| self.unread(&error))?.value;
             if self.change_audit(records.begin(scope, now())).await? && read().await.is_ok() {
                 return Ok(());
@@ -401,7 +412,7 @@ impl Node {
 
     /// Whether the reference was as expected. Uses no session, since the members' sessions may differ.
     pub(crate) async fn change_audit(&self, change: ReferenceChange) -> Result<bool, WriteError> {
-        Ok(self.graph_command(DagCommand::MoveReference(change)).await?.0 == DagOutcome::ReferenceMoved)
+        Ok(self.dag_command(DagCommand::MoveReference(change)).await?.0 == DagOutcome::ReferenceMoved)
     }
 
     pub(crate) fn audited_members(&self) -> Vec<NodeId> {
@@ -435,7 +446,7 @@ const PIN_WAIT: Duration = Duration::from_secs(3);
 /// Copies that one call examines at once.
 const CHECKS_MAX: usize = 16;
 
-const ATTEMPTS_MAX: usize = 4;
+const AUDIT_ATTEMPTS_MAX: usize = 4;
 
 #[cfg(test)]
 mod tests;

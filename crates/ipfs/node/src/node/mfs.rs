@@ -5,20 +5,20 @@ use blockraft_catalog::{Label, PinId, PinMode, PinRoot, ReferenceTarget};
 use blockraft_files::PinningImport;
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::read_response::ReadResponse;
 use crate::mfs::root::{Mfs, NodeMfsError};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
+use crate::read_response::ReadResponse;
 
 impl Node {
     /// The root of the mutable folders as of now; `None` before the first change.
     ///
-    /// After a further change, a collection may take the blocks of this root. [`open_folders`](Self::open_folders) prevents that.
+    /// After a further change, a collection may take the blocks of this root. [`open_mfs`](Self::open_mfs) prevents that.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn folders_root(&self) -> Result<Option<Cid>, ReadError> {
-        let found = self.target_of(&Label::folders_reference(), Consistency::Linearizable).await?;
+    pub async fn mfs_root(&self) -> Result<Option<Cid>, ReadError> {
+        let found = self.target_of(&Label::mfs_reference(), Consistency::Linearizable).await?;
         Ok(found.value.map(|target| target.0))
     }
 
@@ -31,13 +31,13 @@ impl Node {
         let reader = &self.shared.reader;
         reader.come_up_to(consistency, reader.deadline()).await?;
         let found = self.shared.rows.reference(name).map_err(|error| ReadError::Storage { what: error.to_string() })?;
-        Ok(reader.answer(found.position, found.value.map(|reference| reference.target)))
+        Ok(reader.response(found.position, found.value.map(|reference| reference.target)))
     }
 
     /// The pin of the folders for a root, as this replica has it.
-    pub(crate) fn folders_pin(&self, root: Option<&Cid>) -> Result<Option<PinId>, ReadError> {
+    pub(crate) fn mfs_pin(&self, root: Option<&Cid>) -> Result<Option<PinId>, ReadError> {
         let Some(root) = root.and_then(PinRoot::of) else { return Ok(None) };
-        let found = self.shared.rows.find_pins(&root.vertex(), PinMode::Recursive, &Label::folders_pin());
+        let found = self.shared.rows.find_pins(&root.dag_node(), PinMode::Recursive, &Label::mfs_pin());
         let found = found.map_err(|error| ReadError::Storage { what: error.to_string() })?;
         Ok(found.value.into_iter().find(|(_, pin)| pin.spelled_root() == root).map(|(id, _)| id))
     }
@@ -53,7 +53,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`NodeMfsError`].
-    pub async fn open_folders(&self) -> Result<Mfs, NodeMfsError> {
+    pub async fn open_mfs(&self) -> Result<Mfs, NodeMfsError> {
         Ok(Mfs { keeping: Some(PinningImport::begin(self.pin_set()).await?), ..self.folders() })
     }
 }

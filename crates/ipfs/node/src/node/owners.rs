@@ -6,11 +6,11 @@ use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::owner::GRANTS_MAX;
 use blockraft_types::{Position, RequestId};
 
-use crate::read_response::ReadResponse;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::owners::OwnerError;
 use crate::read::read_error::ReadError;
+use crate::read_response::ReadResponse;
 use crate::token::{TOKENS, Token};
 
 impl Node {
@@ -34,7 +34,7 @@ impl Node {
     #[doc(hidden)]
     pub async fn owner_garbage_bytes(&self, owner: &Owner) -> Result<u64, ReadError> {
         let owner = owner.clone();
-        self.shared.reader.read_aside(move |rows| Ok(rows.waste(&owner)?.value.garbage_bytes)).await
+        self.shared.reader.read_aside(move |rows| Ok(rows.uncharged(&owner)?.value.garbage_bytes)).await
     }
 
     /// A page of at most `limit` owners, in the order of their names.
@@ -56,7 +56,7 @@ impl Node {
     /// See [`OwnerError`].
     pub async fn set_owner(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         owner: Owner,
         update: OwnerUpdate,
     ) -> Result<Position, OwnerError> {
@@ -70,7 +70,7 @@ impl Node {
         {
             return Err(OwnerError::HasToken(name));
         }
-        match self.request(turn, RequestCommand::Owner(owner, OwnerChange::Set(update))).await? {
+        match self.request(request_id, RequestCommand::Owner(owner, OwnerChange::Set(update))).await? {
             (DagOutcome::Done, position) => Ok(position),
             (DagOutcome::NotAllowed, _) => Err(OwnerError::Rights),
             _ => Err(foreign_outcome().into()),
@@ -81,11 +81,15 @@ impl Node {
     ///
     /// # Errors
     /// See [`OwnerError`].
-    pub async fn remove_owner(&self, turn: Option<RequestId>, owner: Owner) -> Result<ReadResponse<bool>, OwnerError> {
+    pub async fn remove_owner(
+        &self,
+        request_id: Option<RequestId>,
+        owner: Owner,
+    ) -> Result<ReadResponse<bool>, OwnerError> {
         if let Some(name) = self.token_of(&owner).await? {
             return Err(OwnerError::HasToken(name));
         }
-        match self.request(turn, RequestCommand::Owner(owner, OwnerChange::Remove)).await? {
+        match self.request(request_id, RequestCommand::Owner(owner, OwnerChange::Remove)).await? {
             (DagOutcome::Done, position) => Ok(ReadResponse { value: true, position }),
             (DagOutcome::OwnerAbsent, position) => Ok(ReadResponse { value: false, position }),
             (DagOutcome::NotAllowed, _) => Err(OwnerError::InUse),

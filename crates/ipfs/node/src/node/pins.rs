@@ -8,8 +8,9 @@ use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::notes::parse_id;
 use blockraft_catalog::{
-    AsOf, CatalogReader, Command, DagCompleteness, GradualPin, DagCommand, DagOutcome, PinHold, MissingPart, DagLinks, ListedPin,
-    MissingDagNode, NewPin, Owner, PinCursor, PinId, PinPage, PinPhase, PinRoot, PinUpdate, RequestCommand, DagNodeId,
+    AsOf, CatalogReader, Command, DagCommand, DagCompleteness, DagLinks, DagNodeId, DagOutcome, GradualPin, ListedPin,
+    MissingDagNode, MissingPart, NewPin, Owner, PinCursor, PinHold, PinId, PinPage, PinPhase, PinRoot, PinUpdate,
+    RequestCommand,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -23,17 +24,17 @@ use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::{debug, warn};
 
-use crate::read_response::{ReadResponse, Written};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::attempt::refusal;
-use crate::pins::gradual_pins::{PinProgress, ReleaseProgress};
 use crate::pins::dag::{LinkError, MISSING_MAX, PinError, RELEASE_TIME_MAX, linked, unread};
+use crate::pins::gradual_pins::{PinProgress, ReleaseProgress};
 use crate::pins::linking::{LINK_READS_MAX, links_of};
 use crate::pins::options::{invalid, notes_of};
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 use crate::read::reader::{LOOKED_UP_HERE_MAX, storage};
+use crate::read_response::{ReadResponse, Written};
 use crate::runtime;
 
 impl Node {
@@ -61,18 +62,22 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn reach(&self, root: DagNodeId, consistency: Consistency) -> Result<ReadResponse<DagCompleteness>, ReadError> {
+    pub async fn reach(
+        &self,
+        root: DagNodeId,
+        consistency: Consistency,
+    ) -> Result<ReadResponse<DagCompleteness>, ReadError> {
         self.shared.reader.reach(root, MISSING_MAX, consistency).await
     }
 }
 
 impl Node {
     /// Carries out a command for gradual pins or references.
-    pub(crate) async fn graph_command(&self, command: DagCommand) -> Result<(DagOutcome, Position), WriteError> {
+    pub(crate) async fn dag_command(&self, command: DagCommand) -> Result<(DagOutcome, Position), WriteError> {
         let done = self.shared.writer.run(command).await?;
         let position = done.settled.position;
         self.shared.reader.freshness.returned(position);
-        done.graph.map(|outcome| (outcome, position)).ok_or_else(foreign_outcome)
+        done.dag.map(|outcome| (outcome, position)).ok_or_else(foreign_outcome)
     }
 
     /// Lets a pin take hold of its blocks, for about `time_max` and one step at least.
@@ -97,7 +102,7 @@ impl Node {
         Box::pin(async move {
             let deadline = Instant::now() + time_max;
             loop {
-                let (outcome, position) = self.graph_command(DagCommand::AdvancePin { pin }).await?;
+                let (outcome, position) = self.dag_command(DagCommand::AdvancePin { pin }).await?;
                 let wanted = match outcome {
                     DagOutcome::PinComplete => {
                         let position = Box::pin(self.measure_pin(pin, position, MEASURE_TIME_MAX)).await;
@@ -160,7 +165,7 @@ impl Node {
         let deadline = Instant::now() + time_max;
         let mut command = DagCommand::ReleasePin { pin };
         loop {
-            let (outcome, position) = self.graph_command(command).await?;
+            let (outcome, position) = self.dag_command(command).await?;
             match outcome {
                 DagOutcome::PinAbsent | DagOutcome::PinReleased => {
                     return Ok(ReleaseProgress::Released { position });
@@ -241,7 +246,7 @@ impl Node {
     /// See [`PinError`].
     pub async fn edit_pin_in(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         owner: Option<&Owner>,
         root: &Cid,
         options: &PinOptions,
@@ -254,14 +259,14 @@ impl Node {
             .transpose()?;
         let pins = PinSet { owner: owner.cloned(), ..self.pin_set() };
         let NewPin { root, mode, name, is_exact, .. } = pins.existing(root, options, id).await?;
-        let root = if is_exact { root } else { PinRoot::any(root.vertex()) };
+        let root = if is_exact { root } else { PinRoot::any(root.dag_node()) };
         let mut update = PinUpdate::new(pins.owner, root, mode, name);
         (update.id, update.expires) = (id, edit.expires);
         update.meta = edit.meta.as_deref().map(notes_of).transpose()?;
         if let Some(owner) = &edit.owner {
             update.new_owner = Some(owner.as_deref().map(Owner::new).transpose().map_err(invalid)?);
         }
-        match self.pin_set().request(turn, RequestCommand::UpdatePin(Box::new(update))).await? {
+        match self.pin_set().request(request_id, RequestCommand::UpdatePin(Box::new(update))).await? {
             (DagOutcome::Done, position) => Ok(ReadResponse { value: true, position }),
             (DagOutcome::PinAbsent, position) => Ok(ReadResponse { value: false, position }),
             (DagOutcome::OtherNotes, _) => {
@@ -284,7 +289,7 @@ impl Node {
                 let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?.value;
                 let mut goes_on = found.is_some_and(|found| found.phase == PinPhase::Releasing);
                 while goes_on {
-                    let (outcome, step) = self.graph_command(DagCommand::AdvancePin { pin }).await?;
+                    let (outcome, step) = self.dag_command(DagCommand::AdvancePin { pin }).await?;
                     (goes_on, position) = (matches!(outcome, DagOutcome::PinGoesOn { .. }), step);
                 }
             }
@@ -311,7 +316,7 @@ impl Node {
         let measured = async {
             let size = self.shared.reader.look_up(Consistency::Confirmed { at_least: position }, measure).await?.value;
             let Some(size) = size else { return Ok::<_, PinError>(position) };
-            Ok(self.graph_command(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?.1)
+            Ok(self.dag_command(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?.1)
         };
         // The pin holds its blocks in any case, and the leader measures what is left.
         measured.await.unwrap_or_else(|error| {
@@ -355,40 +360,40 @@ impl Node {
     }
 
     /// The links of a block, and the position of their record if they are too wide to wait for a batch.
-    async fn links_for_batch(&self, vertex: DagNodeId) -> Result<Option<(DagLinks, Option<Position>)>, PinError> {
+    async fn links_for_batch(&self, dag_node: DagNodeId) -> Result<Option<(DagLinks, Option<Position>)>, PinError> {
         // A confirmed read would renew each old block with its own log entry. `LinkWalk::record` renews a batch at once.
-        let Some((links, wide)) = self.read_links(vertex, Consistency::Local).await? else { return Ok(None) };
+        let Some((links, wide)) = self.read_links(dag_node, Consistency::Local).await? else { return Ok(None) };
         if wide.is_none() {
             return Ok(Some((links, None)));
         }
-        let position = recorded_at(vertex, self.link(vertex, links.clone()).await)?;
+        let position = recorded_at(dag_node, self.link(dag_node, links.clone()).await)?;
         Ok(position.map(|position| (links, Some(position))))
     }
 
     /// Reads one block and records its links; `None` if the block is gone.
-    pub(crate) async fn record_links(&self, vertex: DagNodeId) -> Result<Option<Position>, PinError> {
-        let Some((links, _wide)) = self.read_links(vertex, Consistency::default()).await? else { return Ok(None) };
-        recorded_at(vertex, self.link(vertex, links).await)
+    pub(crate) async fn record_links(&self, dag_node: DagNodeId) -> Result<Option<Position>, PinError> {
+        let Some((links, _wide)) = self.read_links(dag_node, Consistency::default()).await? else { return Ok(None) };
+        recorded_at(dag_node, self.link(dag_node, links).await)
     }
 
     /// The links of a block; `None` if the block is gone. Wide links come with a permit to hold until they are recorded.
     async fn read_links(
         &self,
-        vertex: DagNodeId,
+        dag_node: DagNodeId,
         consistency: Consistency,
     ) -> Result<Option<(DagLinks, Option<SemaphorePermit<'_>>)>, PinError> {
         // The blocks and wide links of all requests together take a bounded part of the memory.
-        let place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
-        let Some(block) = self.get(vertex.multihash, consistency).await?.value else { return Ok(None) };
+        let permit = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
+        let Some(block) = self.get(dag_node.multihash, consistency).await?.value else { return Ok(None) };
         let links = if block.bytes().len() <= DECODED_HERE_BYTES_MAX {
-            links_of(vertex, block.bytes())?
+            links_of(dag_node, block.bytes())?
         } else {
-            runtime::spawn_blocking(move || links_of(vertex, block.bytes()))
+            runtime::spawn_blocking(move || links_of(dag_node, block.bytes()))
                 .await
                 .map_err(|_| WriteError::Stopping)??
         };
-        let place = links.is_wide().then_some(place);
-        Ok(Some((links, place)))
+        let permit = links.is_wide().then_some(permit);
+        Ok(Some((links, permit)))
     }
 }
 
@@ -415,24 +420,24 @@ impl LinkWalk<'_> {
         let (node, mut reading, mut batch_links) = (self.node, FuturesUnordered::new(), 0);
         let mut leaves = Vec::new();
         while !self.is_over() {
-            let has_room =
+            let has_capacity =
                 batch.len() + leaves.len() + reading.len() < BATCH_BLOCKS_MAX && batch_links < BATCH_LINKS_MAX;
-            if has_room
+            if has_capacity
                 && reading.len() < LINK_READS_MAX
-                && let Some(vertex) = self.ahead.pop()
+                && let Some(dag_node) = self.ahead.pop()
             {
                 consume_budget().await;
-                if !self.meet(vertex) {
+                if !self.meet(dag_node) {
                     continue;
                 }
-                if node.shared.writer.recent_leaves.contains(&vertex) {
+                if node.shared.writer.recent_leaves.contains(&dag_node) {
                     self.has_read = true;
-                    leaves.push(vertex);
+                    leaves.push(dag_node);
                     if LOOKED_UP_HERE_MAX <= leaves.len() {
                         self.add_leaves(mem::take(&mut leaves), batch)?;
                     }
-                } else if !self.unlinked(vec![vertex])?.is_empty() {
-                    reading.push(async move { (vertex, node.links_for_batch(vertex).await) });
+                } else if !self.unlinked(vec![dag_node])?.is_empty() {
+                    reading.push(async move { (dag_node, node.links_for_batch(dag_node).await) });
                 }
                 continue;
             }
@@ -440,19 +445,19 @@ impl LinkWalk<'_> {
                 true => timeout_at(self.deadline, reading.next()).await.unwrap_or_default(),
                 false => reading.next().await,
             };
-            let Some((vertex, found)) = next else { break };
+            let Some((dag_node, found)) = next else { break };
             self.has_read = true;
-            let Some((links, recorded)) = self.check(vertex, found)? else { continue };
+            let Some((links, recorded)) = self.check(dag_node, found)? else { continue };
             let below = links.as_slice().iter().filter(|link| !link.is_raw());
             let first = self.ahead.len();
-            self.ahead.extend(below.take(VERTICES_MAX.saturating_sub(first)));
+            self.ahead.extend(below.take(DAG_NODES_MAX.saturating_sub(first)));
             // Blocks are usually stored in the order of their links.
             self.ahead[first..].reverse();
             match recorded {
                 Some(position) => self.position = self.position.max(position),
                 None => {
                     batch_links += links.as_slice().len();
-                    batch.push((vertex, links));
+                    batch.push((dag_node, links));
                 }
             }
         }
@@ -466,54 +471,54 @@ impl LinkWalk<'_> {
 
     async fn record(&mut self, batch: Vec<(DagNodeId, DagLinks)>) -> Result<(), PinError> {
         let command = |(parent, links)| (parent, Command::Link { parent, links });
-        let (vertices, commands): (Vec<_>, Vec<_>) = batch.into_iter().map(command).unzip();
-        if !vertices.is_empty() {
+        let (dag_nodes, commands): (Vec<_>, Vec<_>) = batch.into_iter().map(command).unzip();
+        if !dag_nodes.is_empty() {
             let (reader, consistency) = (&self.node.shared.reader, Consistency::default());
             let deadline = reader.deadline();
             reader.come_up_to(consistency, deadline).await?;
             if reader.rows.protects_imports() {
                 // This read protects the blocks from garbage collection until the pin holds them.
-                let names: Vec<_> = vertices.iter().map(|vertex| vertex.multihash).collect();
+                let names: Vec<_> = dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
                 let seen = reader.rows_of(&names, deadline).await?;
                 reader.protected(&names, consistency, seen, deadline).await?;
             }
         }
         let done = self.node.shared.writer.run_many(&commands).await?;
-        for (vertex, done) in vertices.into_iter().zip(done) {
+        for (dag_node, done) in dag_nodes.into_iter().zip(done) {
             self.position = self.position.max(done.settled.position);
-            self.check(vertex, recorded_at(vertex, linked(done.settled.into())))?;
+            self.check(dag_node, recorded_at(dag_node, linked(done.settled.into())))?;
         }
         self.node.shared.reader.freshness.returned(self.position);
         Ok(())
     }
 
-    /// Remembers `vertex`, and returns whether it is new to the walk.
-    fn meet(&mut self, vertex: DagNodeId) -> bool {
-        if VERTICES_MAX <= self.met.len() {
+    /// Remembers `dag_node`, and returns whether it is new to the walk.
+    fn meet(&mut self, dag_node: DagNodeId) -> bool {
+        if DAG_NODES_MAX <= self.met.len() {
             // At worst, a few blocks are read twice.
             self.met.clear();
         }
-        self.met.insert(vertex)
+        self.met.insert(dag_node)
     }
 
-    fn unlinked(&self, vertices: Vec<DagNodeId>) -> Result<Vec<DagNodeId>, ReadError> {
-        self.node.shared.rows.unlinked(vertices).map_err(storage)
+    fn unlinked(&self, dag_nodes: Vec<DagNodeId>) -> Result<Vec<DagNodeId>, ReadError> {
+        self.node.shared.rows.unlinked(dag_nodes).map_err(storage)
     }
 
     /// Ends the walk at an error, and returns only the errors of wanted vertices.
-    fn check<T>(&mut self, vertex: DagNodeId, result: Result<Option<T>, PinError>) -> Result<Option<T>, PinError> {
+    fn check<T>(&mut self, dag_node: DagNodeId, result: Result<Option<T>, PinError>) -> Result<Option<T>, PinError> {
         self.has_failed |= result.is_err();
-        result.or_else(|error| if self.wanted.contains(&vertex) { Err(error) } else { Ok(None) })
+        result.or_else(|error| if self.wanted.contains(&dag_node) { Err(error) } else { Ok(None) })
     }
 }
 
 /// The position of a block's link record; `None` if the block is gone.
-fn recorded_at(vertex: DagNodeId, linked: Result<Written, LinkError>) -> Result<Option<Position>, PinError> {
+fn recorded_at(dag_node: DagNodeId, linked: Result<Written, LinkError>) -> Result<Option<Position>, PinError> {
     match linked {
         Ok(written) => Ok(Some(written.position)),
         Err(LinkError::Absent) => Ok(None),
         Err(LinkError::TooManyCodecs) => {
-            warn!(block = %Cid::v1(IdentityPlaceholder::unmarked(vertex.codec), vertex.multihash), "codecs_full");
+            warn!(block = %Cid::v1(IdentityPlaceholder::unmarked(dag_node.codec), dag_node.multihash), "codecs_full");
             Err(PinError::TooManyCodecs)
         }
         Err(LinkError::Write(error)) => Err(error.into()),
@@ -534,7 +539,7 @@ const BATCH_BLOCKS_MAX: usize = 512;
 const BATCH_LINKS_MAX: usize = 10_000;
 
 /// The limit for a walk's waiting vertices, and for those that it remembers.
-const VERTICES_MAX: usize = 1 << 14;
+const DAG_NODES_MAX: usize = 1 << 14;
 
 #[cfg(test)]
 mod tests;

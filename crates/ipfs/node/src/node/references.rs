@@ -8,9 +8,9 @@ use std::sync::Arc;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::{
-    AsOf, CommandAuthor, CatalogReader, GradualPin, DagCommand, DagOutcome, Label, LifetimeCommand, NewPin, Notes, Owner,
-    PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, Reference, ReferenceChange, ReferencePage,
-    RequestCommand, Reserved, ReferenceRetention, RowError, Table, ReferenceTarget, VERSIONS_MAX,
+    AsOf, CatalogReader, CommandAuthor, DagCommand, DagOutcome, GradualPin, Label, LifetimeCommand, NewPin, Notes,
+    Owner, PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, Reference, ReferenceChange,
+    ReferencePage, ReferenceRetention, ReferenceTarget, RequestCommand, Reserved, RowError, Table, VERSIONS_MAX,
 };
 use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_node_core::member::consistency::Consistency;
@@ -20,13 +20,13 @@ use blockraft_types::{NodeId, Position, RequestId};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::read_response::ReadResponse;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::attempt::refusal;
 use crate::pins::dag::PinError;
-use crate::pins::references::{PublishRequest, PublishError, ReferenceError, published};
+use crate::pins::references::{PublishError, PublishRequest, ReferenceError, published};
 use crate::read::read_error::ReadError;
+use crate::read_response::ReadResponse;
 
 impl Node {
     /// The reference with this name, if any.
@@ -69,26 +69,30 @@ impl Node {
         self.change_reference_once(None, change).await
     }
 
-    /// Changes a reference as the command `turn` of a session.
+    /// Changes a reference as the command `request_id` of a session.
     ///
     /// # Errors
     /// See [`ReferenceError`].
-    pub async fn change_reference_in(&self, turn: RequestId, change: ReferenceChange) -> Result<Position, ReferenceError> {
-        self.change_reference_once(Some(turn), change).await
+    pub async fn change_reference_in(
+        &self,
+        request_id: RequestId,
+        change: ReferenceChange,
+    ) -> Result<Position, ReferenceError> {
+        self.change_reference_once(Some(request_id), change).await
     }
 
     async fn change_reference_once(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         change: ReferenceChange,
     ) -> Result<Position, ReferenceError> {
         let may_keep_versions = change.name.version_pin().is_some();
         let command = RequestCommand::ChangeReference(change);
         let (outcome, position) = if may_keep_versions {
             // A version takes its time from the author.
-            Box::pin(self.request_by(CommandAuthor::new(None, self.cluster_time().now()), turn, command)).await?
+            Box::pin(self.request_by(CommandAuthor::new(None, self.cluster_time().now()), request_id, command)).await?
         } else {
-            self.request(turn, command).await?
+            self.request(request_id, command).await?
         };
         match outcome {
             DagOutcome::ReferenceMoved => Ok(position),
@@ -105,7 +109,7 @@ impl Node {
     pub async fn publish(&self, publication: PublishRequest) -> Result<Position, PublishError> {
         let PublishRequest { import, pin, reference } = publication;
         let command = DagCommand::Publish { import, pin, reference: reference.clone() };
-        let position = published(self.graph_command(command).await?)?;
+        let position = published(self.dag_command(command).await?)?;
         if let Some(change) = reference {
             let command = RequestCommand::ChangeReference(change);
             self.record_reference_time(command.clone(), position).await;
@@ -129,7 +133,12 @@ impl Node {
     ///
     /// # Errors
     /// See [`PinError`].
-    pub async fn keep_versions_in(&self, turn: Option<RequestId>, name: Label, versions: u8) -> Result<Position, PinError> {
+    pub async fn keep_versions_in(
+        &self,
+        request_id: Option<RequestId>,
+        name: Label,
+        versions: u8,
+    ) -> Result<Position, PinError> {
         if name.version_pin().is_none() || VERSIONS_MAX < versions {
             let reason = format!(
                 "a reference keeps at most {VERSIONS_MAX} versions, and none if its name has more than 241 bytes or \
@@ -137,7 +146,8 @@ impl Node {
             );
             return Err(PinError::Options { reason });
         }
-        let keeping = Box::pin(self.change_retention(turn, LifetimeCommand::Keep { name: name.clone(), versions }));
+        let keeping =
+            Box::pin(self.change_retention(request_id, LifetimeCommand::Keep { name: name.clone(), versions }));
         if versions > 0 {
             return keeping.await;
         }
@@ -174,8 +184,12 @@ impl Node {
         Ok(())
     }
 
-    async fn change_retention(&self, turn: Option<RequestId>, command: LifetimeCommand) -> Result<Position, PinError> {
-        match self.pin_set().request(turn, RequestCommand::Lifetime(command)).await? {
+    async fn change_retention(
+        &self,
+        request_id: Option<RequestId>,
+        command: LifetimeCommand,
+    ) -> Result<Position, PinError> {
+        match self.pin_set().request(request_id, RequestCommand::Lifetime(command)).await? {
             (DagOutcome::Done, position) => Ok(position),
             (outcome, _) => Err(refusal(outcome)),
         }
@@ -199,7 +213,7 @@ impl Node {
                 && change.target.is_some()
                 && !Reserved::covers(change.name.as_str())
             {
-                let limit = self.adaptive_timeout(TIMEOUT, ROUND_TRIPS);
+                let limit = self.adaptive_timeout(HOLD_TIMEOUT, ROUND_TRIPS);
                 let _repeated_before_a_deletion = timeout(limit, self.hold_reference(&change.name)).await;
             }
         })
@@ -231,7 +245,7 @@ impl Node {
     /// Pins the target of each reference that doesn't keep it yet. Call it before collecting blocks.
     pub(crate) fn hold_all_references(&self) -> BoxFuture<'_, Result<(), WriteError>> {
         Box::pin(async move {
-            let (reader, next_search) = (&self.shared.reader, &self.shared.collection.next_reference_search);
+            let (reader, next_search) = (&self.shared.reader, &self.shared.gc.next_reference_search);
             let is_recent = next_search.lock().is_some_and(|next| Instant::now() < next);
             if is_recent || matches!(has_user_references(&reader.rows), Ok(false)) {
                 return Ok(());
@@ -274,7 +288,7 @@ impl Node {
             let root = pins.prepare_root(&target).await?;
             if name.version_pin().is_none() {
                 let known = pins.of(&target).await.map_err(unread)?;
-                let is_held = known.iter().any(|pin| pin.name.as_str() == LONG_NAME_PIN && pin.keeps_graph());
+                let is_held = known.iter().any(|pin| pin.name.as_str() == LONG_NAME_PIN && pin.keeps_dag());
                 if !is_held && let Ok(pin_name) = Label::new(LONG_NAME_PIN) {
                     let mut request = NewPin::new(root, PinMode::Recursive, pin_name, Notes::default());
                     request.waits = true;
@@ -342,8 +356,9 @@ impl Node {
             // In this order, a deletion can't remove the time of a later change.
             let times = self.reference(times_name.clone(), Consistency::Linearizable).await.ok()?.value;
             let reference = self.reference(made.name.clone(), Consistency::Local).await.ok()?.value;
-            let is_made =
-                |(target, set): &(&ReferenceTarget, u64)| Some(*target) == made.target.as_ref() && *set <= position.index.0;
+            let is_made = |(target, set): &(&ReferenceTarget, u64)| {
+                Some(*target) == made.target.as_ref() && *set <= position.index.0
+            };
             let target = match (&reference, &times) {
                 (Some(_), _) => {
                     let index = entries(reference.as_ref()).filter(is_made).map(|(_, set)| set).max()?;
@@ -361,7 +376,7 @@ impl Node {
             let change =
                 ReferenceChange { name: times_name.clone(), expected: times.map(|times| times.target), target };
             let done = self.once(None, RequestCommand::ChangeReference(change).into()).await.ok()?;
-            if done.graph != Some(DagOutcome::ReferenceDiffers) {
+            if done.dag != Some(DagOutcome::ReferenceDiffers) {
                 return Some(());
             }
         }
@@ -378,23 +393,23 @@ impl Node {
     pub(crate) async fn request_by(
         &self,
         author: CommandAuthor,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         command: RequestCommand,
     ) -> Result<(DagOutcome, Position), WriteError> {
         let Some(step) = ReferenceMove::of(&command).filter(|_| author.owner.is_none()) else {
-            return self.request(turn, command.by(author)).await;
+            return self.request(request_id, command.by(author)).await;
         };
         let found = self.tenant_version(&step.name, &step.target).await.map_err(|error| self.unread(&error))?;
         let Some(TenantVersion { tenant, is_kept }) = found else {
-            return self.request(turn, command.by(author)).await;
+            return self.request(request_id, command.by(author)).await;
         };
         let mut mover = CommandAuthor::new(Some(tenant), author.time);
         // The version never expires, so the move may rely on a pin with any expiry.
         mover.expires = Some(0);
         let (outcome, position) = if is_kept {
-            self.request(turn, command.by(mover)).await?
+            self.request(request_id, command.by(mover)).await?
         } else {
-            self.move_with_new_version(&step, mover, turn, command).await?
+            self.move_with_new_version(&step, mover, request_id, command).await?
         };
         if matches!(outcome, DagOutcome::ReferenceMoved | DagOutcome::Published) {
             // The pin that the caller has set for the move didn't become the version.
@@ -415,19 +430,20 @@ impl Node {
         &'a self,
         step: &'a ReferenceMove,
         mover: CommandAuthor,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         command: RequestCommand,
     ) -> BoxFuture<'a, Result<(DagOutcome, Position), WriteError>> {
         Box::pin(async move {
             let retention = self.retention(step.name.clone()).await.map_err(|error| self.unread(&error))?.value;
-            let mut staging = self.pin_set().expiring(Some(self.cluster_time().expiry_after(ReferenceRetention::STAGING_TIME)));
+            let mut staging =
+                self.pin_set().expiring(Some(self.cluster_time().expiry_after(ReferenceRetention::STAGING_TIME)));
             staging.owner.clone_from(&mover.owner);
             let options = PinOptions::default().named(step.version.as_str());
             // A refusal, such as that of a full quota, stops no rollback: the catalog then adds a version without an owner.
             if let Err(PinError::Write(_) | PinError::Read(_)) = staging.add(&step.target, &options).await {
                 return Err(self.unwritten());
             }
-            let moving = Box::pin(self.request(turn, command.by(mover.clone())));
+            let moving = Box::pin(self.request(request_id, command.by(mover.clone())));
             let moved =
                 if retention.is_some() { moving.await? } else { self.with_site_mark(&step.name, moving).await?? };
             // The catalog refuses this if the pin has become the version.
@@ -449,7 +465,7 @@ fn has_user_references(rows: &KeeperCatalog) -> Result<bool, RowError> {
 
 /// The references on one page that need a version and have none, and the start of the next page.
 fn unheld(rows: &KeeperCatalog, after: Option<&Label>) -> Result<(Vec<Label>, Option<Label>), RowError> {
-    let page = rows.references("", after, PAGE)?.value;
+    let page = rows.references("", after, HOLD_PAGE)?.value;
     let mut names = Vec::new();
     for (name, reference) in page.references {
         let needs_pin = !Reserved::covers(name.as_str()) && !is_self_contained(&reference.target.0);
@@ -543,15 +559,15 @@ fn find_tenant_version(rows: &KeeperCatalog, name: &Label, root: PinRoot) -> Res
     }
     let Some(reference) = rows.reference(name)?.value else { return Ok(None) };
     let mut targets = once(&reference.target).chain(reference.history.iter().map(|(target, _)| target));
-    if !targets.any(|target| PinRoot::for_cid(&target.0).vertex() == root.vertex()) {
+    if !targets.any(|target| PinRoot::for_cid(&target.0).dag_node() == root.dag_node()) {
         return Ok(None);
     }
     let mut after = None::<GradualPin>;
     loop {
-        let page = rows.pins_of_root(&root.vertex().multihash, after.as_ref(), LIST_LIMIT_MAX)?.value;
+        let page = rows.pins_of_root(&root.dag_node().multihash, after.as_ref(), LIST_LIMIT_MAX)?.value;
         after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map(|(_, pin)| pin.clone());
         for (_, pin) in page {
-            if pin.root == root.vertex()
+            if pin.root == root.dag_node()
                 && let Some(tenant) = granted_tenant(rows, name, pin)?
             {
                 return Ok(Some(TenantVersion { tenant, is_kept: false }));
@@ -565,8 +581,8 @@ fn find_tenant_version(rows: &KeeperCatalog, name: &Label, root: PinRoot) -> Res
 
 /// The owner of a complete recursive pin, if it may move the reference.
 fn granted_tenant(rows: &KeeperCatalog, name: &Label, pin: GradualPin) -> Result<Option<Owner>, RowError> {
-    let keeps_graph = pin.phase == PinPhase::Complete && pin.mode == PinMode::Recursive;
-    let Some(tenant) = pin.owner.filter(|_| keeps_graph) else { return Ok(None) };
+    let keeps_dag = pin.phase == PinPhase::Complete && pin.mode == PinMode::Recursive;
+    let Some(tenant) = pin.owner.filter(|_| keeps_dag) else { return Ok(None) };
     let is_granted = rows.owner(&tenant)?.value.is_some_and(|record| record.references.contains(name));
     Ok(is_granted.then_some(tenant))
 }
@@ -578,7 +594,7 @@ pub(crate) const NO_MEMBER: NodeId = NodeId(0);
 const LONG_NAME_PIN: &str = "blockraft/long-ref";
 
 /// The longest delay for the response to a change that has already succeeded, plus the round trips.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const HOLD_TIMEOUT: Duration = Duration::from_secs(5);
 const ROUND_TRIPS: u32 = 8;
 
 /// How long a request works on the pin of a target, about.
@@ -587,7 +603,7 @@ const FILL_TIME: Duration = Duration::from_secs(1);
 /// How long a deletion waits before it asks the guard again.
 const GUARD_PAUSE: Duration = Duration::from_millis(100);
 
-const PAGE: usize = 256;
+const HOLD_PAGE: usize = 256;
 const HOLDS_AT_ONCE: usize = 32;
 
 /// The pause between two searches, which limits their share of the time if there are very many references.

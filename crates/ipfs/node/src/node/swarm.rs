@@ -16,9 +16,9 @@ use crate::read::read_error::ReadError;
 use crate::runtime;
 use crate::swarm::config::{SharingPolicy, SwarmConfig};
 use crate::swarm::fetches::{beat, run_own, take_over};
-use crate::swarm::key_requests::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, KeyMessage, RESPONSE_TIMEOUT, send};
-use crate::swarm::traits::Swarm;
+use crate::swarm::key_requests::{KeyCaller, KeyMessage, KeyProblems, KeyRequest, KeyResponse, RESPONSE_TIMEOUT, send};
 use crate::swarm::status::FetchCounts;
+use crate::swarm::traits::Swarm;
 
 impl Node {
     /// Makes `swarm` the node's peer on the IPFS network, for as long as the caller keeps the swarm.
@@ -96,7 +96,7 @@ impl Node {
     #[doc(hidden)]
     #[must_use]
     pub fn key_requests(&self) -> mpsc::Receiver<(KeyCaller, KeyRequest)> {
-        self.shared.swarm.key_mail.serve()
+        self.shared.swarm.key_request_router.serve()
     }
 
     /// Responds to a request, unless the caller is no member.
@@ -113,7 +113,7 @@ impl Node {
         let transport = &*self.shared.transport;
         // Random, so that a response to an earlier process of this node matches nothing.
         let number = runtime::random();
-        let response = self.shared.swarm.key_mail.expect(peer, number);
+        let response = self.shared.swarm.key_request_router.expect(peer, number);
         send(transport, peer, number, &KeyMessage::Request(request))?;
         timeout(RESPONSE_TIMEOUT, response).await.ok()?.ok()
     }
@@ -121,18 +121,18 @@ impl Node {
     /// Sets what this node's health reports say about its keys.
     #[doc(hidden)]
     pub fn report_keys(&self, report: KeyReport, problems: KeyProblems) {
-        self.shared.swarm.key_mail.set_report(report, problems);
+        self.shared.swarm.key_request_router.set_report(report, problems);
     }
 
     /// The swarm's last report. Without a swarm, the node lacks every key that has a live record.
     pub(crate) async fn key_report(&self) -> Option<(KeyReport, KeyProblems)> {
-        if self.shared.swarm.key_mail.running_server().is_some() {
-            return self.shared.swarm.key_mail.report();
+        if self.shared.swarm.key_request_router.running_server().is_some() {
+            return self.shared.swarm.key_request_router.report();
         }
         let (mut lacking, mut after) = (Vec::new(), None);
         loop {
             let page = self
-                .references(Reserved::IpnsKey.prefix().to_owned(), after, PAGE, Consistency::Local)
+                .references(Reserved::IpnsKey.prefix().to_owned(), after, KEY_PAGE, Consistency::Local)
                 .await
                 .ok()?
                 .value;
@@ -162,4 +162,4 @@ fn ipns_name(peer_id: &str) -> Option<String> {
     Some(multibase::encode(Base::Base36Lower, [&[1, 0x72][..], &multihash].concat()))
 }
 
-const PAGE: usize = 1_000;
+const KEY_PAGE: usize = 1_000;

@@ -4,23 +4,25 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::tiering::{ColdChange, ColdCommand, HistoryChange, PackRecord, TierPhase, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{
+    BucketTier, ColdChange, ColdCommand, CommandPosition, HistoryChange, PackRecord, TierPhase,
+};
 use blockraft_catalog::{Label, RowError};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::tiering::{ColdError, ColdPolicy, BucketPrefix, TieringCatalog};
+use blockraft_node_core::tiering::{BucketPrefix, ColdError, ColdPolicy, TieringCatalog};
 use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus};
 use blockraft_types::NodeId;
 use futures::future::{BoxFuture, join};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
+use crate::node::Node;
+use crate::runtime;
+use crate::runtime::random;
 use crate::tiering::admin::BucketError;
 use crate::tiering::bucket::BucketOpener;
 use crate::tiering::host::commit;
 use crate::tiering::stop_notice::record_stop;
-use crate::node::Node;
-use crate::runtime;
-use crate::runtime::random;
 
 impl Node {
     /// Lets the node open the cluster's bucket. Call this method right after each start: until then, reads of evicted
@@ -53,14 +55,17 @@ impl Node {
             }
             (BucketOperation::Detach, Some(tier)) if tier.is_in_use() => {
                 let state = self.shared.rows.state();
-                if !self.shared.reader.bucket.policy.lock().has_room_for(&state) {
-                    return Err(BucketError::NoRoom { node: self.shared.identity.node, bytes: state.bytes });
+                if !self.shared.reader.bucket.policy.lock().has_space_for(&state) {
+                    return Err(BucketError::NoSpace { node: self.shared.identity.node, bytes: state.bytes });
                 }
                 (tier.id, ColdChange::BeginDetach)
             }
             (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
             (BucketOperation::Move(address), _) => {
-                return self.move_to(address, attached?, ObjectLossPolicy::Refused).await.map(|()| self.bucket_status());
+                return self
+                    .move_to(address, attached?, ObjectLossPolicy::Refused)
+                    .await
+                    .map(|()| self.bucket_status());
             }
             (BucketOperation::MoveIfFound(address), _) => {
                 let tier = attached?;
@@ -104,12 +109,12 @@ impl Node {
             if tier.former.is_empty() {
                 return Ok(());
             }
-            let later = async { self.shared.reader.bucket.folder(tier).await?.later_state(tier).await };
+            let later = async { self.shared.reader.bucket.prefix(tier).await?.later_state(tier).await };
             match later.await {
                 Ok(None) => Ok(()),
-                Ok(Some(id)) => Err(BucketError::LaterState { folder: self.bucket_status().folder, id }),
+                Ok(Some(id)) => Err(BucketError::LaterState { prefix: self.bucket_status().folder, id }),
                 Err(error) => {
-                    Err(BucketError::Unusable { node: self.shared.identity.node, trouble: error.to_string() })
+                    Err(BucketError::Unusable { node: self.shared.identity.node, failure: error.to_string() })
                 }
             }
         })
@@ -124,32 +129,32 @@ impl Node {
             let bucket = &self.shared.reader.bucket;
             let beat = bucket.policy.lock().beat;
             let node = self.shared.identity.node;
-            let is_answered = async {
-                let folder = bucket.folder(tier).await?;
-                if folder.was_taken_over_in(tier.epoch) {
+            let has_response = async {
+                let prefix = bucket.prefix(tier).await?;
+                if prefix.was_taken_over_in(tier.epoch) {
                     return Ok(false);
                 }
                 let mut called_at = bucket.called_at.lock().await;
                 let since = match *called_at {
-                    Some(since) if folder.has_call_of(tier.epoch, node).await? => since,
+                    Some(since) if prefix.has_call_of(tier.epoch, node).await? => since,
                     Some(_) | None => {
                         *called_at = None;
-                        folder.call_other_epochs(tier.epoch, node).await?;
+                        prefix.call_other_epochs(tier.epoch, node).await?;
                         *called_at.insert(Instant::now())
                     }
                 };
                 while since.elapsed() < beat * CALL_BEATS {
                     sleep(beat * CALL_CHECK_BEATS).await;
-                    if !folder.has_call_of(tier.epoch, node).await? {
+                    if !prefix.has_call_of(tier.epoch, node).await? {
                         return Ok(true);
                     }
                 }
-                folder.end_call().await.map(|()| false)
+                prefix.end_call().await.map(|()| false)
             };
-            match is_answered.await {
+            match has_response.await {
                 Ok(false) => Ok(()),
                 Ok(true) => Err(BucketError::OldClusterRuns),
-                Err(error) => Err(BucketError::Unusable { node, trouble: ColdError::to_string(&error) }),
+                Err(error) => Err(BucketError::Unusable { node, failure: ColdError::to_string(&error) }),
             }
         })
     }
@@ -167,8 +172,8 @@ impl Node {
             let live = self.shared.reader.read_aside(some_live_packs).await.map_err(unavailable)?;
             let mut marked = in_use.clone().unwrap_or_default();
             (marked.id, marked.address) = (id, label.clone());
-            let created = self.shared.reader.bucket.mark_folder(&marked, &live).await;
-            let folder = created.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
+            let created = self.shared.reader.bucket.mark_prefix(&marked, &live).await;
+            let prefix = created.map_err(|error| BucketError::Unusable { node, failure: error.to_string() })?;
             if let Some(tier) = in_use {
                 self.change_bucket(id, ColdChange::Attach(tier.since)).await?;
                 if tier.is_moving() {
@@ -179,7 +184,7 @@ impl Node {
             let since = self.change_bucket(id, ColdChange::Propose(label)).await?;
             if let Err(error) = self.await_reports(since).await {
                 if self.change_bucket(id, ColdChange::Detach(since)).await.is_ok() {
-                    folder.abandon().await;
+                    prefix.abandon().await;
                 }
                 return Err(error);
             }
@@ -207,33 +212,40 @@ impl Node {
             }
             let check =
                 async { self.shared.reader.bucket.unchecked(&moved, Arc::default()).await?.check_marker().await };
-            let trouble = match timeout(self.shared.request_timeout / 2, check).await {
+            let failure = match timeout(self.shared.request_timeout / 2, check).await {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(ColdError::Unmarked { key })) => format!("{key} is missing"),
                 Ok(Err(ColdError::TakenOver { .. })) => "another cluster holds the copy".to_owned(),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "the request timed out".to_owned(),
             };
-            Err(BucketError::NoCopy { address: address.to_owned(), trouble })
+            Err(BucketError::NoCopy { address: address.to_owned(), failure })
         })
     }
 
-    fn move_to<'a>(&'a self, address: String, tier: &'a BucketTier, loss: ObjectLossPolicy) -> BoxFuture<'a, Result<(), BucketError>> {
+    fn move_to<'a>(
+        &'a self,
+        address: String,
+        tier: &'a BucketTier,
+        loss: ObjectLossPolicy,
+    ) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             let label = |text: String| Label::new(text).map_err(|_| BucketError::LongAddress);
             let (address, moving) = (label(address)?, BucketError::Moving { address: tier.address.to_string() });
-            let (accepts_loss, deadline) = (loss == ObjectLossPolicy::Accepted, Instant::now() + 2 * self.shared.request_timeout);
+            let (accepts_loss, deadline) =
+                (loss == ObjectLossPolicy::Accepted, Instant::now() + 2 * self.shared.request_timeout);
             if address == tier.address && !accepts_loss {
                 return if tier.is_moving() { Err(moving) } else { Ok(()) };
             }
             // The check of a large copy outlasts a request, so a repetition waits for the same answers.
-            let is_same = |it: BucketTier| it.address == address && accepts_loss == (BucketPrefix::lossy_move_id(it.id) == it.id);
+            let is_same =
+                |it: BucketTier| it.address == address && accepts_loss == (BucketPrefix::lossy_move_id(it.id) == it.id);
             let since = if tier.moved().is_some_and(is_same) && tier.reports.iter().all(|report| report.is_ready) {
                 tier.since
             } else {
                 let id = if accepts_loss { self.prepare_lossy_move(tier, &address).await? } else { random() >> 1 };
-                let (folder, address) = (label(self.shared.reader.bucket.folder_name(tier))?, address.clone());
-                self.change_bucket(tier.id, ColdChange::BeginMove { folder, id, address }).await?
+                let (prefix, address) = (label(self.shared.reader.bucket.prefix_name(tier))?, address.clone());
+                self.change_bucket(tier.id, ColdChange::BeginMove { folder: prefix, id, address }).await?
             };
             // By the end of the move, the members' credentials may fit only the new server.
             let (reported, ()) = join(self.await_reports(since), self.update_move_notice()).await;
@@ -254,8 +266,8 @@ impl Node {
     async fn prepare_lossy_move(&self, tier: &BucketTier, address: &Label) -> Result<u64, BucketError> {
         let (mut moved, node) = (tier.clone(), self.shared.identity.node);
         moved.address.clone_from(address);
-        let marked = self.shared.reader.bucket.mark_folder(&moved, &[]).await;
-        marked.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
+        let marked = self.shared.reader.bucket.mark_prefix(&moved, &[]).await;
+        marked.map_err(|error| BucketError::Unusable { node, failure: error.to_string() })?;
         if tier.phase == TierPhase::Detaching {
             self.change_bucket(tier.id, ColdChange::Attach(tier.since)).await?;
         }
@@ -267,7 +279,7 @@ impl Node {
         Box::pin(async move {
             let update = async {
                 let tier = self.shared.rows.tier()?.value.ok_or(ColdError::Outdated)?;
-                self.shared.reader.bucket.folder(&tier).await?.update_move_notice(&tier).await
+                self.shared.reader.bucket.prefix(&tier).await?.update_move_notice(&tier).await
             };
             let updated = timeout(self.shared.request_timeout / 2, update).await;
             if let Err(error) = updated.map_err(unavailable).and_then(|updated| updated.map_err(unavailable)) {
@@ -283,8 +295,8 @@ impl Node {
             let tier = self.shared.rows.tier().map_err(unavailable)?.value;
             let tier = tier.filter(|tier| tier.since == since).ok_or(BucketError::Outdated)?;
             for report in tier.reports.iter().filter(|report| !report.is_ready) {
-                if let Some(trouble) = &report.trouble {
-                    return Err(BucketError::Unusable { node: report.node, trouble: trouble.to_string() });
+                if let Some(failure) = &report.trouble {
+                    return Err(BucketError::Unusable { node: report.node, failure: failure.to_string() });
                 }
             }
             let silent = self.memberships().borrow().membership.members().find(|(node, _)| !tier.is_ready(*node));
@@ -312,7 +324,7 @@ impl Node {
         status.traffic = *bucket.traffic.lock();
         (status.traffic.reads, status.traffic.evicted_bytes) = (self.gets(), bucket.gauge.evicted_bytes());
         let Some(tier) = self.shared.rows.tier().ok().and_then(|tier| tier.value) else { return status };
-        status.folder = format!("{}/{}", tier.address.as_str().trim_end_matches('/'), bucket.folder_name(&tier));
+        status.folder = format!("{}/{}", tier.address.as_str().trim_end_matches('/'), bucket.prefix_name(&tier));
         status.phase = match tier.phase {
             TierPhase::Probing => BucketPhase::Probing,
             TierPhase::Attached => BucketPhase::Attached,
@@ -330,8 +342,8 @@ impl Node {
             status.scrub_age = oldest.map(|time| self.shared.reader.clock.now().as_secs().saturating_sub(time));
         }
         let member = |(node, _)| {
-            let trouble = tier.report_of(node).and_then(|report| report.trouble.clone());
-            BucketMember::new(node, tier.is_ready(node), trouble.map(String::from))
+            let failure = tier.report_of(node).and_then(|report| report.trouble.clone());
+            BucketMember::new(node, tier.is_ready(node), failure.map(String::from))
         };
         status.members = self.memberships().borrow().membership.members().map(member).collect();
         // Blocks from before the attachment count before they are queued.
@@ -371,7 +383,7 @@ impl Node {
                 }
             }
             let tier = if cold.is_empty() { None } else { reader.rows.tier().ok()?.value }?;
-            reader.cache.read_ahead(&reader.bucket.folder(&tier).await.ok()?, cold)
+            reader.cache.read_ahead(&reader.bucket.prefix(&tier).await.ok()?, cold)
         });
         Some(Box::new(task.abort_on_drop()))
     }
@@ -396,8 +408,8 @@ impl Node {
         // Without its own report, every member could take itself for the only one.
         let has_reported = status.members.iter().any(|it| it.node == self.shared.identity.node && it.trouble.is_some());
         let voters = status.members.iter().filter(|member| membership.is_voter(member.node));
-        let sound = voters.clone().filter(|member| member.trouble.is_none()).count();
-        needs_it && has_reported && voters.count() <= 2 * sound
+        let healthy = voters.clone().filter(|member| member.trouble.is_none()).count();
+        needs_it && has_reported && voters.count() <= 2 * healthy
     }
 }
 
@@ -407,11 +419,11 @@ impl Node {
 // fails if the bucket is down, the backlog is too large, a move has paused uploads, or the quorum broke early. The
 // writes are then still on the members' disks.
 impl Node {
-    /// Waits up to `patience` until the cluster's bucket has all writes, and tells whether it has. True without a bucket.
+    /// Waits up to `time_limit` until the cluster's bucket has all writes, and tells whether it has. True without a bucket.
     ///
     /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards. So do all
     /// members, for a while, if their quorum ends with this node.
-    pub async fn save_to_bucket(&self, patience: Duration) -> bool {
+    pub async fn save_to_bucket(&self, time_limit: Duration) -> bool {
         // The shutdown begins here. Tasks exit when their writes are refused, and Raft has to outlive them.
         self.shared.tasks.allow_ends();
         if self.attached_tier().is_none() {
@@ -421,25 +433,25 @@ impl Node {
             return false;
         }
         // Without a quorum, these timeouts pass in full: one for the notice and three for reads. They must fit together.
-        let notice_timeout = self.adaptive_timeout(NOTICE_TIMEOUT, 1).min(NOTICE_TIMEOUT.max(patience / 3));
-        let quorum_timeout = self.adaptive_timeout(QUORUM_TIMEOUT, 1).min(QUORUM_TIMEOUT.max(patience / 6));
+        let notice_timeout = self.adaptive_timeout(NOTICE_TIMEOUT, 1).min(NOTICE_TIMEOUT.max(time_limit / 3));
+        let quorum_timeout = self.adaptive_timeout(QUORUM_TIMEOUT, 1).min(QUORUM_TIMEOUT.max(time_limit / 6));
         let saving = async {
             if self.is_replaced().await {
                 return false;
             }
             // The node takes writes during the first point, which may have a long queue to pack. But those writes
             // need most of the time for a point of their own.
-            drop(timeout(patience / 5, self.await_point(quorum_timeout)).await);
-            self.shared.writer.close_room();
+            drop(timeout(time_limit / 5, self.await_point(quorum_timeout)).await);
+            self.shared.writer.close_admission();
             record_stop(&self.shared.writer, &self.shared.reader, notice_timeout).await;
             self.await_point(quorum_timeout).await;
             // For the writes that were under way.
             self.await_point(quorum_timeout).await;
             true
         };
-        let is_saved = timeout(patience, saving).await.unwrap_or(false);
+        let is_saved = timeout(time_limit, saving).await.unwrap_or(false);
         if !is_saved {
-            warn!(advice = ADVICE, "stopping_with_unsaved_writes");
+            warn!(advice = RESTORE_POINT_ADVICE, "stopping_with_unsaved_writes");
         }
         is_saved
     }
@@ -452,14 +464,14 @@ impl Node {
         let Some(BucketTier { id, changed, .. }) = self.attached_tier() else { return };
         let saved = async {
             while self.attached_tier().is_some_and(|tier| tier.saved() <= changed) {
-                sleep(PAUSE).await;
+                sleep(RESTORE_POINT_PAUSE).await;
             }
         };
         let ask = async {
             for change in [HistoryChange::Keep, HistoryChange::Want] {
                 let command = ColdCommand { tier: id, change: ColdChange::History(change) };
                 while commit(writer, reader, command.clone()).await.is_err() {
-                    sleep(PAUSE).await;
+                    sleep(RESTORE_POINT_PAUSE).await;
                 }
             }
             core::future::pending::<()>().await;
@@ -519,7 +531,7 @@ const REPORTS_PAUSE: Duration = Duration::from_millis(20);
 const CALL_BEATS: u32 = 450;
 const CALL_CHECK_BEATS: u32 = 10;
 
-const ADVICE: &str =
+const RESTORE_POINT_ADVICE: &str =
     "the bucket may lack the last writes: keep the data directories until `blockraft bucket checkpoint` has succeeded";
 
 /// For a voter whose peers have crashed.
@@ -527,4 +539,4 @@ const NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
 
 const QUORUM_TIMEOUT: Duration = Duration::from_millis(300);
 
-const PAUSE: Duration = Duration::from_millis(20);
+const RESTORE_POINT_PAUSE: Duration = Duration::from_millis(20);

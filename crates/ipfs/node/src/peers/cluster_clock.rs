@@ -20,8 +20,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::pins::wall_clock::milliseconds;
 use crate::data_plane::exchange_frame::{ClockMessage, encode_clock};
+use crate::pins::wall_clock::milliseconds;
 use crate::runtime;
 
 /// The clocks of the other members, as this node last read them.
@@ -36,7 +36,11 @@ pub(crate) struct ClusterClock {
 }
 
 impl ClusterClock {
-    pub(crate) fn new(node: NodeId, memberships: watch::Receiver<ActiveMembership>, transport: Arc<dyn Transport>) -> Self {
+    pub(crate) fn new(
+        node: NodeId,
+        memberships: watch::Receiver<ActiveMembership>,
+        transport: Arc<dyn Transport>,
+    ) -> Self {
         Self { node, memberships, transport, started: Instant::now(), peers: Mutex::default() }
     }
 

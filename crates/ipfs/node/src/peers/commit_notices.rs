@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use blockraft_driver::outbox::{SendOutcome, Outbox};
+use blockraft_driver::outbox::{Outbox, SendOutcome};
 use blockraft_node_core::member::freshness::MonotonicTime;
-use blockraft_node_core::member::pacing::notices::{HOLD, CommitNotice, NoticePacer, NoticeAction};
+use blockraft_node_core::member::pacing::notices::{CommitNotice, HOLD, NoticeAction, NoticePacer};
 use blockraft_types::{GroupId, Message, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;

@@ -19,12 +19,12 @@ use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
 use bytes::Bytes;
 use tracing::{trace, warn};
 
+use crate::data_plane::exchange_frame::{self, BatchedBlock, BulkContent, DeliveryReason, KEY_MARK};
+use crate::data_plane::group_gate::InputBatch;
 use crate::driver::NodeDriver;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::proposer::BatchProposer;
 use crate::peers::reports::ReportRouter;
-use crate::data_plane::exchange_frame::{self, DeliveryReason, KEY_MARK, BatchedBlock, BulkContent};
-use crate::data_plane::group_gate::InputBatch;
 use crate::runtime;
 use crate::swarm::key_requests::KeyRequestRouter;
 use crate::write::verifier::HashVerifier;
@@ -38,8 +38,8 @@ pub(crate) struct PeerInbox {
     pub(crate) clock: Arc<ClusterClock>,
     pub(crate) decoded: Arc<DecodedBodies>,
     pub(crate) verifier: HashVerifier,
-    pub(crate) report_mail: Arc<ReportRouter>,
-    pub(crate) key_mail: Arc<KeyRequestRouter>,
+    pub(crate) report_router: Arc<ReportRouter>,
+    pub(crate) key_request_router: Arc<KeyRequestRouter>,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
     pub(crate) keeps_checksums: bool,
     /// The bytes that each input of a group counts at least. The loop's queue takes a group for one message, so its limit
@@ -55,8 +55,10 @@ impl PeerInbox {
                 self.clock.ask(peer.node);
             }
             match self.proposer.requests.take(incoming, |_, message, bodies| self.decode_bodies(message, bodies)) {
-                Some(IncomingWork::Serve(answer)) => drop(runtime::spawn(answer)),
-                Some(IncomingWork::Forward(forwarded)) => drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded))),
+                Some(IncomingWork::Serve(serving)) => drop(runtime::spawn(serving)),
+                Some(IncomingWork::Forward(forwarded)) => {
+                    drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded)))
+                }
                 Some(IncomingWork::Other { from, frame }) => {
                     if let Err(error) = self.exchange(from.node, frame) {
                         warn!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_frame");
@@ -81,10 +83,10 @@ impl PeerInbox {
             return Ok(());
         }
         if ReportRouter::is_report_frame(&bytes) {
-            return self.report_mail.receive(from, bytes);
+            return self.report_router.receive(from, bytes);
         }
         if exchange_frame::has_mark(&bytes, KEY_MARK) {
-            return self.key_mail.receive(&*self.transport, from, bytes);
+            return self.key_request_router.receive(&*self.transport, from, bytes);
         }
         let frame_bytes = bytes.len();
         let messages = exchange_frame::decode_messages(bytes)?;
@@ -124,7 +126,10 @@ impl PeerInbox {
         }
         match received_chunk(after, rest, body) {
             Ok(chunk) => {
-                let _ = self.driver.gate_payload(ExchangeInput::ChunkArrived { from, export, chunk }.into(), body.len()).await;
+                let _ = self
+                    .driver
+                    .gate_payload(ExchangeInput::ChunkArrived { from, export, chunk }.into(), body.len())
+                    .await;
             }
             Err(error) => warn!(peer = from.0, error = &error as &dyn std::error::Error, "refused_rows"),
         }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use blockraft_blocks::Block;
 use blockraft_catalog::ClusterVersion;
 use blockraft_driver::forwarding::ForwardRoute;
-use blockraft_node_core::member::decoded::{DecodedBody, DecodedBodies};
+use blockraft_node_core::member::decoded::{DecodedBodies, DecodedBody};
 use blockraft_node_core::member::forwarding::BatchOutcome;
 use blockraft_node_core::tiering::TieringCatalog;
 use blockraft_peers::{Forwarded, RetrySafety};
@@ -44,23 +44,25 @@ impl BatchProposer {
         is_closed.then_some(BatchOutcome::NotProposed { reason: NotProposed::Stopping, leader: None })
     }
 
-    /// Proposes a batch here if this node leads, or else at the leader. Tries once. `place` is released when the batch
+    /// Proposes a batch here if this node leads, or else at the leader. Tries once. `permit` is released when the batch
     /// no longer stands in the way of others. `inlined` are the blocks in the body, which this node has hashed.
     pub(crate) async fn commit(
         &self,
         body: Bytes,
         inlined: &[Block],
         repeat: RetrySafety,
-        place: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
     ) -> BatchOutcome {
         let driver = self.requests.driver();
         let role = *driver.roles().borrow();
         match ForwardRoute::of(driver.node(), role) {
             ForwardRoute::Here { term } => self.propose(term, &self.decoded.decode_own(&body, inlined), body).await,
-            ForwardRoute::To { leader, term } => match self.requests.forward(leader, term, body, repeat, place).await {
-                Ok(answer) => BatchOutcome::of_reply(answer),
-                Err(reason) => BatchOutcome::Unknown { reason },
-            },
+            ForwardRoute::To { leader, term } => {
+                match self.requests.forward(leader, term, body, repeat, permit).await {
+                    Ok(reply) => BatchOutcome::of_reply(reply),
+                    Err(reason) => BatchOutcome::Unknown { reason },
+                }
+            }
             ForwardRoute::Nowhere => BatchOutcome::unsent(None),
         }
     }
@@ -69,11 +71,11 @@ impl BatchProposer {
     pub(crate) async fn serve(self: Arc<Self>, mut forwarded: Forwarded) {
         let role = *self.requests.driver().roles().borrow();
         let commands = core::mem::take(&mut forwarded.commands);
-        let fate = match BatchOutcome::refused_by(role) {
+        let outcome = match BatchOutcome::refused_by(role) {
             Ok(()) => self.propose(forwarded.term, &self.decoded.decode(&commands), commands).await,
             Err(refused) => refused,
         };
-        forwarded.answer(fate.into_reply());
+        forwarded.respond(outcome.into_reply());
     }
 
     /// Proposes in `term` or not at all: the sender may have been told that the term is over. The caller decodes the
@@ -88,7 +90,7 @@ impl BatchProposer {
             BatchOutcome::Committed { .. } if has_writes && self.refusal_before_stop().is_some() => {
                 BatchOutcome::Unknown { reason: "the cluster began to stop while it was under way" }
             }
-            fate => fate,
+            outcome => outcome,
         }
     }
 }

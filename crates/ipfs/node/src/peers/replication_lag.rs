@@ -22,20 +22,22 @@ pub(crate) async fn watch_lag(
     rows: CatalogReader<Arc<dyn Table>>,
     exchange: watch::Receiver<blockraft_node_core::payloads::ExchangeStatus>,
 ) {
-    let mut looks = interval(LOOK_PERIOD);
+    let mut looks = interval(POLL_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut report = LagReport::default();
     loop {
         looks.tick().await;
         let core = driver.status().core;
-        let debts = exchange.borrow().debts.clone();
-        let seen = (core.role == Role::Leader && !debts.is_empty()).then(|| reserve(&core.membership, &debts));
+        let lags = exchange.borrow().lags.clone();
+        let seen = (core.role == Role::Leader && !lags.is_empty()).then(|| reserve(&core.membership, &lags));
         match report.observe(seen.as_ref()) {
-            Some(ReserveChange::Short) => warn!(node = core.id.0, reserve = ?seen, ?debts, "too_few_voters_close"),
+            Some(ReserveChange::Short) => {
+                warn!(node = core.id.0, reserve = ?seen, debts = ?lags, "too_few_voters_close")
+            }
             Some(ReserveChange::Enough) => info!(node = core.id.0, "enough_voters_close"),
             None => {}
         }
-        if driver.gate(ExchangeInput::Measured { measure: measure(&core, rows.state().bytes) }.into()).is_err() {
+        if driver.gate(ExchangeInput::Measured { lag_inputs: measure(&core, rows.state().bytes) }.into()).is_err() {
             return;
         }
     }
@@ -84,7 +86,7 @@ impl LagReport {
 }
 
 /// Between two looks.
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD: Duration = Duration::from_secs(1);
 
 /// Successive looks that must agree before a report.
 const LOOKS_MIN: u32 = 3;

@@ -52,7 +52,8 @@ impl ReportRouter {
 
     /// Takes a frame without waiting. If a queue is full, the frame is dropped, and the round times out.
     pub(crate) fn receive(&self, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
-        let ReportFrame::<MemberReport> { round, report, .. } = without_bodies(frame::decode(FrameKind::Exchange, bytes)?)?;
+        let ReportFrame::<MemberReport> { round, report, .. } =
+            without_bodies(frame::decode(FrameKind::Exchange, bytes)?)?;
         match (report, &*self.round.lock()) {
             (None, _) => drop(self.requests.try_send((from, round))),
             (Some(report), (latest, Some(responses))) if *latest == round => drop(responses.try_send((from, report))),

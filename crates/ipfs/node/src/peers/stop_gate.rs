@@ -28,7 +28,7 @@ impl StopGate {
 pub(crate) const fn passes(request: &Request) -> bool {
     matches!(
         request.command,
-        AnyCommand::Graph(DagCommand::Cold(_) | DagCommand::Request(RequestCommand::RaiseVersion(_)))
+        AnyCommand::Dag(DagCommand::Cold(_) | DagCommand::Request(RequestCommand::RaiseVersion(_)))
     )
 }
 

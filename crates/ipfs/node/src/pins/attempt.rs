@@ -3,23 +3,23 @@
 use core::time::Duration;
 
 use blockraft_catalog::{DagCommand, DagOutcome, NewPin, Outcome, PinId, PinMode, PinNames, RequestCommand};
-use blockraft_node_core::member::pin_machine::{PinFillOutcome, PinAttemptOutcome, PinMachine, PinStep};
+use blockraft_node_core::member::pin_machine::{PinAttemptOutcome, PinFillOutcome, PinMachine, PinStep};
 use blockraft_types::{Position, RequestId};
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
-use crate::read_response::{ReadResponse, Written};
 use crate::node::blocks::foreign_outcome;
-use crate::pins::gradual_pins::PinProgress;
 use crate::pins::dag::PinError;
+use crate::pins::gradual_pins::PinProgress;
 use crate::pins::options::extent_of;
 use crate::pins::pin_set::{PinSet, Pinning};
+use crate::read_response::{ReadResponse, Written};
 
 impl PinSet {
     /// Follows a [`PinMachine`] until its answer.
     pub(crate) fn attempt_pin(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         request: NewPin,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Pinning, PinError>> {
@@ -34,27 +34,31 @@ impl PinSet {
             {
                 checked?;
             }
-            let (mut course, mut step) = PinMachine::begin(request);
+            let (mut machine, mut step) = PinMachine::begin(request);
             let (mut position, mut failure) = (Position::ZERO, foreign_outcome().into());
             let mut filled = None;
             loop {
                 (step, position) = match step {
                     PinStep::Add(command) => {
-                        let (outcome, position) = self.request(turn, command).await?;
-                        (course.added(outcome), position)
+                        let (outcome, position) = self.request(request_id, command).await?;
+                        (machine.added(outcome), position)
                     }
                     PinStep::Fill(pin) => {
                         filled = Some(pin);
                         match self.node.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
-                            Ok(PinProgress::Complete { position }) => (course.filled(pin, PinFillOutcome::Complete), position),
-                            Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, PinFillOutcome::InPart), position),
-                            Err(PinError::Gone { .. }) => (course.filled(pin, PinFillOutcome::Gone), position),
+                            Ok(PinProgress::Complete { position }) => {
+                                (machine.filled(pin, PinFillOutcome::Complete), position)
+                            }
+                            Ok(PinProgress::GoesOn { position, .. }) => {
+                                (machine.filled(pin, PinFillOutcome::InPart), position)
+                            }
+                            Err(PinError::Gone { .. }) => (machine.filled(pin, PinFillOutcome::Gone), position),
                             Err(error @ (PinError::Write(_) | PinError::Read(_))) => {
                                 return Err(error.after_first_step());
                             }
                             Err(error) => {
                                 failure = error;
-                                (course.filled(pin, PinFillOutcome::Failed), position)
+                                (machine.filled(pin, PinFillOutcome::Failed), position)
                             }
                         }
                     }
@@ -63,21 +67,21 @@ impl PinSet {
                             DagCommand::Request(request) => DagCommand::Request(self.authored(request)),
                             command => command,
                         };
-                        let abandoned = self.node.graph_command(command).await.map_err(PinError::from);
+                        let abandoned = self.node.dag_command(command).await.map_err(PinError::from);
                         let (outcome, position) = abandoned.map_err(PinError::after_first_step)?;
                         self.node.give_back(vec![pin], position).await;
-                        (course.abandoned(outcome), position)
+                        (machine.abandoned(outcome), position)
                     }
-                    PinStep::Answer(PinAttemptOutcome::Pinned { already }) => {
+                    PinStep::Respond(PinAttemptOutcome::Pinned { already }) => {
                         if let Some(pin) = filled {
                             self.node.check_pin_intact(pin, position).await.map_err(PinError::after_first_step)?;
                         }
                         let outcome = if already { Outcome::AlreadyPinned } else { Outcome::Pinned };
                         return Ok(Pinning::Done(Written { outcome, position }));
                     }
-                    PinStep::Answer(PinAttemptOutcome::Again) => return Ok(Pinning::GoesOn { position }),
-                    PinStep::Answer(PinAttemptOutcome::Failed) => return Err(failure),
-                    PinStep::Answer(PinAttemptOutcome::Refused(outcome)) => return Err(refusal(outcome)),
+                    PinStep::Respond(PinAttemptOutcome::Again) => return Ok(Pinning::GoesOn { position }),
+                    PinStep::Respond(PinAttemptOutcome::Failed) => return Err(failure),
+                    PinStep::Respond(PinAttemptOutcome::Refused(outcome)) => return Err(refusal(outcome)),
                 };
             }
         })
@@ -92,11 +96,11 @@ impl PinSet {
     /// Removes pins by one command. `known` are the selected pins before, whose blocks are given back at once.
     pub(crate) async fn remove_pins(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         removal: RequestCommand,
         known: Vec<PinId>,
     ) -> Result<ReadResponse<Option<PinMode>>, PinError> {
-        match self.request(turn, removal).await? {
+        match self.request(request_id, removal).await? {
             (DagOutcome::PinsRemoved { widest }, position) => {
                 Ok(ReadResponse { value: widest, position: self.node.give_back(known, position).await })
             }

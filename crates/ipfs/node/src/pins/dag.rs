@@ -3,16 +3,16 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{MissingPart, LinkOutcome, MissingDagNode, PinId, DagNodeId};
+use blockraft_catalog::{DagNodeId, LinkOutcome, MissingDagNode, MissingPart, PinId};
 use blockraft_files::dag::links::LinksError;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::Position;
 use thiserror::Error;
 
-use crate::read_response::Written;
 use crate::charge_error::QUOTA_ADVICE;
 use crate::gc::import::ImportError;
 use crate::read::read_error::ReadError;
+use crate::read_response::Written;
 
 /// Why the links of a block were not recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -54,7 +54,7 @@ pub enum PinError {
     #[error("reading the links of block {}", Cid::v1(vertex.codec, vertex.multihash))]
     Links {
         /// The block, and the codec of the link that leads there.
-        vertex: DagNodeId,
+        dag_node: DagNodeId,
         /// The reason.
         #[source]
         source: Box<LinksError>,
@@ -141,7 +141,7 @@ pub(crate) fn linked(written: Written) -> Result<Written, LinkError> {
 
 /// The present blocks among `missing`, whose links aren't recorded.
 pub(crate) fn unread(missing: &[MissingDagNode]) -> Vec<DagNodeId> {
-    missing.iter().filter(|missing| missing.lack == MissingPart::Links).map(|missing| missing.vertex).collect()
+    missing.iter().filter(|missing| missing.lack == MissingPart::Links).map(|missing| missing.dag_node).collect()
 }
 
 /// Limit for the list of missing blocks and links.

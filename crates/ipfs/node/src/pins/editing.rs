@@ -18,7 +18,7 @@ impl PinSet {
     ) -> Result<NewPin, PinError> {
         let mut request = new_pin(PinRoot::for_cid(root), options)?;
         if options.name.is_empty() {
-            let scope = if options.is_exact { request.root } else { PinRoot::any(request.root.vertex()) };
+            let scope = if options.is_exact { request.root } else { PinRoot::any(request.root.dag_node()) };
             let mut pins = self.pins_named(scope, PinNames::All).await?.value;
             pins.retain(|pin| self.owns(pin) && pin.extent == options.extent && pin.ordered_name().is_empty());
             let names = pins.into_iter().filter(|pin| id.is_none() || id == pin.id).map(|pin| pin.name);

@@ -11,7 +11,7 @@ use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 
 impl PinSet {
-    /// The root for [`add_in`](Self::add_in) and [`order`](Self::order). Stores the [`IdentityPlaceholder`] of an identity CID, which
+    /// The root for [`add_in`](Self::add_in) and [`pin_request`](Self::pin_request). Stores the [`IdentityPlaceholder`] of an identity CID, which
     /// can be collected until a pin holds it: call this method before each attempt.
     ///
     /// # Errors
@@ -27,8 +27,8 @@ impl PinSet {
 
     /// Gives the pins of stand-ins their identity CIDs. This node has applied all that the pins reflect.
     pub(crate) async fn restore_cids(&self, pins: &mut [PinInfo]) -> Result<(), ReadError> {
-        for pin in pins.iter_mut().filter(|pin| pin.root.is_stand_in()) {
-            let root = pin.root.vertex();
+        for pin in pins.iter_mut().filter(|pin| pin.root.is_placeholder()) {
+            let root = pin.root.dag_node();
             let block = Box::pin(self.node.get(root.multihash, Consistency::Local)).await?.value;
             if let Some(cid) = block.and_then(|block| IdentityPlaceholder::identity_cid(&block, root.codec)) {
                 pin.cid = cid;

@@ -5,9 +5,9 @@ use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
 use blockraft_catalog::ClusterVersion;
-use blockraft_catalog::{DagCommand, DagOutcome, DagLinks, PinId, DagNodeId};
+use blockraft_catalog::{DagCommand, DagLinks, DagNodeId, DagOutcome, PinId};
 use blockraft_node_core::keeper::{
-    ClockHost, FillOutcome, PinKeeperHost, KeeperError, KeeperReplica, KeeperCatalog, expire_pins, lead, report_clock,
+    ClockHost, FillOutcome, KeeperCatalog, KeeperError, KeeperReplica, PinKeeperHost, expire_pins, lead, report_clock,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -16,8 +16,8 @@ use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use crate::node::{Node, NodeState};
-use crate::pins::gradual_pins::PinProgress;
 use crate::pins::dag::PinError;
+use crate::pins::gradual_pins::PinProgress;
 use crate::pins::linking::links_of;
 use crate::pins::wall_clock::milliseconds;
 use crate::read::reader::BlockReader;
@@ -60,13 +60,13 @@ pub(crate) struct KeeperHost {
     shared: Weak<NodeState>,
     id: NodeId,
     reader: BlockReader,
-    janitor: Mutex<FetchCleaner>,
+    fetch_cleaner: Mutex<FetchCleaner>,
 }
 
 impl KeeperHost {
     pub(crate) fn of(shared: &Arc<NodeState>) -> Self {
         let (id, reader) = (shared.identity.node, shared.reader.clone());
-        Self { shared: Arc::downgrade(shared), id, reader, janitor: Mutex::new(FetchCleaner::new()) }
+        Self { shared: Arc::downgrade(shared), id, reader, fetch_cleaner: Mutex::new(FetchCleaner::new()) }
     }
 
     fn node(&self) -> Result<Node, KeeperError> {
@@ -81,7 +81,7 @@ impl PinKeeperHost for KeeperHost {
     }
 
     async fn commit(&self, command: DagCommand) -> Result<DagOutcome, KeeperError> {
-        Ok(self.node()?.graph_command(command).await.map_err(KeeperError::new)?.0)
+        Ok(self.node()?.dag_command(command).await.map_err(KeeperError::new)?.0)
     }
 
     async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError> {
@@ -97,7 +97,7 @@ impl PinKeeperHost for KeeperHost {
 
     async fn tidy_fetches(&self) -> bool {
         let Ok(node) = self.node() else { return false };
-        self.janitor.lock().await.tidy(&node).await
+        self.fetch_cleaner.lock().await.clean_up(&node).await
     }
 }
 
@@ -149,8 +149,8 @@ impl KeeperReplica for KeeperHost {
         self.reader.run_aside(work).await;
     }
 
-    async fn read_links(&self, vertex: DagNodeId) -> Result<DagLinks, KeeperError> {
-        self.reader.read_links(vertex).await
+    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, KeeperError> {
+        self.reader.read_links(dag_node).await
     }
 }
 
@@ -161,7 +161,7 @@ impl KeeperReplica for BlockReader {
     }
 
     fn now(&self) -> Duration {
-        self.collection.begun.elapsed()
+        self.gc.begun.elapsed()
     }
 
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
@@ -172,8 +172,8 @@ impl KeeperReplica for BlockReader {
         let _caller_notices = done.await;
     }
 
-    async fn read_links(&self, vertex: DagNodeId) -> Result<DagLinks, KeeperError> {
-        match self.links_in_block(vertex).await {
+    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, KeeperError> {
+        match self.links_in_block(dag_node).await {
             Err(error) if error.is_unfit() => Ok(DagLinks::default()),
             links => links.map_err(KeeperError::new),
         }
@@ -182,11 +182,11 @@ impl KeeperReplica for BlockReader {
 
 impl BlockReader {
     /// The links in a block of this replica; none if the block is absent.
-    pub(crate) async fn links_in_block(&self, vertex: DagNodeId) -> Result<DagLinks, PinError> {
-        let Some(block) = self.get(vertex.multihash, Consistency::Local).await?.value else {
+    pub(crate) async fn links_in_block(&self, dag_node: DagNodeId) -> Result<DagLinks, PinError> {
+        let Some(block) = self.get(dag_node.multihash, Consistency::Local).await?.value else {
             return Ok(DagLinks::default());
         };
-        runtime::spawn_blocking(move || links_of(vertex, block.bytes())).await.map_err(|_| WriteError::Stopping)?
+        runtime::spawn_blocking(move || links_of(dag_node, block.bytes())).await.map_err(|_| WriteError::Stopping)?
     }
 }
 

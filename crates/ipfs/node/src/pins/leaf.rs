@@ -43,12 +43,12 @@ async fn put_and_pin(node: Node, block: Block, request: RequestCommand) -> Resul
     let register = node.own_session(&shared.put_session).await?;
     let begun = register.begin(2).await;
     let command = request.into();
-    let put = Box::pin(shared.writer.put_before(&shared.reader, begun.turn(), block, command)).await;
+    let put = Box::pin(shared.writer.put_before(&shared.reader, begun.request_id(), block, command)).await;
     let note = |error: &WriteError| register.note(error);
     match put.inspect_err(note)?.inspect_err(note) {
         Ok(pin) => {
             shared.reader.freshness.returned(pin.settled.position);
-            Ok(pin.graph == Some(DagOutcome::PinComplete))
+            Ok(pin.dag == Some(DagOutcome::PinComplete))
         }
         Err(error @ WriteError::Unknown { .. }) => Err(error),
         Err(_) => Ok(false),

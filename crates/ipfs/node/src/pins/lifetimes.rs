@@ -1,16 +1,16 @@
 //! Changes of a pin's expiry, and references that keep their versions pinned.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{DagOutcome, Label, ReferenceChange, RequestCommand, ReferenceRetention, ReferenceTarget};
+use blockraft_catalog::{DagOutcome, Label, ReferenceChange, ReferenceRetention, ReferenceTarget, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinOptions, UnpinOptions};
 use blockraft_types::RequestId;
 
-use crate::read_response::ReadResponse;
 use crate::node::references::NO_MEMBER;
 use crate::pins::attempt::refusal;
 use crate::pins::dag::PinError;
 use crate::pins::pin_set::PinSet;
+use crate::read_response::ReadResponse;
 
 impl PinSet {
     /// Gives an existing pin the [expiry of this set](Self::expiring), also an earlier one or none. Extent, name and
@@ -20,12 +20,12 @@ impl PinSet {
     /// See [`PinError`].
     pub async fn set_expiry_in(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         root: &Cid,
         options: &PinOptions,
     ) -> Result<ReadResponse<bool>, PinError> {
         let command = RequestCommand::SetExpiry(self.existing(root, options, None).await?);
-        match self.request(turn, command).await? {
+        match self.request(request_id, command).await? {
             (DagOutcome::Done, position) => Ok(ReadResponse { value: true, position }),
             (DagOutcome::PinAbsent, position) => Ok(ReadResponse { value: false, position }),
             (DagOutcome::PinIncomplete, _) => Err(PinError::Options {
@@ -65,7 +65,8 @@ impl PinSet {
         let Some(version) = name.version_pin().filter(|_| !adds_unnamed || self.owner().is_some()) else {
             return self.pin_and_move(name, root, &pins, &expects).await;
         };
-        let staging = self.clone().expiring(Some(self.node.cluster_time().expiry_after(ReferenceRetention::STAGING_TIME)));
+        let staging =
+            self.clone().expiring(Some(self.node.cluster_time().expiry_after(ReferenceRetention::STAGING_TIME)));
         pins.push((staging, PinOptions::default().named(version.as_str())));
         let moving = Box::pin(self.pin_and_move(name, root, &pins, &expects));
         let moved = if retention.is_some() { moving.await } else { self.node.with_site_mark(name, moving).await? };

@@ -6,16 +6,16 @@ use std::collections::BTreeSet;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::{
-    AsOf, CatalogReader, GradualPin, Owner, PinCursor, PinId, PinMode, PinNames, PinPage, PinRoot, RowError, Table,
-    DagNodeId,
+    AsOf, CatalogReader, DagNodeId, GradualPin, Owner, PinCursor, PinId, PinMode, PinNames, PinPage, PinRoot, RowError,
+    Table,
 };
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::read_response::ReadResponse;
 use crate::pins::options::mode_of;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
+use crate::read_response::ReadResponse;
 
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,7 +69,7 @@ impl PinSet {
         let look = move |rows: &CatalogReader<_>| {
             let AsOf { position, value: PinPage { items, next } } = rows.pins_by_root(after, LIST_LIMIT_MAX)?;
             let mut items: Vec<PinInfo> = items.into_iter().filter_map(PinInfo::listed).collect();
-            items.sort_by_key(|pin| (pin.root.vertex(), pin.id));
+            items.sort_by_key(|pin| (pin.root.dag_node(), pin.id));
             Ok(AsOf { position, value: PinPage { items, next } })
         };
         let mut page = self.node.shared.reader.look_up(consistency, look).await?;
@@ -131,13 +131,13 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn merge_spellings(&self, pins: Vec<PinInfo>) -> Result<Vec<PinInfo>, ReadError> {
+    pub async fn merge_cid_versions(&self, pins: Vec<PinInfo>) -> Result<Vec<PinInfo>, ReadError> {
         let look = move |rows: &CatalogReader<_>| {
             let without_id: Vec<PinInfo> = pins.iter().filter(|pin| pin.id.is_none()).cloned().collect();
             let mut merged = Vec::new();
             for pin in pins {
                 let alike =
-                    rows.find_pins_of(pin.owner.as_ref(), &pin.root.vertex(), mode_of(pin.extent), &pin.name)?.value;
+                    rows.find_pins_of(pin.owner.as_ref(), &pin.root.dag_node(), mode_of(pin.extent), &pin.name)?.value;
                 let mut others = alike.into_iter().filter_map(PinInfo::gradual).chain(without_id.iter().cloned());
                 if !others.any(|other| repeats(&pin, &other)) {
                     merged.push(pin);
@@ -152,7 +152,11 @@ impl PinSet {
 
 impl PinSet {
     /// The pins with a matching root and name, the oldest first, as of now. One name selects no pin of another owner.
-    pub(crate) async fn pins_named(&self, root: PinRoot, names: PinNames) -> Result<ReadResponse<Vec<PinInfo>>, ReadError> {
+    pub(crate) async fn pins_named(
+        &self,
+        root: PinRoot,
+        names: PinNames,
+    ) -> Result<ReadResponse<Vec<PinInfo>>, ReadError> {
         let owner = self.owner.clone();
         self.node
             .shared
@@ -168,19 +172,19 @@ fn pins_of<T: Table>(
     root: PinRoot,
     names: &PinNames,
 ) -> Result<AsOf<Vec<PinInfo>>, RowError> {
-    let multihash = root.vertex().multihash;
-    let AsOf { position, value: bond } = rows.bond(&multihash)?;
+    let multihash = root.dag_node().multihash;
+    let AsOf { position, value: block_refs } = rows.block_refs(&multihash)?;
     let immediate = |(codec, mode)| PinInfo::immediate(DagNodeId { multihash, codec }, mode);
     let mut pins: Vec<PinInfo> =
-        bond.filter(|_| owner.is_none()).unwrap_or_default().pins.into_iter().map(immediate).collect();
+        block_refs.filter(|_| owner.is_none()).unwrap_or_default().pins.into_iter().map(immediate).collect();
     let mut after = None::<GradualPin>;
     loop {
         let page = if let PinNames::Only(name) = names {
-            let [direct, recursive] =
-                [PinMode::Direct, PinMode::Recursive].map(|mode| rows.find_pins_of(owner, &root.vertex(), mode, name));
+            let [direct, recursive] = [PinMode::Direct, PinMode::Recursive]
+                .map(|mode| rows.find_pins_of(owner, &root.dag_node(), mode, name));
             [direct?.value, recursive?.value].concat()
         } else if let Some(owner) = owner {
-            rows.owned_pins(owner, &root.vertex(), after.as_ref(), LIST_LIMIT_MAX)?.value
+            rows.owned_pins(owner, &root.dag_node(), after.as_ref(), LIST_LIMIT_MAX)?.value
         } else {
             rows.pins_of_root(&multihash, after.as_ref(), LIST_LIMIT_MAX)?.value
         };
@@ -197,7 +201,7 @@ fn pins_of<T: Table>(
 
 /// Whether `other` tells all that `pin` tells, and ranks higher: a complete pin first, then the older pin.
 fn repeats(pin: &PinInfo, other: &PinInfo) -> bool {
-    (pin.root.vertex(), pin.extent, &pin.name) == (other.root.vertex(), other.extent, &other.name)
+    (pin.root.dag_node(), pin.extent, &pin.name) == (other.root.dag_node(), other.extent, &other.name)
         && pin.owner == other.owner
         && (pin.is_complete, Reverse(pin.id)) < (other.is_complete, Reverse(other.id))
         && pin.meta().all(|note| other.meta().any(|other| other == note))

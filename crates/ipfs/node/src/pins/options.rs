@@ -4,7 +4,7 @@ use core::fmt::Display;
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{Label, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection};
-use blockraft_protocol::client::dag::{PinNote, PinExtent};
+use blockraft_protocol::client::dag::{PinExtent, PinNote};
 use blockraft_protocol::client::{PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
 
 use crate::pins::dag::PinError;
@@ -19,8 +19,8 @@ pub(crate) fn new_pin(root: PinRoot, options: &PinOptions) -> Result<NewPin, Pin
 pub(crate) fn notes_of(meta: &[PinNote]) -> Result<Notes, PinError> {
     let mut notes = BTreeMap::new();
     for PinNote { key, value } in meta {
-        if key == ORDER_NOTE {
-            return Err(invalid(format_args!("the key {ORDER_NOTE} is taken; use another")));
+        if key == PIN_REQUEST_NOTE {
+            return Err(invalid(format_args!("the key {PIN_REQUEST_NOTE} is taken; use another")));
         }
         notes.insert(label(key)?, label(value)?);
     }
@@ -41,7 +41,7 @@ pub(crate) fn selection(root: PinRoot, options: &UnpinOptions) -> Result<PinSele
         UnpinNames::Only(name) => PinNames::Only(label(name)?),
         other => return Err(invalid(format_args!("this release doesn't know the names {other:?}"))),
     };
-    let scope = |root: PinRoot| if options.is_exact { root } else { PinRoot::any(root.vertex()) };
+    let scope = |root: PinRoot| if options.is_exact { root } else { PinRoot::any(root.dag_node()) };
     let mut selection = PinSelection::new(scope(root), modes, names);
     selection.successor = options.successor.as_ref().map(PinRoot::for_cid).map(scope);
     Ok(selection)
@@ -69,5 +69,5 @@ pub(crate) fn invalid(reason: impl Display) -> PinError {
     PinError::Options { reason: reason.to_string() }
 }
 
-/// The key of the note that a pinning service keeps about an [order](crate::PinSet::order). Metadata can't use the key.
-pub const ORDER_NOTE: &str = blockraft_catalog::ORDER_NOTE;
+/// The key of the note that a pinning service keeps about an [order](crate::PinSet::pin_request). Metadata can't use the key.
+pub const PIN_REQUEST_NOTE: &str = blockraft_catalog::PIN_REQUEST_NOTE;

@@ -1,10 +1,10 @@
 //! A pin as callers see it, whatever its kind.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, DagNodeId};
+use blockraft_catalog::{DagNodeId, GradualPin, Label, ListedPin, Notes, Owner, PinId, PinMode, PinPhase, PinRoot};
 use blockraft_protocol::client::dag::{PinExtent, PinProgress};
 
-use crate::pins::options::{ORDER_NOTE, extent_of};
+use crate::pins::options::{PIN_REQUEST_NOTE, extent_of};
 
 /// A pin that nobody has removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,12 +40,12 @@ impl PinInfo {
     /// The keys and values that the user gave.
     pub fn meta(&self) -> impl Iterator<Item = (&str, &str)> {
         let notes = self.notes.as_map().iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        notes.filter(|(key, _)| *key != ORDER_NOTE)
+        notes.filter(|(key, _)| *key != PIN_REQUEST_NOTE)
     }
 
     /// Whether the pin is recursive and complete.
     #[must_use]
-    pub fn keeps_graph(&self) -> bool {
+    pub fn keeps_dag(&self) -> bool {
         self.is_complete && self.extent == PinExtent::Recursive
     }
 
@@ -64,7 +64,7 @@ impl PinInfo {
 
     /// For a caller that gave the pin's name. `None` for a pin that is being released, or belongs to MFS.
     pub(crate) fn by_name((id, pin): (PinId, GradualPin)) -> Option<Self> {
-        (pin.phase != PinPhase::Releasing && !pin.is_of_folders()).then(|| Self {
+        (pin.phase != PinPhase::Releasing && !pin.is_mfs_pin()).then(|| Self {
             root: pin.spelled_root(),
             cid: pin.spelled_root().cid(),
             extent: extent_of(pin.mode),
@@ -73,7 +73,7 @@ impl PinInfo {
             id: Some(id),
             progress: Some(PinProgress { blocks: pin.blocks, bytes: pin.bytes, wanted: pin.wanted() }),
             owner: pin.owner,
-            created: pin.notes.ordered_at().or(pin.created),
+            created: pin.notes.requested_at().or(pin.created),
             expires: pin.expires,
             name: pin.name,
             notes: pin.notes,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Cid;
 use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
-use blockraft_catalog::{FOLDERS_PIN, Label, Notes, ORDER_NOTE, PinId, PinRoot};
+use blockraft_catalog::{Label, MFS_PIN, Notes, PIN_REQUEST_NOTE, PinId, PinRoot};
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::dag::PinExtent;
 use blockraft_types::LogIndex;
@@ -16,7 +16,7 @@ use crate::pins::pin_info::PinInfo;
 use crate::read::read_error::ReadError;
 use crate::swarm::fetch_requests::{FetchError, FetchRequest};
 
-/// A request for a recursive pin that waits for its blocks. See [`PinSet::place`](crate::PinSet::place).
+/// A request for a recursive pin that waits for its blocks. See [`PinSet::submit_pin_request`](crate::PinSet::submit_pin_request).
 #[derive(Clone, Debug)]
 pub struct PinRequest {
     pub(crate) cid: Cid,
@@ -33,8 +33,8 @@ pub enum PinRequestError {
     /// The name is reserved.
     #[error("the name {0} is taken; use another")]
     NameTaken(Label),
-    /// The metadata has the key [`ORDER_NOTE`].
-    #[error("the key {ORDER_NOTE} of `meta` is taken; use another")]
+    /// The metadata has the key [`PIN_REQUEST_NOTE`].
+    #[error("the key {PIN_REQUEST_NOTE} of `meta` is taken; use another")]
     KeyTaken,
     /// The metadata is too large.
     #[error("`meta` has at most {NOTES_MAX} keys, and {NOTES_BYTES_MAX} bytes in all")]
@@ -65,17 +65,22 @@ impl PinRequest {
     ///
     /// # Errors
     /// The name or a key is reserved, or the metadata is too large.
-    pub fn new(cid: Cid, name: Label, meta: BTreeMap<Label, Label>, milliseconds: u64) -> Result<Self, PinRequestError> {
-        if [NAMELESS, FOLDERS_PIN, DENYLIST_PIN].contains(&name.as_str()) || name.kept_reference().is_some() {
+    pub fn new(
+        cid: Cid,
+        name: Label,
+        meta: BTreeMap<Label, Label>,
+        milliseconds: u64,
+    ) -> Result<Self, PinRequestError> {
+        if [NAMELESS, MFS_PIN, DENYLIST_PIN].contains(&name.as_str()) || name.kept_reference().is_some() {
             return Err(PinRequestError::NameTaken(name));
         }
-        if meta.keys().any(|key| key.as_str() == ORDER_NOTE) {
+        if meta.keys().any(|key| key.as_str() == PIN_REQUEST_NOTE) {
             return Err(PinRequestError::KeyTaken);
         }
-        let order = Self { cid, name, meta, milliseconds, fetch: None };
+        let pin_request = Self { cid, name, meta, milliseconds, fetch: None };
         // Any order has room for the id of a replaced pin.
-        order.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))?;
-        Ok(order)
+        pin_request.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))?;
+        Ok(pin_request)
     }
 
     /// Lets the cluster fetch missing blocks from the IPFS network.
@@ -97,9 +102,9 @@ impl PinRequest {
     pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, PinRequestError> {
         let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
         // An identity CID may be too long for a note, and has only one version.
-        let cid = if PinRoot::for_cid(&self.cid).is_stand_in() { String::new() } else { self.cid.to_string() };
+        let cid = if PinRoot::for_cid(&self.cid).is_placeholder() { String::new() } else { self.cid.to_string() };
         let mut notes = self.meta.clone();
-        notes.insert(label(ORDER_NOTE)?, label(&format!("{} {cid}{replaces}", self.milliseconds))?);
+        notes.insert(label(PIN_REQUEST_NOTE)?, label(&format!("{} {cid}{replaces}", self.milliseconds))?);
         Notes::new(notes).map_err(|_| PinRequestError::TooMuchMeta)
     }
 }
@@ -107,7 +112,7 @@ impl PinRequest {
 impl PinInfo {
     /// The id, if a pinning service knows the pin: a recursive pin that was ordered, or named by a user.
     #[must_use]
-    pub fn order_id(&self) -> Option<PinId> {
+    pub fn pin_request_id(&self) -> Option<PinId> {
         let is_known = !self.name.as_str().is_empty() || self.ordered_at().is_some();
         self.id.filter(|_| is_known && self.extent == PinExtent::Recursive && self.name.kept_reference().is_none())
     }
@@ -121,17 +126,17 @@ impl PinInfo {
     /// The time of the [`PinRequest`], in milliseconds since 1970.
     #[must_use]
     pub fn ordered_at(&self) -> Option<u64> {
-        self.notes.ordered_at()
+        self.notes.requested_at()
     }
 
     /// The CID of the [`PinRequest`], unless it is an identity CID.
     #[must_use]
     pub fn ordered_cid(&self) -> Option<&str> {
-        self.order_word(1).filter(|word| !word.is_empty())
+        self.pin_request_word(1).filter(|word| !word.is_empty())
     }
 
-    fn order_word(&self, number: usize) -> Option<&str> {
-        self.notes.as_map().iter().find(|(key, _)| key.as_str() == ORDER_NOTE)?.1.as_str().split(' ').nth(number)
+    fn pin_request_word(&self, number: usize) -> Option<&str> {
+        self.notes.as_map().iter().find(|(key, _)| key.as_str() == PIN_REQUEST_NOTE)?.1.as_str().split(' ').nth(number)
     }
 }
 

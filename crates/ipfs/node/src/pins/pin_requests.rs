@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    DagOutcome, Label, MissingPart, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, DagNodeId,
+    DagNodeId, DagOutcome, Label, MissingPart, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand,
 };
 use blockraft_input::size::human;
 use blockraft_node_core::member::consistency::Consistency;
@@ -13,8 +13,8 @@ use blockraft_protocol::client::dag::PinExtent;
 
 use crate::charge_error::{QUOTA_ADVICE, usage_in_words};
 use crate::pins::attempt::refusal;
-use crate::pins::gradual_pins::OpenedPin;
 use crate::pins::dag::PinError;
+use crate::pins::gradual_pins::OpenedPin;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
@@ -45,7 +45,7 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`WriteError`].
-    pub async fn order(&self, root: PinRoot, name: Label, notes: Notes) -> Result<OpenedPin, WriteError> {
+    pub async fn pin_request(&self, root: PinRoot, name: Label, notes: Notes) -> Result<OpenedPin, WriteError> {
         self.open_exact(root, name, notes).await.map_err(|error| match error {
             PinError::Write(error) => error,
             _ => WriteError::Unknown { reason: "the order was refused; `PinSet::place` tells the reason" },
@@ -159,8 +159,8 @@ impl PinSet {
             PinPhase::Complete => return Ok(PinState::Complete),
             PinPhase::Releasing => return Ok(PinState::Gone),
             PinPhase::Filling if pin.is_over_quota() => {
-                let lacks_room = self.node.shared.reader.read_aside(move |rows| rows.lacks_room(&pin)).await?;
-                return Ok(if lacks_room { PinState::OverQuota } else { PinState::Pinning });
+                let lacks_space = self.node.shared.reader.read_aside(move |rows| rows.exceeds_quota(&pin)).await?;
+                return Ok(if lacks_space { PinState::OverQuota } else { PinState::Pinning });
             }
             PinPhase::Filling if pin.frontier.ahead == 0 => {}
             PinPhase::Filling => return Ok(if pin.vertices == 0 { PinState::Queued } else { PinState::Pinning }),
@@ -172,7 +172,7 @@ impl PinSet {
         if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == MissingPart::Links) {
             return Ok(PinState::Pinning);
         }
-        Ok(PinState::Lacks(missing.into_iter().map(|missing| missing.vertex).collect()))
+        Ok(PinState::Lacks(missing.into_iter().map(|missing| missing.dag_node).collect()))
     }
 }
 

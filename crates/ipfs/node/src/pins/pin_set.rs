@@ -13,13 +13,13 @@ use blockraft_protocol::client::{OwnerRemovalOutcome, PinOptions, PinOutcome, Un
 use blockraft_types::{ImportId, Position, RequestId};
 use tokio::time::Instant;
 
-use crate::read_response::{ReadResponse, Written};
 use crate::gc::scoped_import::ScopedImport;
 use crate::node::Node;
 use crate::pins::dag::PinError;
 use crate::pins::options::{extent_of, new_pin, selection};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::references::{PublishError, published};
+use crate::read_response::{ReadResponse, Written};
 
 /// The pins of the cluster, through one node. Pinned blocks can be neither deleted nor collected.
 ///
@@ -87,11 +87,17 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`PinError`].
-    pub async fn add_in(&self, turn: Option<RequestId>, root: PinRoot, options: &PinOptions) -> Result<Pinning, PinError> {
-        let attempted = self.attempt_pin(turn, new_pin(root, options)?, Instant::now() + STRETCH).await;
+    pub async fn add_in(
+        &self,
+        request_id: Option<RequestId>,
+        root: PinRoot,
+        options: &PinOptions,
+    ) -> Result<Pinning, PinError> {
+        let attempted = self.attempt_pin(request_id, new_pin(root, options)?, Instant::now() + STRETCH).await;
         let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
         // The next attempt stores a collected stand-in again.
-        missing.retain(|missing| missing.lack == MissingPart::Block && !PinRoot::any(missing.vertex).is_stand_in());
+        missing
+            .retain(|missing| missing.lack == MissingPart::Block && !PinRoot::any(missing.dag_node).is_placeholder());
         // Without an absent block, the last blocks have come meanwhile.
         if missing.is_empty() {
             Ok(Pinning::GoesOn { position })
@@ -107,7 +113,11 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`PinError`].
-    pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<ReadResponse<Option<PinExtent>>, PinError> {
+    pub async fn remove(
+        &self,
+        root: &Cid,
+        options: &UnpinOptions,
+    ) -> Result<ReadResponse<Option<PinExtent>>, PinError> {
         self.remove_in(None, PinRoot::for_cid(root), options).await
     }
 
@@ -117,11 +127,11 @@ impl PinSet {
     /// As [`add_in`](Self::add_in).
     pub async fn remove_in(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         root: PinRoot,
         options: &UnpinOptions,
     ) -> Result<ReadResponse<Option<PinExtent>>, PinError> {
-        let ReadResponse { value, position } = self.remove_own_in(turn, root, options).await?;
+        let ReadResponse { value, position } = self.remove_own_in(request_id, root, options).await?;
         Ok(ReadResponse { value: value.widest, position })
     }
 
@@ -131,7 +141,7 @@ impl PinSet {
     /// See [`PinError`].
     pub async fn remove_own_in(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         root: PinRoot,
         options: &UnpinOptions,
     ) -> Result<ReadResponse<OwnerRemovalOutcome>, PinError> {
@@ -139,7 +149,7 @@ impl PinSet {
         let pins = self.pins_named(selection.root, selection.names.clone()).await?.value;
         let (own, others): (Vec<_>, Vec<_>) = pins.into_iter().partition(|pin| self.owns(pin));
         let known = own.iter().filter_map(|pin| pin.id).collect();
-        let removed = self.remove_pins(turn, RequestCommand::RemoveOwnPins(selection), known).await?;
+        let removed = self.remove_pins(request_id, RequestCommand::RemoveOwnPins(selection), known).await?;
         let spared: BTreeSet<Owner> = others.into_iter().filter_map(|pin| pin.owner).collect();
         let mut value = OwnerRemovalOutcome::default();
         value.widest = removed.value.map(extent_of);
@@ -155,19 +165,19 @@ impl PinSet {
     /// See [`PublishError`].
     pub async fn publish_in(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         import: ImportId,
         change: ReferenceChange,
     ) -> Result<Position, PublishError> {
-        let is_kept = |pin: &PinInfo| self.owns(pin) && pin.keeps_graph();
+        let is_kept = |pin: &PinInfo| self.owns(pin) && pin.keeps_dag();
         // The catalog reads no links inside a CID. A look-up before a repetition could deny a change that was made.
-        if turn.is_none()
+        if request_id.is_none()
             && let Some(target) = change.target.as_ref().filter(|target| inlines_links(&target.0))
             && !self.of(&target.0).await.map_err(|error| self.node.unread(&error))?.iter().any(is_kept)
         {
             return Err(PublishError::PinAbsent);
         }
-        published(self.request(turn, RequestCommand::Publish { import, change }).await?)
+        published(self.request(request_id, RequestCommand::Publish { import, change }).await?)
     }
 }
 

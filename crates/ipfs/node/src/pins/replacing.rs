@@ -15,14 +15,14 @@ use crate::gc::scoped_import::ScopedImport;
 use crate::pins::attempt::refusal;
 use crate::pins::dag::PinError;
 use crate::pins::keeper::KeeperHost;
-use crate::pins::pin_request::{PinRequest, PinRequestError};
 use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_request::{PinRequest, PinRequestError};
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 use crate::runtime;
 
 impl PinSet {
-    /// [Places](Self::place) an order. The pin `old` goes once the new pin is complete, unless `old` is requested again.
+    /// [Places](Self::submit_pin_request) an order. The pin `old` goes once the new pin is complete, unless `old` is requested again.
     ///
     /// The work goes on after the call, and the leader finishes it. If the new pin existed before and lacks blocks, repeat
     /// the call once they are there. The new pin has the owner of the old pin.
@@ -31,20 +31,21 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`PinRequestError`]. [`PinError::Incomplete`] means that the new DAG has lost blocks, and nothing was changed.
-    pub async fn place_instead(&self, old: PinId, order: PinRequest) -> Result<PinId, PinRequestError> {
-        let pin = self.get(old, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
+    pub async fn replace_pin_request(&self, old: PinId, pin_request: PinRequest) -> Result<PinId, PinRequestError> {
+        let pin = self.get(old, Consistency::Linearizable).await?.filter(|pin| pin.pin_request_id().is_some());
         let pin = pin.ok_or(PinError::Gone { pin: old })?;
-        if !is_same_pin(&order, &pin) {
+        if !is_same_pin(&pin_request, &pin) {
             // The catalog would call the new pin complete, and remove the old one.
-            self.node.check_none_lost(PinRoot::for_cid(&order.cid), PinMode::Recursive).await?;
+            self.node.check_none_lost(PinRoot::for_cid(&pin_request.cid), PinMode::Recursive).await?;
         }
         let (pins, (tell, told)) = (Self { owner: pin.owner.clone(), ..self.clone() }, oneshot::channel());
-        let is_update = is_same_pin(&order, &pin) && !(order.has_meta_of(&pin) && pin.expires == self.expires);
+        let is_update =
+            is_same_pin(&pin_request, &pin) && !(pin_request.has_meta_of(&pin) && pin.expires == self.expires);
         runtime::spawn(async move {
             if is_update {
-                return drop(tell.send(Box::pin(pins.update(old, pin, &order)).await));
+                return drop(tell.send(Box::pin(pins.update(old, pin, &pin_request)).await));
             }
-            let begun = match pins.begin_replacement(old, pin, &order).await {
+            let begun = match pins.begin_replacement(old, pin, &pin_request).await {
                 Ok(begun) => begun,
                 Err(error) => return drop(tell.send(Err(error))),
             };
@@ -61,15 +62,15 @@ impl PinSet {
     pub async fn settle(&self, pin: &PinInfo) {
         if let Some((old, new)) = pin.notes.replaced_pin().zip(pin.id).filter(|_| pin.is_complete) {
             let host = KeeperHost::of(&self.node.shared);
-            let _left_to_the_leader = timeout(SETTLE_PATIENCE, finish_replacement(&host, old, new)).await;
+            let _left_to_the_leader = timeout(SETTLE_TIMEOUT, finish_replacement(&host, old, new)).await;
         }
     }
 
-    async fn update(&self, id: PinId, pin: PinInfo, order: &PinRequest) -> Result<PinId, PinRequestError> {
+    async fn update(&self, id: PinId, pin: PinInfo, pin_request: &PinRequest) -> Result<PinId, PinRequestError> {
         let mut update = PinUpdate::new(pin.owner, pin.root, PinMode::Recursive, pin.name);
-        (update.id, update.expires, update.meta) = (Some(id), Some(self.expires), Some(order.notes(None)?));
+        (update.id, update.expires, update.meta) = (Some(id), Some(self.expires), Some(pin_request.notes(None)?));
         match self.request(None, RequestCommand::UpdatePin(Box::new(update))).await?.0 {
-            DagOutcome::Done => self.fetch_missing(order, id).await.map(|_| id),
+            DagOutcome::Done => self.fetch_missing(pin_request, id).await.map(|_| id),
             DagOutcome::PinAbsent => Err(PinError::Gone { pin: id }.into()),
             outcome => Err(refusal(outcome).into()),
         }
@@ -79,12 +80,12 @@ impl PinSet {
         &'a self,
         id: PinId,
         old: PinInfo,
-        order: &'a PinRequest,
+        pin_request: &'a PinRequest,
     ) -> BoxFuture<'a, Result<PendingReplacement, PinRequestError>> {
         Box::pin(async move {
             let import = ScopedImport::open(self.node.clone()).await.map_err(PinError::from)?;
-            let new = self.open_order(order, Some(id)).await?;
-            let is_fetched = self.fetch_missing(order, new).await?;
+            let new = self.open_pin_request(pin_request, Some(id)).await?;
+            let is_fetched = self.fetch_missing(pin_request, new).await?;
             if is_fetched && !old.is_complete {
                 let later = self.replaced(id, new).await?;
                 let oldest = self.get(later.last().copied().unwrap_or(id), Consistency::Local).await?;
@@ -130,8 +131,8 @@ impl PinSet {
     }
 }
 
-fn is_same_pin(order: &PinRequest, old: &PinInfo) -> bool {
-    old.root.matches(&PinRoot::for_cid(&order.cid)) && old.ordered_name() == order.name.as_str()
+fn is_same_pin(pin_request: &PinRequest, old: &PinInfo) -> bool {
+    old.root.matches(&PinRoot::for_cid(&pin_request.cid)) && old.ordered_name() == pin_request.name.as_str()
 }
 
 /// A replacement whose new pin is open.
@@ -142,4 +143,4 @@ struct PendingReplacement {
 }
 
 /// How long a caller waits for the release of replaced pins.
-const SETTLE_PATIENCE: Duration = Duration::from_secs(2);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(2);

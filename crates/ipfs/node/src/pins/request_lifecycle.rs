@@ -9,10 +9,10 @@ use blockraft_node_core::member::write_error::WriteError;
 use futures::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 
-use crate::pins::gradual_pins::PinProgress;
 use crate::pins::dag::PinError;
-use crate::pins::pin_request::{NAMELESS, PinRequest, PinRequestError, label};
+use crate::pins::gradual_pins::PinProgress;
 use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_request::{NAMELESS, PinRequest, PinRequestError, label};
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 use crate::runtime;
@@ -24,12 +24,12 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`PinRequestError`].
-    pub async fn place(&self, order: PinRequest) -> Result<PinId, PinRequestError> {
+    pub async fn submit_pin_request(&self, pin_request: PinRequest) -> Result<PinId, PinRequestError> {
         let pins = self.clone();
         // In a task, so that the pin gets its fetch also if the caller leaves.
         let opening = runtime::spawn(async move {
-            let id = pins.open_order(&order, None).await?;
-            pins.fetch_missing(&order, id).await.map(|_| id)
+            let id = pins.open_pin_request(&pin_request, None).await?;
+            pins.fetch_missing(&pin_request, id).await.map(|_| id)
         });
         opening.await.map_err(|_| WriteError::Stopping)?
     }
@@ -69,8 +69,8 @@ impl PinSet {
         let look = async {
             let missing = self.node.missing_for_pin(pin, None, LOOKS_MAX, Consistency::Local).await.ok()?.value.items;
             for missing in missing.into_iter().filter(|missing| missing.lack == MissingPart::Links) {
-                let _place = self.node.shared.link_reads.acquire().await.ok()?;
-                if let Err(error) = self.node.shared.reader.links_in_block(missing.vertex).await {
+                let _index = self.node.shared.link_reads.acquire().await.ok()?;
+                if let Err(error) = self.node.shared.reader.links_in_block(missing.dag_node).await {
                     return Some(error).filter(PinError::is_unfit);
                 }
             }
@@ -79,33 +79,34 @@ impl PinSet {
         timeout(STRETCH, look).await.ok()?
     }
 
-    pub(crate) fn open_order<'a>(
+    pub(crate) fn open_pin_request<'a>(
         &'a self,
-        order: &'a PinRequest,
+        pin_request: &'a PinRequest,
         replaces: Option<PinId>,
     ) -> BoxFuture<'a, Result<PinId, PinRequestError>> {
         Box::pin(async move {
-            let mut known = self.of(&order.cid).await?;
+            let mut known = self.of(&pin_request.cid).await?;
             known.retain(|pin| self.owns(pin));
-            let name = stored_name(order, &known)?;
+            let name = stored_name(pin_request, &known)?;
             // An order that reaches the catalog cancels the claims on its pin, so a refusal comes before.
             let mut alike =
-                known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&order.cid)));
-            if !alike.clone().any(|pin| order.repeats(pin))
-                && let Some(pin) = alike.find_map(PinInfo::order_id)
+                known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&pin_request.cid)));
+            if !alike.clone().any(|pin| pin_request.repeats(pin))
+                && let Some(pin) = alike.find_map(PinInfo::pin_request_id)
             {
                 return Err(PinRequestError::OtherMeta(pin));
             }
-            let root = self.prepare_root(&order.cid).await?;
-            let timed = Self { time: Some(order.milliseconds), ..self.clone() };
-            let opened = timed.open_exact(root, name, order.notes(replaces)?).await.map_err(|error| match error {
-                PinError::Write(error) => PinRequestError::Write(error),
-                error => error.into(),
-            })?;
+            let root = self.prepare_root(&pin_request.cid).await?;
+            let timed = Self { time: Some(pin_request.milliseconds), ..self.clone() };
+            let opened =
+                timed.open_exact(root, name, pin_request.notes(replaces)?).await.map_err(|error| match error {
+                    PinError::Write(error) => PinRequestError::Write(error),
+                    error => error.into(),
+                })?;
             // A collection may have taken the stand-in of an identity CID before the pin was open.
-            self.prepare_root(&order.cid).await?;
+            self.prepare_root(&pin_request.cid).await?;
             if opened.existed
-                && self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.repeats(&pin))
+                && self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !pin_request.repeats(&pin))
             {
                 return Err(PinRequestError::OtherMeta(opened.pin));
             }
@@ -114,13 +115,13 @@ impl PinSet {
     }
 
     /// Records the fetch of an order, unless the pin is complete in a moment. Returns whether there is a fetch.
-    pub(crate) async fn fetch_missing(&self, order: &PinRequest, pin: PinId) -> Result<bool, PinRequestError> {
-        let Some(request) = &order.fetch else { return Ok(false) };
+    pub(crate) async fn fetch_missing(&self, pin_request: &PinRequest, pin: PinId) -> Result<bool, PinRequestError> {
+        let Some(request) = &pin_request.fetch else { return Ok(false) };
         if self.get(pin, Consistency::Linearizable).await?.is_some_and(|pin| pin.is_complete) {
             return Ok(false);
         }
         // A step without the root would only make the pin look failed until the fetch is recorded.
-        if self.has_root(&order.cid).await?
+        if self.has_root(&pin_request.cid).await?
             && let Ok(Ok(PinProgress::Complete { .. })) = timeout(2 * MOMENT, self.node.advance_pin(pin, MOMENT)).await
         {
             return Ok(false);
@@ -137,9 +138,9 @@ impl PinSet {
 }
 
 /// The name in the catalog. The pin without a name there is the operator's, unless an order has opened that pin.
-fn stored_name(order: &PinRequest, known: &[PinInfo]) -> Result<Label, PinRequestError> {
+fn stored_name(pin_request: &PinRequest, known: &[PinInfo]) -> Result<Label, PinRequestError> {
     let is_ordered = known.iter().any(|pin| pin.name.as_str().is_empty() && pin.ordered_at().is_some());
-    if is_ordered || !order.name.as_str().is_empty() { Ok(order.name.clone()) } else { label(NAMELESS) }
+    if is_ordered || !pin_request.name.as_str().is_empty() { Ok(pin_request.name.clone()) } else { label(NAMELESS) }
 }
 
 /// How long an order looks for its blocks in the cluster. Kubo dials the delegates only after the answer.

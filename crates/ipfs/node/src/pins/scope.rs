@@ -46,10 +46,10 @@ impl PinSet {
     /// Carries out a command once, with its author.
     pub(crate) async fn request(
         &self,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         command: RequestCommand,
     ) -> Result<(DagOutcome, Position), WriteError> {
-        Box::pin(self.node.request_by(self.author(), turn, command)).await
+        Box::pin(self.node.request_by(self.author(), request_id, command)).await
     }
 
     pub(crate) fn authored(&self, command: RequestCommand) -> RequestCommand {
@@ -57,7 +57,8 @@ impl PinSet {
     }
 
     fn author(&self) -> CommandAuthor {
-        let mut author = CommandAuthor::new(self.owner.clone(), self.time.unwrap_or_else(|| self.node.cluster_time().now()));
+        let mut author =
+            CommandAuthor::new(self.owner.clone(), self.time.unwrap_or_else(|| self.node.cluster_time().now()));
         author.expires = self.expires;
         author
     }

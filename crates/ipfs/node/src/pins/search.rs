@@ -3,16 +3,16 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{CatalogReader, PinId, PinNames, PinPage, PinListPosition, PinQuery, PinRoot};
+use blockraft_catalog::{CatalogReader, PinId, PinListPosition, PinNames, PinPage, PinQuery, PinRoot};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 use tokio::time::{Instant, timeout_at};
 
-use crate::read_response::ReadResponse;
-use crate::pins::pin_requests::PinState;
 use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_requests::PinState;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
+use crate::read_response::ReadResponse;
 
 impl PinSet {
     /// A page of at most `limit` (1 to 1,000) pins, the newest first. A page may be short, or empty, before the end.
@@ -67,7 +67,7 @@ impl PinSet {
         query.is_complete = (search.is_stuck && !self.node.has_lost_blocks()).then_some(false);
         let (mut pins, limit) = (Vec::new(), limit.max(1));
         if let Some((cid, listed)) = &by_root {
-            let of_root = self.pins_named(PinRoot::any(PinRoot::for_cid(cid).vertex()), PinNames::All).await?.value;
+            let of_root = self.pins_named(PinRoot::any(PinRoot::for_cid(cid).dag_node()), PinNames::All).await?.value;
             let unmatched = of_root.into_iter().rev().filter(|pin| !query.takes_name(pin.ordered_name()));
             pins.extend(unmatched.skip(*listed).take(limit));
             self.restore_cids(&mut pins).await?;

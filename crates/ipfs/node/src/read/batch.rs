@@ -14,9 +14,9 @@ use futures::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 use tracing::trace;
 
-use crate::read_response::ReadResponse;
 use crate::read::read_error::ReadError;
 use crate::read::reader::{BlockReader, pace_repairs};
+use crate::read_response::ReadResponse;
 
 /// Blocks with known rows, whose bytes are still to be read.
 ///
@@ -26,7 +26,7 @@ pub struct ReadBatch {
     reader: BlockReader,
     names: Vec<Multihash>,
     consistency: Consistency,
-    course: BatchReadMachine,
+    machine: BatchReadMachine,
     /// Whether a block was deleted, and its bytes reclaimed, before the batch could read them.
     any_gone: AtomicBool,
 }
@@ -37,24 +37,24 @@ impl ReadBatch {
         names: Vec<Multihash>,
         consistency: Consistency,
     ) -> Result<Self, ReadError> {
-        let (mut course, step) = BatchReadMachine::begin(consistency, reader.sight());
-        follow(&reader, &names, (&mut course, step)).await?;
-        Ok(Self { reader, names, consistency, course, any_gone: AtomicBool::new(false) })
+        let (mut machine, step) = BatchReadMachine::begin(consistency, reader.replica_view());
+        follow(&reader, &names, (&mut machine, step)).await?;
+        Ok(Self { reader, names, consistency, machine, any_gone: AtomicBool::new(false) })
     }
 
     /// The length of every block in bytes, in the order asked; `None` for absent blocks.
     pub fn lengths(&self) -> impl Iterator<Item = Option<u32>> {
-        self.course.rows().iter().map(|row| row.map(|row| row.length))
+        self.machine.rows().iter().map(|row| row.map(|row| row.length))
     }
 
-    /// The bytes of the block at `place`, counted from zero; `None` if the block is absent, or was deleted meanwhile.
+    /// The bytes of the block at `index`, counted from zero; `None` if the block is absent, or was deleted meanwhile.
     ///
     /// Repairs a bad copy here. Dropping the future stops only the waiting.
     ///
     /// # Errors
     /// See [`ReadError`]; no error ever means that the block is absent.
-    pub async fn read(&self, place: usize) -> Result<Option<Block>, ReadError> {
-        self.read_until(place, self.reader.deadline()).await
+    pub async fn read(&self, index: usize) -> Result<Option<Block>, ReadError> {
+        self.read_until(index, self.reader.deadline()).await
     }
 
     /// As [`read`](Self::read) for every block, in order.
@@ -66,28 +66,28 @@ impl ReadBatch {
     /// Reads the blocks from `first` on together. Those without a good copy are then fetched or repaired individually.
     fn read_group(&self, first: usize) -> BoxFuture<'_, Vec<Result<Option<Block>, ReadError>>> {
         Box::pin(async move {
-            let (places, deadline) = (first..self.names.len().min(first + GROUP_BLOCKS), self.reader.deadline());
-            let names = places.clone().filter_map(|place| self.grouped(place)).collect();
+            let (indexes, deadline) = (first..self.names.len().min(first + GROUP_BLOCKS), self.reader.deadline());
+            let names = indexes.clone().filter_map(|index| self.grouped(index)).collect();
             let copies = &self.reader.copies(names, deadline).await;
-            let read = |place: usize| async move {
-                let name = self.grouped(place);
+            let read = |index: usize| async move {
+                let name = self.grouped(index);
                 let copy = copies.iter().find(|copy| Some(*copy.multihash()) == name);
-                let Some(copy) = copy else { return self.read_until(place, deadline).await };
+                let Some(copy) = copy else { return self.read_until(index, deadline).await };
                 self.reader.note_read(copy.multihash());
                 Ok(Some(copy.clone()))
             };
-            join_all(places.map(read)).await
+            join_all(indexes.map(read)).await
         })
     }
 
-    /// The name of the block at `place`, if the catalog lists it and it is faster to read in a group.
-    fn grouped(&self, place: usize) -> Option<Multihash> {
-        let (name, row) = (*self.names.get(place)?, (*self.course.rows().get(place)?)?);
+    /// The name of the block at `index`, if the catalog lists it and it is faster to read in a group.
+    fn grouped(&self, index: usize) -> Option<Multihash> {
+        let (name, row) = (*self.names.get(index)?, (*self.machine.rows().get(index)?)?);
         (row.length < ALONE_BYTES_MIN || !name.hash_code().is_in_hardware()).then_some(name)
     }
 
-    async fn read_until(&self, place: usize, deadline: Instant) -> Result<Option<Block>, ReadError> {
-        let (Some(&multihash), Some(Some(row))) = (self.names.get(place), self.course.rows().get(place)) else {
+    async fn read_until(&self, index: usize, deadline: Instant) -> Result<Option<Block>, ReadError> {
+        let (Some(&multihash), Some(Some(row))) = (self.names.get(index), self.machine.rows().get(index)) else {
             return Ok(None);
         };
         self.reader.note_read(&multihash);
@@ -115,20 +115,20 @@ impl ReadBatch {
     ///
     /// # Errors
     /// As [`read`](Self::read).
-    pub async fn read_vouched(&self, place: usize) -> Result<Option<VouchedBlock>, ReadError> {
+    pub async fn read_vouched(&self, index: usize) -> Result<Option<VouchedBlock>, ReadError> {
         let deadline = self.reader.deadline();
-        if let (Some(&multihash), Some(Some(_))) = (self.names.get(place), self.course.rows().get(place))
+        if let (Some(&multihash), Some(Some(_))) = (self.names.get(index), self.machine.rows().get(index))
             && let Some(block) = self.reader.vouched_copy(multihash, deadline).await
         {
             self.reader.note_read(&multihash);
             return Ok(Some(block));
         }
-        Ok(self.read_until(place, deadline).await?.map(VouchedBlock::from))
+        Ok(self.read_until(index, deadline).await?.map(VouchedBlock::from))
     }
 
-    /// Whether this node has a good copy of the block at `place`. Reads the copy, and repairs no bad one.
-    pub async fn has_copy(&self, place: usize) -> bool {
-        let Some(&multihash) = self.names.get(place) else { return false };
+    /// Whether this node has a good copy of the block at `index`. Reads the copy, and repairs no bad one.
+    pub async fn has_copy(&self, index: usize) -> bool {
+        let Some(&multihash) = self.names.get(index) else { return false };
         let checked = timeout_at(self.reader.deadline(), self.reader.reads_copy(multihash));
         if matches!(checked.await, Ok(true)) {
             return true;
@@ -157,22 +157,22 @@ impl ReadBatch {
     }
 
     async fn end(self, purpose: PresencePurpose) -> Result<ReadResponse<Vec<bool>>, ReadError> {
-        let Self { reader, names, consistency, mut course, any_gone } = self;
+        let Self { reader, names, consistency, mut machine, any_gone } = self;
         if any_gone.into_inner() {
-            course.lack();
+            machine.lack();
         }
-        let step = course.finish(reader.sight());
+        let step = machine.finish(reader.replica_view());
         if step != BatchReadStep::Stand {
             trace!("batch_looked_up_again");
         }
-        follow(&reader, &names, (&mut course, step)).await?;
-        let seen = AsOf { position: course.position(), value: course.rows().to_vec() };
+        follow(&reader, &names, (&mut machine, step)).await?;
+        let seen = AsOf { position: machine.position(), value: machine.rows().to_vec() };
         let deadline = reader.deadline();
         let seen = match purpose {
             PresencePurpose::Read => reader.protected(&names, consistency, seen, deadline).await?,
             PresencePurpose::Put => reader.put_again(&names, seen, deadline).await?,
         };
-        Ok(reader.answer(seen.position, seen.value.iter().map(Option::is_some).collect()))
+        Ok(reader.response(seen.position, seen.value.iter().map(Option::is_some).collect()))
     }
 }
 
@@ -187,7 +187,7 @@ enum PresencePurpose {
 fn follow<'a>(
     reader: &'a BlockReader,
     names: &'a [Multihash],
-    (course, mut step): (&'a mut BatchReadMachine, BatchReadStep),
+    (machine, mut step): (&'a mut BatchReadMachine, BatchReadStep),
 ) -> BoxFuture<'a, Result<(), ReadError>> {
     Box::pin(async move {
         let deadline = reader.deadline();
@@ -198,7 +198,7 @@ fn follow<'a>(
                     reader.apply_through(at_least, deadline).await?;
                     BatchReadStep::Look
                 }
-                BatchReadStep::Look => course.looked(reader.rows_of(names, deadline).await?),
+                BatchReadStep::Look => machine.looked(reader.rows_of(names, deadline).await?),
                 BatchReadStep::Stand => return Ok(()),
             };
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash};
 use blockraft_catalog::tiering::{PackRecord, TierLocation};
-use blockraft_node_core::tiering::{ReadAttempt, ColdError, PackSource};
+use blockraft_node_core::tiering::{ColdError, PackSource, ReadAttempt};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -46,7 +46,8 @@ impl BlockReader {
     /// Stores the copy of a visible block.
     pub(crate) async fn keep(&self, block: Block, deadline: Instant) -> Result<(), ReadError> {
         let name = *block.multihash();
-        self.await_repair(name, InputBatch::Call(Box::new(|exchange| exchange.repair_with(block.into()))), deadline).await
+        self.await_repair(name, InputBatch::Call(Box::new(|exchange| exchange.repair_with(block.into()))), deadline)
+            .await
     }
 
     /// Whether each block is in a pack without known damage. Empty if the catalog can't tell.
@@ -57,7 +58,7 @@ impl BlockReader {
         let cold = self.read_aside(move |rows| {
             // Every start asks for all evicted blocks, so each intact pack is looked up only once.
             let mut intact = BTreeSet::new();
-            let is_cold = |(name, place)| match place {
+            let is_cold = |(name, location)| match location {
                 Some(TierLocation::Packed { pack, .. }) if intact.contains(&pack) => Ok(true),
                 Some(TierLocation::Packed { .. }) => {
                     let pack = rows.located(name)?.filter(|at| !at.pack.is_damaged).map(|at| at.pack.id);
@@ -66,7 +67,7 @@ impl BlockReader {
                 }
                 _ => Ok(false),
             };
-            names.iter().zip(rows.places(&names)?).map(is_cold).collect()
+            names.iter().zip(rows.locations(&names)?).map(is_cold).collect()
         });
         cold.await.unwrap_or_default()
     }
@@ -116,12 +117,12 @@ impl BlockReader {
         if self.driver.memberships().borrow().membership.members().count() <= 1 {
             return false;
         }
-        let Ok(Ok(place)) = timeout_at(deadline, Arc::clone(&self.bucket.repairs).acquire_owned()).await else {
+        let Ok(Ok(location)) = timeout_at(deadline, Arc::clone(&self.bucket.repairs).acquire_owned()).await else {
             return false;
         };
         let (repaired, on_repair) = oneshot::channel();
         runtime::spawn(async move {
-            let (_place, end) = (place, Instant::now() + REPAIR_TIME_MAX);
+            let (_location, end) = (location, Instant::now() + REPAIR_TIME_MAX);
             if !matches!(timeout_at(end, on_repair).await, Ok(Ok(()))) {
                 sleep_until(end).await;
             }
@@ -142,12 +143,17 @@ impl BlockReader {
 
 #[async_trait]
 impl PackSource for BlockReader {
-    async fn bytes(&self, pack: &PackRecord, range: Range<u64>, attempt: ReadAttempt) -> Result<Option<Bytes>, ColdError> {
-        let folder = &self.bucket.folder(&self.rows.tier()?.value.ok_or(ColdError::Outdated)?).await?;
+    async fn bytes(
+        &self,
+        pack: &PackRecord,
+        range: Range<u64>,
+        attempt: ReadAttempt,
+    ) -> Result<Option<Bytes>, ColdError> {
+        let prefix = &self.bucket.prefix(&self.rows.tier()?.value.ok_or(ColdError::Outdated)?).await?;
         if attempt == ReadAttempt::Again {
-            return self.cache.read_anew(folder, pack, range).await;
+            return self.cache.read_anew(prefix, pack, range).await;
         }
-        let (bytes, is_hit) = self.cache.read(folder, pack, range).await?;
+        let (bytes, is_hit) = self.cache.read(prefix, pack, range).await?;
         self.bucket.traffic.lock().cache_hits += u64::from(is_hit);
         Ok(bytes)
     }

@@ -67,7 +67,7 @@ impl BlockReader {
     /// See [`Node::has_intact_copies`](crate::Node::has_intact_copies).
     pub(crate) fn has_intact_copies<'a>(&'a self, multihashes: &'a [Multihash]) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let Ok(_place) = self.checks.try_acquire() else { return false };
+            let Ok(_index) = self.checks.try_acquire() else { return false };
             let deadline = self.deadline();
             if !self.rows_of(multihashes, deadline).await.is_ok_and(|rows| rows.value.iter().all(Option::is_some)) {
                 return false;
@@ -123,9 +123,9 @@ impl BlockReader {
         question: InputBatch,
         deadline: Instant,
     ) -> Result<(), ReadError> {
-        let mut place = self.waiting.repairs.wait(multihash);
+        let mut waiter = self.waiting.repairs.wait(multihash);
         self.driver.gate(question).map_err(|_| ReadError::Stopping)?;
-        match timeout_at(deadline, place.answer()).await {
+        match timeout_at(deadline, waiter.response()).await {
             Ok(Some(RepairOutcome::Done)) => Ok(()),
             Ok(Some(RepairOutcome::Failed)) | Err(_) => Err(ReadError::NoCopy { multihash }),
             Ok(None) => Err(ReadError::Stopping),

@@ -10,34 +10,35 @@ use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
 use blockraft_blocks::{Block, BlockStore, Multihash};
 use blockraft_catalog::tiering::TierLocation;
 use blockraft_catalog::{
-    AsOf, CatalogReader, DagCompleteness, MissingDagNode, PinId, PinPage, BlockRecord, RowError, RowPage, Table, DagNodeId,
+    AsOf, BlockRecord, CatalogReader, DagCompleteness, DagNodeId, MissingDagNode, PinId, PinPage, RowError, RowPage,
+    Table,
 };
 use blockraft_node_core::member::config::NodeLimits;
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::freshness::{ReadFreshness, MonotonicTime};
+use blockraft_node_core::member::freshness::{MonotonicTime, ReadFreshness};
 use blockraft_node_core::member::inline_pending::InlinePending;
-use blockraft_node_core::member::read_machine::{FoundBlock, ReadMachine, ReplicaView, ReadStep, ReadScope};
+use blockraft_node_core::member::read_machine::{FoundBlock, ReadMachine, ReadScope, ReadStep, ReplicaView};
 use blockraft_node_core::member::write_machine::LocalCopyState;
 use blockraft_node_core::payloads::ExchangeInput;
-use blockraft_peers::{ReadIndexRequester, ReadIndexFailure, RemovalFence};
+use blockraft_peers::{ReadIndexFailure, ReadIndexRequester, RemovalFence};
 use blockraft_types::{LogIndex, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::trace;
 
-use crate::read_response::{ReadResponse, BlockCount, ListPage};
-use crate::tiering::bucket::Bucket;
-use crate::tiering::cache::BucketReadCache;
 use crate::driver::NodeDriver;
 use crate::gc::policy::GcState;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::read::disk_stall::DiskStall;
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
+use crate::read_response::{BlockCount, ListPage, ReadResponse};
 use crate::runtime;
 use crate::scrub::state::ScrubState;
 use crate::task_handle::TaskHandle;
+use crate::tiering::bucket::Bucket;
+use crate::tiering::cache::BucketReadCache;
 use crate::waiters::PayloadWaiters;
 use crate::write::verifier::HashVerifier;
 
@@ -45,7 +46,7 @@ use crate::write::verifier::HashVerifier;
 #[derive(Debug)]
 pub(crate) struct RenewalRequest {
     pub(crate) names: Vec<Multihash>,
-    pub(crate) asker: oneshot::Sender<Option<LogIndex>>,
+    pub(crate) requester: oneshot::Sender<Option<LogIndex>>,
 }
 
 /// Answers reads of the node's clients.
@@ -63,7 +64,7 @@ pub(crate) struct BlockReader {
     pub(crate) rounds: mpsc::Sender<ReadIndexRequester>,
     pub(crate) removal_fence: Arc<RemovalFence>,
     pub(crate) renewals: mpsc::Sender<RenewalRequest>,
-    pub(crate) collection: Arc<GcState>,
+    pub(crate) gc: Arc<GcState>,
     pub(crate) scrub: watch::Sender<ScrubState>,
     pub(crate) freshness: Arc<ReadFreshness>,
     pub(crate) disk_stall: DiskStall,
@@ -85,10 +86,10 @@ impl BlockReader {
         multihash: Multihash,
         consistency: Consistency,
     ) -> Result<ReadResponse<Option<Block>>, ReadError> {
-        let course = ReadMachine::new(multihash, consistency, ReadScope::Bytes);
-        let seen = self.follow(course).await?;
+        let machine = ReadMachine::new(multihash, consistency, ReadScope::Bytes);
+        let seen = self.follow(machine).await?;
         let AsOf { position, value } = self.protected_one(multihash, consistency, seen).await?;
-        Ok(self.answer(position, value.and_then(|found| found.block)))
+        Ok(self.response(position, value.and_then(|found| found.block)))
     }
 
     /// The row of a block. See [`Node::stat`](crate::Node::stat).
@@ -97,10 +98,10 @@ impl BlockReader {
         multihash: Multihash,
         consistency: Consistency,
     ) -> Result<ReadResponse<Option<BlockRecord>>, ReadError> {
-        let course = ReadMachine::new(multihash, consistency, ReadScope::Row);
-        let seen = self.follow(course).await?;
+        let machine = ReadMachine::new(multihash, consistency, ReadScope::Row);
+        let seen = self.follow(machine).await?;
         let AsOf { position, value } = self.protected_one(multihash, consistency, seen).await?;
-        Ok(self.answer(position, value.map(|found| found.row)))
+        Ok(self.response(position, value.map(|found| found.row)))
     }
 
     /// Rows of many blocks as of one moment. See [`Node::stat_many`](crate::Node::stat_many).
@@ -113,7 +114,7 @@ impl BlockReader {
         self.come_up_to(consistency, deadline).await?;
         let seen = self.rows_of(multihashes, deadline).await?;
         let seen = self.protected(multihashes, consistency, seen, deadline).await?;
-        Ok(self.answer(seen.position, seen.value))
+        Ok(self.response(seen.position, seen.value))
     }
 
     /// The rows of several blocks, all as of one moment.
@@ -155,7 +156,7 @@ impl BlockReader {
         deadline: Instant,
     ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
         // Before the first collection by age, no block has an age.
-        let old_through = self.rows.collects_since().map(|_| self.collection.old_through());
+        let old_through = self.rows.collects_since().map(|_| self.gc.old_through());
         let is_old = |row: &BlockRecord| old_through.is_some_and(|old| row.created.index <= old);
         let mut seen =
             self.renewed(multihashes, seen, deadline, |row| is_old(row) || self.rows.predates_import(row)).await?;
@@ -188,8 +189,8 @@ impl BlockReader {
         if names.is_empty() {
             return Ok(seen);
         }
-        let (asker, renewed) = oneshot::channel();
-        self.renewals.send(RenewalRequest { names, asker }).await.map_err(|_| ReadError::Stopping)?;
+        let (requester, renewed) = oneshot::channel();
+        self.renewals.send(RenewalRequest { names, requester }).await.map_err(|_| ReadError::Stopping)?;
         match timeout_at(deadline, renewed).await {
             Ok(Ok(Some(index))) => self.apply_through(index, deadline).await?,
             Ok(Err(_)) => return Err(ReadError::Stopping),
@@ -226,7 +227,7 @@ impl BlockReader {
         self.come_up_to(consistency, deadline).await?;
         let page = self.scan(deadline, move |rows| rows.list(after, limit)).await?;
         let entries = page.value.rows;
-        Ok(self.answer(page.position, ListPage { entries, next: page.value.next }))
+        Ok(self.response(page.position, ListPage { entries, next: page.value.next }))
     }
 
     /// Whether all blocks and links below a root are present. See [`Node::reach`](crate::Node::reach).
@@ -244,12 +245,12 @@ impl BlockReader {
                 let AsOf { position, value: (completeness, found) } = reached;
                 // An open import relies on all that isn't missing.
                 if found.is_empty() || !self.rows.protects_imports() || consistency == Consistency::Local {
-                    return Ok(self.answer(position, completeness));
+                    return Ok(self.response(position, completeness));
                 }
                 let seen = self.rows_of(&found, deadline).await?;
                 let seen = self.protected(&found, consistency, seen, deadline).await?;
                 if seen.value.iter().all(Option::is_some) {
-                    return Ok(self.answer(position, completeness));
+                    return Ok(self.response(position, completeness));
                 }
             }
         })
@@ -276,7 +277,7 @@ impl BlockReader {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
         let AsOf { position, value } = self.scan(deadline, read).await?;
-        Ok(self.answer(position, value))
+        Ok(self.response(position, value))
     }
 
     /// Reads many records of this replica on another thread, since the runtime's thread may send the heartbeats.
@@ -312,7 +313,7 @@ impl BlockReader {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
         let state = self.rows.state();
-        Ok(self.answer(state.position, BlockCount { blocks: state.blocks, bytes: state.bytes }))
+        Ok(self.response(state.position, BlockCount { blocks: state.blocks, bytes: state.bytes }))
     }
 
     /// The position at which the block is visible, confirmed through the leader; `None` at once if this replica finds
@@ -349,8 +350,8 @@ impl BlockReader {
 
     /// Checks this node's copies of visible blocks, all at once. The data plane is told to overwrite a damaged copy.
     pub(crate) async fn check_copies(&self, names: &[Multihash]) -> Vec<LocalCopyState> {
-        let places = self.rows.places(names).unwrap_or_else(|_| vec![None; names.len()]);
-        join_all(names.iter().zip(places).map(|(name, place)| self.check_copy(*name, place))).await
+        let locations = self.rows.locations(names).unwrap_or_else(|_| vec![None; names.len()]);
+        join_all(names.iter().zip(locations).map(|(name, place)| self.check_copy(*name, place))).await
     }
 
     async fn check_copy(&self, name: Multihash, place: Option<TierLocation>) -> LocalCopyState {
@@ -381,18 +382,18 @@ impl BlockReader {
     }
 
     /// Follows the steps of the course until the answer.
-    fn follow(&self, mut course: ReadMachine) -> BoxFuture<'_, Result<AsOf<Option<FoundBlock>>, ReadError>> {
+    fn follow(&self, mut machine: ReadMachine) -> BoxFuture<'_, Result<AsOf<Option<FoundBlock>>, ReadError>> {
         Box::pin(async move {
             let mut deadline = self.deadline();
-            let multihash = course.multihash();
-            let mut step = course.begin(self.sight()).map_err(storage)?;
+            let multihash = machine.multihash();
+            let mut step = machine.begin(self.replica_view()).map_err(storage)?;
             let mut was_repaired = false;
             loop {
                 step = match step {
                     ReadStep::ComeUp { at_least } => {
                         self.apply_read_index(deadline).await?;
                         self.apply_through(at_least, deadline).await?;
-                        course.came_up(self.sight()).map_err(storage)?
+                        machine.came_up(self.replica_view()).map_err(storage)?
                     }
                     ReadStep::Copy => {
                         self.note_read(&multihash);
@@ -403,7 +404,7 @@ impl BlockReader {
                         } else if deadline <= Instant::now() {
                             return Err(ReadError::NoCopy { multihash });
                         }
-                        let step = course.copied(copy, self.sight()).map_err(storage)?;
+                        let step = machine.copied(copy, self.replica_view()).map_err(storage)?;
                         if matches!(step, ReadStep::ComeUp { .. }) {
                             trace!("read_became_stale");
                         }
@@ -414,7 +415,7 @@ impl BlockReader {
                         self.repair_for_read(multihash, length, deadline).await?;
                         ReadStep::Copy
                     }
-                    ReadStep::Answer(answer) => return Ok(answer),
+                    ReadStep::Respond(response) => return Ok(response),
                 };
             }
         })
@@ -425,7 +426,7 @@ impl BlockReader {
         Instant::now() + self.limits.request_timeout
     }
 
-    pub(crate) fn sight(&self) -> ReplicaView<'_> {
+    pub(crate) fn replica_view(&self) -> ReplicaView<'_> {
         ReplicaView { rows: &self.rows, freshness: &self.freshness, now: self.now() }
     }
 
@@ -441,13 +442,13 @@ impl BlockReader {
         Box::pin(async move {
             loop {
                 let (asked, begun) = (self.now(), Instant::now());
-                let (asker, answer) = oneshot::channel();
-                self.rounds.send(asker).await.map_err(|_| ReadError::Stopping)?;
-                let failure = match timeout_at(deadline, answer).await {
+                let (requester, response) = oneshot::channel();
+                self.rounds.send(requester).await.map_err(|_| ReadError::Stopping)?;
+                let failure = match timeout_at(deadline, response).await {
                     Ok(Ok(Ok(index))) => {
                         self.apply_through(index, deadline).await?;
                         self.freshness.prove(asked);
-                        self.collection.note_read_index(begun, index);
+                        self.gc.note_read_index(begun, index);
                         return Ok(());
                     }
                     Ok(Ok(Err(ReadIndexFailure::Stopped)) | Err(_)) => return Err(ReadError::Stopping),
@@ -504,7 +505,7 @@ impl BlockReader {
         let rows = self.rows.clone();
         runtime::spawn_blocking(move || {
             // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
-            let _place = place;
+            let _permit = place;
             let rows = rows;
             read(&rows);
         })
@@ -526,7 +527,7 @@ impl BlockReader {
         self.uptime.now()
     }
 
-    pub(crate) fn answer<T>(&self, position: Position, value: T) -> ReadResponse<T> {
+    pub(crate) fn response<T>(&self, position: Position, value: T) -> ReadResponse<T> {
         self.freshness.returned(position);
         ReadResponse { value, position }
     }

@@ -49,7 +49,11 @@ mod tests {
         let second = Duration::from_secs(1);
         assert_eq!(uptime.at(second, None), MonotonicTime(second));
         if let Some(begun) = begun {
-            assert_eq!(uptime.at(second, Some(begun + 60 * second)), MonotonicTime(60 * second), "it slept for a minute");
+            assert_eq!(
+                uptime.at(second, Some(begun + 60 * second)),
+                MonotonicTime(60 * second),
+                "it slept for a minute"
+            );
             assert_eq!(uptime.at(second, Some(begun)), MonotonicTime(second));
         }
         assert!(uptime.now() <= uptime.now());

@@ -12,8 +12,8 @@ use tracing::warn;
 
 use crate::read::read_error::ReadError;
 use crate::scrub::checkpoint::ScrubPass;
-use crate::scrub::copies::{CopyChecker, CheckDepth, first_batch, hash_cost};
-use crate::scrub::state::{ScrubState, CopyVerdict, now};
+use crate::scrub::copies::{CheckDepth, CopyChecker, first_batch, hash_cost};
+use crate::scrub::state::{CopyVerdict, ScrubState, now};
 
 /// Runs until the node stops.
 pub(crate) async fn scrub(copies: Arc<CopyChecker>) {
@@ -77,7 +77,7 @@ async fn walk(copies: &CopyChecker) -> Result<(), ReadError> {
     if let Some(pass) = pass {
         return step(copies, pass).await;
     }
-    let _changed = timeout(LOOK_INTERVAL, changes.changed()).await;
+    let _changed = timeout(POLL_INTERVAL, changes.changed()).await;
     Ok(())
 }
 
@@ -98,7 +98,7 @@ async fn step(copies: &CopyChecker, pass: ScrubPass) -> Result<(), ReadError> {
 /// Queues bad copies for repair, and waits while the queue is full.
 async fn queue(copies: &CopyChecker, bad: Vec<Multihash>) {
     for name in bad {
-        until(copies, ScrubState::has_room).await;
+        until(copies, ScrubState::has_capacity).await;
         copies.reader.scrub.send_modify(|state| state.found(name));
     }
 }
@@ -108,9 +108,9 @@ async fn repair_queued(copies: &CopyChecker) {
     let mut changes = copies.reader.scrub.subscribe();
     let (mut begun, mut repairs) = (BTreeSet::new(), FuturesUnordered::new());
     loop {
-        let room = FIRST_REPAIRS_MAX - begun.len();
+        let budget = FIRST_REPAIRS_MAX - begun.len();
         let next: Vec<Multihash> =
-            changes.borrow_and_update().kept.queued.difference(&begun).take(room).copied().collect();
+            changes.borrow_and_update().kept.queued.difference(&begun).take(budget).copied().collect();
         for name in next {
             begun.insert(name);
             repairs.push(async move { (name, copies.repair(name).await) });
@@ -150,7 +150,7 @@ async fn forget_healed(copies: &CopyChecker) -> Result<(), ReadError> {
     let stored = copies.probe(names.clone(), CheckDepth::Presence).await?;
     for ((name, row), is_stored) in names.into_iter().zip(rows).zip(stored) {
         if row.is_none() || is_stored {
-            match copies.judge(name).await? {
+            match copies.check_copy(name).await? {
                 CopyVerdict::Bad => pace(copies, row.map_or(0, |row| hash_cost(&row))).await,
                 verdict @ (CopyVerdict::Whole | CopyVerdict::Deleted) => {
                     copies.reader.scrub.send_modify(|state| state.settle(name, verdict));
@@ -164,7 +164,7 @@ async fn forget_healed(copies: &CopyChecker) -> Result<(), ReadError> {
 /// The unrepairable blocks, a while after there are any.
 async fn unrepairable(copies: &CopyChecker) -> Vec<Multihash> {
     until(copies, |state| !state.kept.unrepairable.is_empty()).await;
-    sleep(LOOK_INTERVAL).await;
+    sleep(POLL_INTERVAL).await;
     copies.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
 }
 
@@ -183,7 +183,7 @@ async fn until(copies: &CopyChecker, holds: impl FnMut(&ScrubState) -> bool) {
 const STEP_BLOCKS_MAX: usize = 32;
 const FIRST_REPAIRS_MAX: usize = 48;
 const RETRIES_MAX: usize = 8;
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const ERROR_PAUSE: Duration = Duration::from_secs(10);
 
 /// Bounds the reads of retries that fail at once.

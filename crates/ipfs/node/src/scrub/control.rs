@@ -81,7 +81,7 @@ impl ScrubRun {
         }
         drop(checks);
         let repair = |name: Multihash| async move {
-            copies.reader.scrub.send_modify(|state| state.found_if_room(name));
+            copies.reader.scrub.send_modify(|state| state.record_if_capacity(name));
             (name, copies.repair(name).await)
         };
         let mut repairs = stream::iter(bad).map(repair).buffer_unordered(STEP_REPAIRS);

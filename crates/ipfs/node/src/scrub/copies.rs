@@ -63,7 +63,7 @@ impl CopyChecker {
         };
         let mut bad = Vec::new();
         for (&(name, _), has_passed) in batch.iter().zip(passed) {
-            if !has_passed && self.judge(name).await? == CopyVerdict::Bad {
+            if !has_passed && self.check_copy(name).await? == CopyVerdict::Bad {
                 bad.push(name);
             }
         }
@@ -83,10 +83,10 @@ impl CopyChecker {
     }
 
     async fn fetch(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
-        let _place = self.repairs.acquire().await.map_err(|_| ReadError::Stopping)?;
-        let verdict = self.judge(name).await?;
+        let _permit = self.repairs.acquire().await.map_err(|_| ReadError::Stopping)?;
+        let verdict = self.check_copy(name).await?;
         if verdict == CopyVerdict::Bad && self.reader.repair_from_bucket(name, Instant::now() + REPAIR_TIMEOUT).await {
-            return self.judge(name).await;
+            return self.check_copy(name).await;
         }
         if verdict != CopyVerdict::Bad || !self.has_peers() {
             return Ok(verdict);
@@ -95,7 +95,7 @@ impl CopyChecker {
         let Some(row) = self.reader.look(name)?.value else { return Ok(CopyVerdict::Deleted) };
         match self.reader.repair(name, row.length, Instant::now() + REPAIR_TIMEOUT).await {
             Err(ReadError::Stopping) => Err(ReadError::Stopping),
-            Ok(()) | Err(_) => self.judge(name).await,
+            Ok(()) | Err(_) => self.check_copy(name).await,
         }
     }
 
@@ -109,7 +109,7 @@ impl CopyChecker {
     }
 
     /// Checks one copy, which may be deleted meanwhile, or be on its way from the log into the store.
-    pub(crate) async fn judge(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
+    pub(crate) async fn check_copy(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
         let inline = &self.reader.inline;
         let is_whole = inline.holds(&name) || self.is_whole(name).await? || inline.holds(&name);
         Ok(match self.reader.look(name)?.value {
@@ -162,7 +162,9 @@ impl CopyChecker {
             // `None` for an absent copy.
             let is_whole = |copy: &Lookup| (*copy != Lookup::Absent).then_some(*copy != Lookup::Damaged);
             let copies: Vec<_> = match depth {
-                CheckDepth::Presence => blocks.has_many(&names).await?.into_iter().map(|has| has.then_some(true)).collect(),
+                CheckDepth::Presence => {
+                    blocks.has_many(&names).await?.into_iter().map(|has| has.then_some(true)).collect()
+                }
                 CheckDepth::Hash => blocks.get_many(&names).await?.iter().map(is_whole).collect(),
             };
             let absent = names.into_iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(name, _)| name);
@@ -171,7 +173,7 @@ impl CopyChecker {
         };
         match timeout_at(self.reader.deadline(), read).await {
             Ok(Err(StoreError::Closed)) => Err(ReadError::Stopping),
-            Ok(answer) => Ok(answer),
+            Ok(response) => Ok(response),
             Err(_) => Err(ReadError::Storage { what: "the block store didn't answer a read in time".to_owned() }),
         }
     }

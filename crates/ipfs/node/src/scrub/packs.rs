@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::tiering::{ColdChange, ColdCommand, PackRecord, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, ColdCommand, CommandPosition, PackRecord};
 use blockraft_node_core::tiering::{ColdError, PackSource, pack_key};
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use tokio::time::timeout_at;
 use tracing::warn;
 
-use crate::tiering::host::commit;
 use crate::read::read_error::ReadError;
 use crate::read::reader::BlockReader;
+use crate::tiering::host::commit;
 use crate::write::writer::CommandWriter;
 
 #[derive(Debug, Default)]
@@ -48,9 +48,9 @@ impl PackCheck {
         let ask = |(name, pack): (Multihash, PackRecord)| async move {
             (name, pack.id, timeout_at(reader.deadline(), mark_if_missing(reader, writer, pack)).await)
         };
-        let mut answers = stream::iter(packs.into_values()).map(ask).buffer_unordered(REQUESTS_MAX);
-        while let Some((multihash, id, answer)) = answers.next().await {
-            let what = match answer {
+        let mut responses = stream::iter(packs.into_values()).map(ask).buffer_unordered(REQUESTS_MAX);
+        while let Some((multihash, id, response)) = responses.next().await {
+            let what = match response {
                 Ok(Ok(())) => {
                     let mut asked = self.asked.lock();
                     if asked.len() < REMEMBERED_MAX {
@@ -76,13 +76,13 @@ impl PackCheck {
 
 async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: PackRecord) -> Result<(), ColdError> {
     let tier = reader.rows.tier()?.value.ok_or(ColdError::Outdated)?;
-    if reader.bucket.folder(&tier).await?.has(&pack).await? {
+    if reader.bucket.prefix(&tier).await?.has(&pack).await? {
         return Ok(());
     }
     // The blocks may have moved, and their old pack may be gone by right.
     reader.catch_up().await?;
     if reader.rows.pack(pack.id)?.value.is_some_and(|now| 0 < now.live.blocks && !now.is_damaged) {
-        warn!(key = format!("{}/{}", reader.bucket.folder_name(&tier), pack_key(&pack)), "pack_missing");
+        warn!(key = format!("{}/{}", reader.bucket.prefix_name(&tier), pack_key(&pack)), "pack_missing");
         commit(writer, reader, ColdCommand { tier: tier.id, change: ColdChange::MarkDamaged(pack.id) }).await?;
     }
     Ok(())

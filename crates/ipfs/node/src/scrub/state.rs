@@ -11,7 +11,7 @@ use blockraft_protocol::client::NodeHealth;
 use tracing::{info, warn};
 
 use crate::runtime;
-use crate::scrub::checkpoint::{ScrubPass, PassKind, ScrubCheckpoint};
+use crate::scrub::checkpoint::{PassKind, ScrubCheckpoint, ScrubPass};
 use crate::scrub::file_check::FileCheck;
 
 /// How often and how fast a node hashes its blocks.
@@ -251,11 +251,11 @@ impl ScrubState {
         }
     }
 
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         self.kept.queued.len() < LISTED_MAX
     }
 
-    /// Queues a bad copy for repair, unless the copy is known. Callers look for [room](Self::has_room) first.
+    /// Queues a bad copy for repair, unless the copy is known. Callers look for [room](Self::has_capacity) first.
     pub(crate) fn found(&mut self, name: Multihash) {
         if !self.kept.unrepairable.contains(&name) && self.kept.queued.insert(name) {
             self.damaged += 1;
@@ -263,18 +263,18 @@ impl ScrubState {
     }
 
     /// As [`found`](Self::found), for a caller that can't wait, and repairs the copy itself.
-    pub(crate) fn found_if_room(&mut self, name: Multihash) {
-        if self.has_room() {
+    pub(crate) fn record_if_capacity(&mut self, name: Multihash) {
+        if self.has_capacity() {
             self.found(name);
         }
     }
 
-    /// As [`found_if_room`](Self::found_if_room), with a warning.
+    /// As [`record_if_capacity`](Self::record_if_capacity), with a warning.
     pub(crate) fn found_by_read(&mut self, multihash: Multihash) {
         if self.read_warnings.allows(now()) {
             warn!(%multihash, "read_damaged_copy");
         }
-        self.found_if_room(multihash);
+        self.record_if_capacity(multihash);
     }
 
     /// Notes the state of a copy after a repair.

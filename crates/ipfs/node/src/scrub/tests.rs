@@ -20,8 +20,8 @@ use tokio::time::Instant;
 
 use crate::node::Node;
 use crate::parts::Parts;
-use crate::scrub::checkpoint::{ScrubPass, PassKind, ScrubCheckpoint};
-use crate::scrub::state::{COMPARED_MAX, LISTED_MAX, ScrubPolicy, ScrubState, CopyVerdict, WarningLimit};
+use crate::scrub::checkpoint::{PassKind, ScrubCheckpoint, ScrubPass};
+use crate::scrub::state::{COMPARED_MAX, CopyVerdict, LISTED_MAX, ScrubPolicy, ScrubState, WarningLimit};
 use crate::start::start;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
@@ -52,7 +52,8 @@ async fn cluster_over(
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let mut config = NodeConfig::new(identity, Membership::of_voters(ids().map(|id| (id, incarnation))));
         let tick = config.driver.tick.as_millis().try_into().expect("short");
-        config.exchange.insert(blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick)).repair_ticks_max /= 10;
+        config.exchange.insert(blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick)).repair_ticks_max /=
+            10;
         let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
         ids().filter(|peer| *peer != node).for_each(|peer| transport.set_peer(peer, Some(network.address())));
         let blocks = Arc::new(MemoryStore::new());
@@ -174,7 +175,8 @@ impl StoreHooks for Unreadable {
 #[tokio::test(crate = "virtual_time")]
 async fn only_a_lasting_error_of_one_copy_is_damage() {
     let failures = Arc::new(Mutex::new(Vec::new()));
-    let node = cluster_over(1, 2, |store| Arc::new(HookedStore(Unreadable(store, Arc::clone(&failures))))).await.0.remove(0);
+    let node =
+        cluster_over(1, 2, |store| Arc::new(HookedStore(Unreadable(store, Arc::clone(&failures))))).await.0.remove(0);
     let step = async |failing| {
         *failures.lock() = failing;
         node.scrub_now().step().await.map(|step| step.expect("a step").unrepairable)
@@ -336,10 +338,10 @@ fn a_checkpoint_has_golden_bytes_and_any_damage_is_noticed() {
         95894978\n";
     assert_eq!(String::from_utf8_lossy(&checkpoint.encode()), golden);
     assert_eq!(ScrubCheckpoint::decode(golden.as_bytes()), Some(checkpoint));
-    for place in 0..golden.len() {
+    for index in 0..golden.len() {
         let mut bytes = golden.as_bytes().to_vec();
-        bytes[place] ^= 1;
-        assert_eq!((ScrubCheckpoint::decode(&bytes), ScrubCheckpoint::decode(&bytes[..place])), (None, None));
+        bytes[index] ^= 1;
+        assert_eq!((ScrubCheckpoint::decode(&bytes), ScrubCheckpoint::decode(&bytes[..index])), (None, None));
     }
 }
 

@@ -10,7 +10,7 @@ use futures::stream::FuturesUnordered;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 
-use super::{TaskCancelled, EPOCH, SimulatedProcess, run, spawn};
+use super::{EPOCH, SimulatedProcess, TaskCancelled, run, spawn};
 use crate::runtime;
 
 const SECOND: Duration = Duration::from_secs(1);

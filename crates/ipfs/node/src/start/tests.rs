@@ -17,7 +17,7 @@ use blockraft_node_core::member::write_error::WriteError;
 use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::frames::FrameKind;
 use blockraft_types::frames::frame;
-use blockraft_types::frames::node::{self, ChangeMembers, ChangeMembersResult, NodeMessage, HighWaterReply};
+use blockraft_types::frames::node::{self, ChangeMembers, ChangeMembersResult, HighWaterReply, NodeMessage};
 use blockraft_types::{
     BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Term,
 };
@@ -65,7 +65,7 @@ impl Kept {
     /// The storage left by a lone node of `cluster` that took some blocks and compacted its log.
     async fn after_a_life(cluster: u8) -> Self {
         let kept = Self::nothing();
-        let mut config = lone(cluster, 1);
+        let mut config = single_node_config(cluster, 1);
         config.driver.replica.compaction =
             CompactionPolicy { entries_max: 4, bytes_max: 1_000, ..CompactionPolicy::default() };
         let node = kept.start(config).await.expect("it starts from nothing");
@@ -80,7 +80,7 @@ impl Kept {
 }
 
 /// The configuration of node 1 under `incarnation`, in a cluster of its own.
-pub(crate) fn lone(cluster: u8, incarnation: u8) -> NodeConfig {
+pub(crate) fn single_node_config(cluster: u8, incarnation: u8) -> NodeConfig {
     let (node, incarnation) = (NodeId(1), Incarnation::from_bytes([incarnation; 16]));
     let identity = Identity { cluster: ClusterId::from_bytes([cluster; 16]), node, incarnation, boot: BootNonce(1) };
     NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]))
@@ -90,7 +90,7 @@ pub(crate) fn lone(cluster: u8, incarnation: u8) -> NodeConfig {
 async fn of_a_node_that_has_shut_down_nobody_holds_the_catalog() {
     for _ in 0..20 {
         let kept = Kept::nothing();
-        let node = kept.start(lone(1, 1)).await.expect("it starts from nothing");
+        let node = kept.start(single_node_config(1, 1)).await.expect("it starts from nothing");
         for seed in 0..20_u8 {
             node.put(Block::hash(HashCode::Blake3, vec![seed; 5_000])).await.expect("put");
         }
@@ -104,7 +104,7 @@ async fn of_a_node_that_has_shut_down_nobody_holds_the_catalog() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_that_its_cluster_was_born_without_is_refused() {
-    let mut config = lone(1, 1);
+    let mut config = single_node_config(1, 1);
     config.identity.node = NodeId(2);
     let refused = Kept::nothing().start(config).await;
     assert!(matches!(refused, Err(StartError::NotAMember { node: NodeId(2) })), "{refused:?}");
@@ -112,7 +112,7 @@ async fn a_node_that_its_cluster_was_born_without_is_refused() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn another_incarnation_than_the_members_know_is_refused() {
-    let mut config = lone(1, 1);
+    let mut config = single_node_config(1, 1);
     config.identity.incarnation = Incarnation::from_bytes([2; 16]);
     let refused = Kept::nothing().start(config).await;
     assert!(matches!(refused, Err(StartError::OtherIncarnation { node: NodeId(1) })), "{refused:?}");
@@ -121,19 +121,19 @@ async fn another_incarnation_than_the_members_know_is_refused() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_log_of_another_cluster_is_refused() {
     let kept = Kept::nothing();
-    kept.start(lone(1, 1)).await.expect("it starts from nothing").shutdown().await;
+    kept.start(single_node_config(1, 1)).await.expect("it starts from nothing").shutdown().await;
     let disk = kept.disk;
     let mixed = Kept { disk, ..Kept::nothing() };
-    let refused = mixed.start(lone(2, 1)).await;
+    let refused = mixed.start(single_node_config(2, 1)).await;
     assert!(matches!(refused, Err(StartError::ForeignLog { .. })), "{refused:?}");
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_log_of_other_founding_members_is_refused() {
+async fn a_log_of_other_initial_members_is_refused() {
     let kept = Kept::nothing();
-    kept.start(lone(1, 1)).await.expect("it starts from nothing").shutdown().await;
+    kept.start(single_node_config(1, 1)).await.expect("it starts from nothing").shutdown().await;
     let mixed = Kept { disk: kept.disk, ..Kept::nothing() };
-    let refused = mixed.start(lone(1, 2)).await;
+    let refused = mixed.start(single_node_config(1, 2)).await;
     assert!(matches!(refused, Err(StartError::ForeignLog { .. })), "{refused:?}");
 }
 
@@ -141,7 +141,7 @@ async fn a_log_of_other_founding_members_is_refused() {
 async fn a_catalog_of_another_cluster_is_refused() {
     let kept = Kept::after_a_life(1).await;
     let mixed = Kept { table: kept.table, ..Kept::nothing() };
-    let refused = mixed.start(lone(2, 1)).await;
+    let refused = mixed.start(single_node_config(2, 1)).await;
     assert!(matches!(refused, Err(StartError::Catalog(_))), "{refused:?}");
 }
 
@@ -149,7 +149,7 @@ async fn a_catalog_of_another_cluster_is_refused() {
 async fn a_catalog_that_outlived_its_log_is_refused() {
     let kept = Kept::after_a_life(1).await;
     let mixed = Kept { disk: MemoryDisk::new(), ..kept };
-    let refused = mixed.start(lone(1, 1)).await;
+    let refused = mixed.start(single_node_config(1, 1)).await;
     assert!(refused.is_err(), "a node that lost its log would vote without its memory");
 }
 
@@ -157,19 +157,19 @@ async fn a_catalog_that_outlived_its_log_is_refused() {
 async fn a_compacted_log_that_outlived_its_catalog_is_refused() {
     let kept = Kept::after_a_life(1).await;
     let mixed = Kept { table: Arc::new(MemoryTable::new()), ..kept };
-    let refused = mixed.start(lone(1, 1)).await;
+    let refused = mixed.start(single_node_config(1, 1)).await;
     assert!(refused.is_err(), "what the log was compacted away would be missing");
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn parts_that_belong_together_start_again() {
     let kept = Kept::after_a_life(1).await;
-    kept.start(lone(1, 1)).await.expect("it starts from what it kept").shutdown().await;
+    kept.start(single_node_config(1, 1)).await.expect("it starts from what it kept").shutdown().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn bounds_that_contradict_each_other_are_refused() {
-    let mut config = lone(1, 1);
+    let mut config = single_node_config(1, 1);
     let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
     exchange.grace_ticks = 1;
     config.exchange = Some(exchange);
@@ -181,14 +181,14 @@ async fn bounds_that_contradict_each_other_are_refused() {
 async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_anything_else() {
     let network = Network::new();
     let (two, incarnation) = (NodeId(2), Incarnation::from_bytes([2; 16]));
-    let mut config = lone(1, 1);
+    let mut config = single_node_config(1, 1);
     config.genesis = Membership::of_voters([(NodeId(1), config.identity.incarnation), (two, incarnation)]);
     let started = Kept::nothing().start_on(&network, config).await;
     let node = started.expect("nobody is there who remembers anything");
 
     let witness = network.endpoint(Peer { node: two, incarnation, boot: BootNonce(7) });
     witness.set_peer(NodeId(1), Some(network.address()));
-    let answers = async {
+    let responses = async {
         while let Some(incoming) = witness.receive().await {
             let Incoming::Message { from, frame } = incoming else { continue };
             if matches!(crate::data_plane::exchange_frame::decode_clock(&frame), Ok(Some(_))) {
@@ -209,7 +209,7 @@ async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_
     };
     let reason = tokio::select! {
         reason = timeout(Duration::from_secs(20), node.stopped()) => reason.expect("it hears of its past"),
-        () = answers => unreachable!("the network stays"),
+        () = responses => unreachable!("the network stays"),
     };
     let StopReason::MemberUnfit { source } = reason else { panic!("{reason:?}") };
     assert!(source.to_string().starts_with("node 1 is behind its own past: node 2 has seen it in term 9"), "{source}");
@@ -219,7 +219,7 @@ async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_
 async fn a_change_of_members_beyond_the_limit_is_not_begun() {
     let network = Network::new();
     let (two, incarnation) = (NodeId(2), Incarnation::from_bytes([2; 16]));
-    let mut config = lone(1, 1);
+    let mut config = single_node_config(1, 1);
     config.genesis = Membership::of_voters([(NodeId(1), config.identity.incarnation), (two, incarnation)]);
     let node = Kept::nothing().start_on(&network, config).await.expect("it starts from nothing");
     // The limit is reached: no request of another node is accepted any more.
@@ -250,7 +250,7 @@ async fn a_change_of_members_beyond_the_limit_is_not_begun() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_write_that_waits_for_its_entry_surely_did_not_happen_once_the_node_finishes() {
-    let node = Kept::nothing().start(lone(1, 1)).await.expect("it starts from nothing");
+    let node = Kept::nothing().start(single_node_config(1, 1)).await.expect("it starts from nothing");
     node.put(Block::hash(HashCode::Sha2_256, "first")).await.expect("put");
     let mut waiting = Box::pin(node.put(Block::hash(HashCode::Sha2_256, "second")));
     // On this runtime's only thread, the command stays in the queue until the test yields.
@@ -263,7 +263,7 @@ async fn a_write_that_waits_for_its_entry_surely_did_not_happen_once_the_node_fi
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_write_that_waits_for_its_entry_surely_did_not_happen_if_the_driver_stopped_first() {
-    let node = Kept::nothing().start(lone(1, 1)).await.expect("it starts from nothing");
+    let node = Kept::nothing().start(single_node_config(1, 1)).await.expect("it starts from nothing");
     node.shared.driver.shutdown().await;
     let mut waiting = Box::pin(node.put(Block::hash(HashCode::Sha2_256, "late")));
     assert!(futures::poll!(&mut waiting).is_pending());

@@ -10,19 +10,19 @@ use tokio::sync::Notify;
 use crate::swarm::config::SwarmConfig;
 use crate::swarm::key_requests::KeyRequestRouter;
 use crate::swarm::pin_searches::PinSearches;
-use crate::swarm::traits::Swarm;
 use crate::swarm::status::FetchCounts;
+use crate::swarm::traits::Swarm;
 
 #[derive(Debug, Default)]
 pub(crate) struct SwarmAttachment {
     /// Weak, since the swarm holds the node.
     pub(crate) swarm: Mutex<Option<(Weak<dyn Swarm>, SwarmConfig)>>,
     /// Fetches that were ordered here a moment ago. A look at the records finds those that had no place.
-    pub(crate) ordered: Mutex<BTreeSet<PinId>>,
-    pub(crate) has_orders: Notify,
+    pub(crate) requested: Mutex<BTreeSet<PinId>>,
+    pub(crate) has_fetch_requests: Notify,
     /// Notified when a fetch of this node ends.
     pub(crate) ended: Notify,
     pub(crate) counts: Mutex<FetchCounts>,
     pub(crate) searches: PinSearches,
-    pub(crate) key_mail: Arc<KeyRequestRouter>,
+    pub(crate) key_request_router: Arc<KeyRequestRouter>,
 }

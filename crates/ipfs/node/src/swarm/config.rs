@@ -70,9 +70,9 @@ pub enum SharingPolicy {
 impl SwarmConfig {
     /// A swarm that has everything turned off.
     #[must_use]
-    pub fn new(folder: impl Into<PathBuf>) -> Self {
+    pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
-            folder: folder.into(),
+            folder: dir.into(),
             fetch: false,
             fetch_timeout: Duration::from_secs(600),
             share: SharingPolicy::Off,

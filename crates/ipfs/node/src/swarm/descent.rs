@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::HashSet;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_catalog::{DagLinks, PinRoot, DagNodeId};
+use blockraft_catalog::{DagLinks, DagNodeId, PinRoot};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::dag::PinExtent;
@@ -40,14 +40,14 @@ impl RunningFetch<'_> {
     async fn descend(&self, mut frontier: Vec<DagNodeId>) -> Result<(), FetchOutcome> {
         let (mut getting, mut arrived, mut storing) = (FuturesUnordered::new(), Vec::new(), FuturesUnordered::new());
         let (mut linking, mut under_way, mut length) = (FuturesUnordered::new(), HashSet::new(), FIRST_LENGTH);
-        let (mut lacking, mut next_look, mut has_news) = (0, Instant::now() + LACK_LOOK_PERIOD, false);
+        let (mut lacking, mut next_look, mut has_news) = (0, Instant::now() + MISSING_POLL_PERIOD, false);
         loop {
             // Blocks that nobody has take no place from the others.
             while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX) + lacking
-                && let Some(vertex) = frontier.pop()
+                && let Some(dag_node) = frontier.pop()
             {
-                if under_way.insert(vertex) {
-                    getting.push(async move { (vertex, self.get(vertex).await) });
+                if under_way.insert(dag_node) {
+                    getting.push(async move { (dag_node, self.get(dag_node).await) });
                 }
             }
             if !arrived.is_empty() && storing.len() < WRITES_MAX && linking.len() < WRITES_MAX {
@@ -58,28 +58,28 @@ impl RunningFetch<'_> {
                 Some(()) = linking.next() => {}
                 Some(stored) = storing.next() => {
                     let stored = stored?;
-                    for (vertex, _) in &stored {
-                        under_way.remove(vertex);
+                    for (dag_node, _) in &stored {
+                        under_way.remove(dag_node);
                     }
                     linking.push(self.record_links(stored));
                 }
-                Some((vertex, got)) = getting.next() => {
+                Some((dag_node, got)) = getting.next() => {
                     has_news = true;
                     let Some(fetched) = got? else {
-                        under_way.remove(&vertex);
+                        under_way.remove(&dag_node);
                         continue;
                     };
                     // The next blocks are probably as long as the longest of the last blocks.
                     length = fetched.block.bytes().len().max(length - length / 8);
                     // The pin itself reports links that can't be read.
-                    let has_links = self.extent == PinExtent::Recursive && !vertex.is_raw();
-                    let links = has_links.then(|| links_of(vertex, fetched.block.bytes()).ok()).flatten();
-                    let room = FRONTIER_MAX.saturating_sub(frontier.len());
-                    frontier.extend(links.iter().flat_map(|links| links.as_slice().iter().take(room).rev()));
-                    arrived.push(ReceivedBlock { vertex, fetched, links });
+                    let has_links = self.extent == PinExtent::Recursive && !dag_node.is_raw();
+                    let links = has_links.then(|| links_of(dag_node, fetched.block.bytes()).ok()).flatten();
+                    let capacity = FRONTIER_MAX.saturating_sub(frontier.len());
+                    frontier.extend(links.iter().flat_map(|links| links.as_slice().iter().take(capacity).rev()));
+                    arrived.push(ReceivedBlock { dag_node, fetched, links });
                 }
                 () = sleep_until(next_look), if !getting.is_empty() => {
-                    (lacking, next_look) = (self.source.lacking().min(LACKING_MAX), Instant::now() + LACK_LOOK_PERIOD);
+                    (lacking, next_look) = (self.source.lacking().min(LACKING_MAX), Instant::now() + MISSING_POLL_PERIOD);
                     // Only the pin knows the links that were forgotten, or are below blocks that were present.
                     if under_way.len() <= lacking && frontier.is_empty() && linking.is_empty() {
                         // The watch and the leader take steps too, and may have found further blocks.
@@ -93,19 +93,22 @@ impl RunningFetch<'_> {
     }
 
     /// Fetches a block; `None` if the block is in the cluster by other means.
-    async fn get(&self, vertex: DagNodeId) -> Result<Option<FetchedBlock>, FetchOutcome> {
-        let cid = Cid::v1(vertex.codec, vertex.multihash);
-        let is_present = async || self.node.has(vertex.multihash, Consistency::Local).await.is_ok_and(|has| has.value);
+    async fn get(&self, dag_node: DagNodeId) -> Result<Option<FetchedBlock>, FetchOutcome> {
+        let cid = Cid::v1(dag_node.codec, dag_node.multihash);
+        let is_present =
+            async || self.node.has(dag_node.multihash, Consistency::Local).await.is_ok_and(|has| has.value);
         if is_present().await {
             return Ok(None);
         }
-        if PinRoot::any(vertex).is_stand_in() {
-            return Err(FetchOutcome::Failed("the bytes inside the root's CID were collected: order the pin again".to_owned()));
+        if PinRoot::any(dag_node).is_placeholder() {
+            return Err(FetchOutcome::Failed(
+                "the bytes inside the root's CID were collected: order the pin again".to_owned(),
+            ));
         }
         self.check_allowed(&cid)?;
         let uploaded = async {
             loop {
-                sleep(UPLOAD_LOOK_PERIOD).await;
+                sleep(UPLOAD_POLL_PERIOD).await;
                 if is_present().await {
                     return;
                 }
@@ -118,7 +121,8 @@ impl RunningFetch<'_> {
         };
         self.check_allowed(&cid)?;
         let limit = self.node.block_limits().check(fetched.block.bytes().len() as u64);
-        limit.map_err(|error| FetchOutcome::Failed(format!("block {}: {error}; raise block_bytes_max", usual(&cid))))?;
+        limit
+            .map_err(|error| FetchOutcome::Failed(format!("block {}: {error}; raise block_bytes_max", usual(&cid))))?;
         Ok(Some(fetched))
     }
 
@@ -131,12 +135,12 @@ impl RunningFetch<'_> {
         let mut counts = self.node.shared.swarm.counts.lock();
         counts.blocks += arrived.len() as u64;
         counts.bytes += bytes;
-        Ok(arrived.into_iter().map(|arrival| (arrival.vertex, arrival.links)).collect())
+        Ok(arrived.into_iter().map(|arrival| (arrival.dag_node, arrival.links)).collect())
     }
 
     /// Saves the pin a second read and hash of each block.
     async fn record_links(&self, stored: Vec<(DagNodeId, Option<DagLinks>)>) {
-        let linking = stored.into_iter().filter_map(|(vertex, links)| Some(self.node.link(vertex, links?)));
+        let linking = stored.into_iter().filter_map(|(dag_node, links)| Some(self.node.link(dag_node, links?)));
         let _pin_records_the_rest = join_all(linking).await;
     }
 
@@ -179,7 +183,7 @@ impl RunningFetch<'_> {
 
 /// A block before the put.
 struct ReceivedBlock {
-    vertex: DagNodeId,
+    dag_node: DagNodeId,
     fetched: FetchedBlock,
     links: Option<DagLinks>,
 }
@@ -192,7 +196,7 @@ const WINDOW_BYTES: usize = 32 << 20;
 /// The blocks that a fetch waits for beside its window, since nobody seems to have them.
 const LACKING_MAX: usize = 1_024;
 
-const LACK_LOOK_PERIOD: Duration = Duration::from_millis(250);
+const MISSING_POLL_PERIOD: Duration = Duration::from_millis(250);
 
 /// The batches of a fetch that are written at once.
 const WRITES_MAX: usize = 3;
@@ -204,4 +208,4 @@ const FIRST_LENGTH: usize = 1 << 20;
 const FRONTIER_MAX: usize = 4_096;
 
 /// How often a fetch looks whether somebody has uploaded a block that it waits for.
-const UPLOAD_LOOK_PERIOD: Duration = Duration::from_secs(2);
+const UPLOAD_POLL_PERIOD: Duration = Duration::from_secs(2);

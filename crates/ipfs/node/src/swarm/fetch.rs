@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{MissingPart, PinId, PinRoot, DagNodeId};
+use blockraft_catalog::{DagNodeId, MissingPart, PinId, PinRoot};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::dag::PinExtent;
 use parking_lot::Mutex;
@@ -17,11 +17,11 @@ use tokio::time::{Instant, sleep};
 use crate::account::QuotaAccount;
 use crate::charge_error::ChargeError;
 use crate::node::Node;
-use crate::pins::gradual_pins::PinProgress;
 use crate::pins::dag::PinError;
+use crate::pins::gradual_pins::PinProgress;
 use crate::read::read_error::ReadError;
 use crate::swarm::config::SwarmConfig;
-use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes};
+use crate::swarm::fetch_records::{FetchNotes, UnfinishedFetch};
 use crate::swarm::traits::{BlockSource, SwarmErrorKind};
 use crate::token::{Token, TokenName};
 
@@ -61,7 +61,12 @@ pub(super) struct FetchProgress {
 }
 
 impl<'a> RunningFetch<'a> {
-    pub(super) async fn begin(node: &'a Node, config: &'a SwarmConfig, pin: PinId, job: &UnfinishedFetch) -> Result<Self, FetchOutcome> {
+    pub(super) async fn begin(
+        node: &'a Node,
+        config: &'a SwarmConfig,
+        pin: PinId,
+        job: &UnfinishedFetch,
+    ) -> Result<Self, FetchOutcome> {
         node.until_settings_hold().await?;
         let found = node.pin_set().get(pin, Consistency::Local).await?.ok_or(FetchOutcome::Gone)?;
         let source = node.swarm().ok_or(FetchOutcome::Interrupted)?.source(&found.cid);
@@ -99,7 +104,8 @@ impl<'a> RunningFetch<'a> {
             Ok(PinProgress::Complete { .. }) => return Err(FetchOutcome::Complete),
             Ok(PinProgress::GoesOn { .. }) => {}
             Err(PinError::Incomplete { missing, .. }) => {
-                let absent = missing.iter().filter(|lack| lack.lack == MissingPart::Block).map(|lack| lack.vertex).collect();
+                let absent =
+                    missing.iter().filter(|gap| gap.lack == MissingPart::Block).map(|gap| gap.dag_node).collect();
                 self.progress.lock().missing.clone_from(&absent);
                 return Ok(absent);
             }
@@ -157,7 +163,7 @@ impl From<ReadError> for FetchOutcome {
 
 /// The spelling that the front ends give a missing block.
 pub(super) fn usual(cid: &Cid) -> Cid {
-    DagNodeId::of(cid).map_or_else(|| cid.clone(), |vertex| PinRoot::any(vertex).cid())
+    DagNodeId::of(cid).map_or_else(|| cid.clone(), |dag_node| PinRoot::any(dag_node).cid())
 }
 
 pub(super) fn failed(error: &(dyn Error + 'static)) -> FetchOutcome {

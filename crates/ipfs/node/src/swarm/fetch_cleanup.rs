@@ -8,23 +8,23 @@ use blockraft_catalog::Label;
 use blockraft_node_core::member::consistency::Consistency;
 
 use crate::node::Node;
-use crate::swarm::fetch_records::{JOBS, NOTES, FetchNotes, PAGE, pin_of};
+use crate::swarm::fetch_records::{FetchNotes, JOBS, NOTES, PAGE, pin_of};
 use crate::swarm::stalled_fetches::StalledFetchDetector;
 
 /// The place of a leader in the records of fetches.
 pub(crate) struct FetchCleaner {
-    silence: StalledFetchDetector,
+    stall_detector: StalledFetchDetector,
     after: Option<Label>,
 }
 
 impl FetchCleaner {
     pub(crate) const fn new() -> Self {
-        Self { silence: StalledFetchDetector::of(SILENCE), after: None }
+        Self { stall_detector: StalledFetchDetector::of(SILENCE), after: None }
     }
 
     /// Looks at a page of jobs and a page of notes. Returns whether any records may be left.
-    pub(crate) async fn tidy(&mut self, node: &Node) -> bool {
-        for (pin, job) in self.silence.look(node).await {
+    pub(crate) async fn clean_up(&mut self, node: &Node) -> bool {
+        for (pin, job) in self.stall_detector.look(node).await {
             job.fail(node, pin, "no member fetches: set swarm_fetch = true in blockraft.toml", &[]).await;
         }
         sweep_notes(node, &mut self.after).await;

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::inline_record::RECORD_BYTES_MAX;
-use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, NodeId};
 use futures::future::join_all;
@@ -126,7 +126,12 @@ impl FetchNotes {
     }
 
     /// Replaces a text. Long lines and further lines are cut off.
-    pub(super) async fn set_lines(&self, node: &Node, text: TextNoteKind, lines: &[String]) -> Result<(), ReferenceError> {
+    pub(super) async fn set_lines(
+        &self,
+        node: &Node,
+        text: TextNoteKind,
+        lines: &[String],
+    ) -> Result<(), ReferenceError> {
         let note = |(number, line): (usize, &String)| (format!("{}{number}", text.prefix()), record(&beginning(line)));
         self.replace(node, text.prefix(), lines.iter().take(LINES_MAX).enumerate().map(note).collect()).await
     }
@@ -136,7 +141,12 @@ impl FetchNotes {
     }
 
     /// Replaces the notes whose names begin with `prefix`. A note that somebody else has changed meanwhile stays.
-    async fn replace(&self, node: &Node, prefix: &str, new: BTreeMap<String, ReferenceTarget>) -> Result<(), ReferenceError> {
+    async fn replace(
+        &self,
+        node: &Node,
+        prefix: &str,
+        new: BTreeMap<String, ReferenceTarget>,
+    ) -> Result<(), ReferenceError> {
         let gone = self.records.keys().filter(|name| name.starts_with(prefix) && !new.contains_key(*name));
         let changes = gone.chain(new.keys()).filter_map(|name| {
             let (expected, target) = (self.records.get(name).cloned(), new.get(name).cloned());

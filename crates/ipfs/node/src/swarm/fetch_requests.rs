@@ -19,7 +19,7 @@ use crate::pins::pin_set::PinSet;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
 use crate::runtime;
-use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, ORIGIN_BYTES_MAX, ORIGINS_MAX, TextNoteKind};
+use crate::swarm::fetch_records::{FetchNotes, ORIGIN_BYTES_MAX, ORIGINS_MAX, TextNoteKind, UnfinishedFetch};
 use crate::token::{Token, TokenName, TokenUsage};
 
 /// Where a fetch looks first, and who pays.
@@ -122,7 +122,7 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`FetchError`]. The call may be repeated after any error.
-    pub async fn order_fetch(
+    pub async fn request_fetch(
         &self,
         root: &Cid,
         options: &PinOptions,
@@ -143,7 +143,7 @@ impl PinSet {
         ordering.await.map_err(|_| PinError::from(UNRECORDED))?
     }
 
-    /// Has this node fetch the missing blocks of an [order](Self::order). Another member goes on if this one dies.
+    /// Has this node fetch the missing blocks of an [order](Self::pin_request). Another member goes on if this one dies.
     ///
     /// A fetch that is under way moves to this node, since the client may dial only this one. The fetch gets the origins and
     /// its whole time again, and keeps its payer.
@@ -160,11 +160,11 @@ impl PinSet {
         // The earlier answers may concern other origins.
         notes.set_lines(node, TextNoteKind::Asked, &[]).await.map_err(unwritten)?;
         take_job(node, pin, request.payer).await?;
-        let mut ordered = node.shared.swarm.ordered.lock();
+        let mut ordered = node.shared.swarm.requested.lock();
         if ordered.len() < ORDERED_MAX {
             ordered.insert(pin);
         }
-        node.shared.swarm.has_orders.notify_one();
+        node.shared.swarm.has_fetch_requests.notify_one();
         Ok(())
     }
 
@@ -178,7 +178,8 @@ impl PinSet {
         let job = UnfinishedFetch::read(&self.node, pin, consistency).await?;
         // The replica is at least as new as at the first read.
         let notes = FetchNotes::read(&self.node, pin, Consistency::Local).await?;
-        let failure = Some(notes.lines(TextNoteKind::Failure).concat()).filter(|reason| job.is_none() && !reason.is_empty());
+        let failure =
+            Some(notes.lines(TextNoteKind::Failure).concat()).filter(|reason| job.is_none() && !reason.is_empty());
         let state = FetchState { node: job.map(|job| job.node), failure, asked: notes.lines(TextNoteKind::Asked) };
         Ok((state.node.is_some() || state.failure.is_some()).then_some(state))
     }
@@ -228,7 +229,9 @@ async fn take_job(node: &Node, pin: PinId, payer: Option<(String, TokenUsage)>) 
             None => UnfinishedFetch { node: me, payer: payer.clone(), repeats: 0 },
         };
         match UnfinishedFetch::change(node, pin, known.as_ref(), Some(&job)).await {
-            Err(ReferenceError::Differs { .. }) => known = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await?,
+            Err(ReferenceError::Differs { .. }) => {
+                known = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await?
+            }
             changed => return changed.map_err(unwritten),
         }
     }

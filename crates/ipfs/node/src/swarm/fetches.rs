@@ -16,7 +16,7 @@ use crate::node::Node;
 use crate::runtime;
 use crate::swarm::config::SwarmConfig;
 use crate::swarm::fetch::{FetchOutcome, RunningFetch};
-use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, beat_label, record};
+use crate::swarm::fetch_records::{FetchNotes, UnfinishedFetch, beat_label, record};
 use crate::swarm::stalled_fetches::StalledFetchDetector;
 use crate::task_handle::TaskHandle;
 
@@ -24,7 +24,7 @@ use crate::task_handle::TaskHandle;
 pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
     let (attachment, me) = (&node.shared.swarm, node.shared.identity.node);
     let (mut tasks, mut running, mut after) = (FuturesUnordered::<TaskHandle<_>>::new(), BTreeSet::new(), None);
-    let mut looks = interval(LOOK_PERIOD);
+    let mut looks = interval(POLL_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let mut found = BTreeSet::new();
@@ -35,7 +35,7 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
                 running.retain(|pin| ended.as_ref().ok() != Some(pin));
                 attachment.ended.notify_waiters();
             }
-            () = attachment.has_orders.notified() => found = core::mem::take(&mut *attachment.ordered.lock()),
+            () = attachment.has_fetch_requests.notified() => found = core::mem::take(&mut *attachment.requested.lock()),
             _ = looks.tick() => {
                 let own = UnfinishedFetch::page(node, &mut after).await.into_iter().filter(|(_, job, _)| job.node == me);
                 found.extend(own.map(|(pin, ..)| pin));
@@ -113,7 +113,7 @@ pub(crate) async fn beat(node: &Node) {
 pub(crate) async fn take_over(node: &Node) {
     let (me, mut silence) = (node.shared.identity.node, StalledFetchDetector::of(SILENCE));
     loop {
-        sleep(LOOK_PERIOD).await;
+        sleep(POLL_PERIOD).await;
         let take = async |(pin, job): (PinId, UnfinishedFetch)| {
             let taken = UnfinishedFetch { node: me, ..job.clone() };
             if job != taken && UnfinishedFetch::change(node, pin, Some(&job), Some(&taken)).await.is_ok() {
@@ -127,7 +127,7 @@ pub(crate) async fn take_over(node: &Node) {
 /// Fetches that a node runs at once. Further ones wait for a place.
 const RUNNING_MAX: usize = 512;
 
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD: Duration = Duration::from_secs(1);
 
 const BEAT_PERIOD: Duration = Duration::from_secs(2);
 

@@ -140,7 +140,7 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use bytes::Bytes;
 
-    use super::{KeyRequest, KeyResponse, KeyMessage, PrivateKey, decode, encode};
+    use super::{KeyMessage, KeyRequest, KeyResponse, PrivateKey, decode, encode};
 
     fn samples() -> [(KeyMessage, &'static [u8]); 5] {
         let key = PrivateKey::new(vec![9]).unwrap();

@@ -32,11 +32,11 @@ impl PinSearches {
         blocks: &Arc<PublicBlocks>,
         multihash: Multihash,
     ) -> Result<bool, ReadError> {
-        for (places, reads_max) in self.lanes.clone() {
-            let (place, blocks) = (places.acquire_owned().await, Arc::clone(blocks));
+        for (permits, reads_max) in self.lanes.clone() {
+            let (permit, blocks) = (permits.acquire_owned().await, Arc::clone(blocks));
             let search = reader.look_up(Consistency::Local, move |rows| {
                 // The search outlives a caller that leaves.
-                let _place = place;
+                let _index = permit;
                 blocks.contains(rows, &multihash, reads_max)
             });
             if let Some(found) = search.await?.value {

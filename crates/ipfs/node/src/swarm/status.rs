@@ -33,7 +33,7 @@ pub struct SwarmStatus {
     /// IPNS records stored in the DHT.
     pub published: u64,
     /// What an operator should look at, as sentences.
-    pub troubles: Vec<String>,
+    pub problems: Vec<String>,
 }
 
 /// A connected peer.

@@ -117,13 +117,13 @@ pub trait BlockSource: Debug + Send + Sync {
 pub struct FetchedBlock {
     /// The block.
     pub block: Block,
-    _room: Box<dyn Any + Send + Sync>,
+    _reservation: Box<dyn Any + Send + Sync>,
 }
 
 impl FetchedBlock {
-    /// `room` is dropped once the block is stored, so that a source can bound the bytes in memory.
-    pub fn new(block: Block, room: impl Any + Send + Sync) -> Self {
-        Self { block, _room: Box::new(room) }
+    /// `reservation` is dropped once the block is stored, so that a source can bound the bytes in memory.
+    pub fn new(block: Block, reservation: impl Any + Send + Sync) -> Self {
+        Self { block, _reservation: Box::new(reservation) }
     }
 }
 

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::pins::pin_requests::PinState;
 use crate::swarm::fetch::{FetchOutcome, RunningFetch, usual};
-use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, TextNoteKind};
+use crate::swarm::fetch_records::{FetchNotes, TextNoteKind, UnfinishedFetch};
 
 impl RunningFetch<'_> {
     /// Lets the pin follow a long descent, reports a standstill, and ends the fetch at the timeout or a denied root.
@@ -28,11 +28,14 @@ impl RunningFetch<'_> {
             }
             let (still, obstacle) = self.standstill();
             if self.config.fetch_timeout <= still {
-                let first = || self.progress.lock().missing.first().map(|vertex| PinRoot::any(*vertex).cid());
+                let first = || self.progress.lock().missing.first().map(|dag_node| PinRoot::any(*dag_node).cid());
                 let absent =
                     self.source.sought().or_else(first).map(|cid| format!("nobody sent block {}", usual(&cid)));
                 let cause = obstacle.or(absent).unwrap_or_else(|| "blocks are missing".to_owned());
-                return FetchOutcome::Failed(format!("no progress for {} s: {cause}", self.config.fetch_timeout.as_secs()));
+                return FetchOutcome::Failed(format!(
+                    "no progress for {} s: {cause}",
+                    self.config.fetch_timeout.as_secs()
+                ));
             }
             if let Some(account) = self.account.as_ref().filter(|_| STUCK_AFTER <= still) {
                 account.give_back_unused().await;

@@ -11,12 +11,12 @@ use futures::FutureExt;
 use tokio::time::timeout;
 
 use crate::node::Node;
-use crate::start::tests::{Kept, lone};
+use crate::start::tests::{Kept, single_node_config};
 use crate::tasks::NodeTasks;
 use crate::testing::settle::WATCHDOG;
 
 async fn started() -> Node {
-    Kept::nothing().start(lone(1, 1)).await.unwrap()
+    Kept::nothing().start(single_node_config(1, 1)).await.unwrap()
 }
 
 async fn cause_of_stop(node: &Node) -> String {

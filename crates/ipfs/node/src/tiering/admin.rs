@@ -21,12 +21,12 @@ pub enum BucketError {
     #[error("the address of a bucket has at most 255 bytes: choose a shorter prefix")]
     LongAddress,
     /// A member can't use the bucket. The bucket isn't attached.
-    #[error("node {node} can't use the bucket: {trouble}")]
+    #[error("node {node} can't use the bucket: {failure}")]
     Unusable {
         /// The member.
         node: NodeId,
         /// Its failure.
-        trouble: String,
+        failure: String,
     },
     /// A member is down or behind. The bucket isn't attached.
     #[error("node {node} hasn't tried the bucket: every member must be up and connected")]
@@ -36,7 +36,7 @@ pub enum BucketError {
     },
     /// A detachment would fill the local room of a member.
     #[error("node {node} lacks the space for all {bytes} bytes of blocks: remove or raise `local_bytes` on every node")]
-    NoRoom {
+    NoSpace {
         /// The member.
         node: NodeId,
         /// The bytes of all blocks.
@@ -72,20 +72,20 @@ pub enum BucketError {
     )]
     LaterState {
         /// The cluster's prefix.
-        folder: String,
+        prefix: String,
         /// The newest such checkpoint or restore point.
         id: String,
     },
     /// The destination of a move lacks the cluster's marker, or can't be read.
     #[error(
-        "nothing was changed, because {address} has no usable copy ({trouble}): check the address, and copy the cluster's \
+        "nothing was changed, because {address} has no usable copy ({failure}): check the address, and copy the cluster's \
          prefix there. If the members can't reach that server yet, add --pause-first"
     )]
     NoCopy {
         /// The destination.
         address: String,
         /// The failure.
-        trouble: String,
+        failure: String,
     },
     /// A member of the old cluster has responded to the check before an adoption.
     #[error(

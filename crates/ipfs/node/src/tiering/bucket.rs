@@ -6,8 +6,8 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::tiering::{PackRecord, BucketTier};
-use blockraft_node_core::tiering::{ColdError, ColdPolicy, BucketPrefix, TieringState};
+use blockraft_catalog::tiering::{BucketTier, PackRecord};
+use blockraft_node_core::tiering::{BucketPrefix, ColdError, ColdPolicy, TieringState};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_protocol::client::BucketTraffic;
 use blockraft_types::ClusterId;
@@ -15,8 +15,8 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
-use crate::tiering::counting_store::CountingStore;
 use crate::runtime;
+use crate::tiering::counting_store::CountingStore;
 
 /// Turns the address of a bucket into an object store, with this node's keys.
 #[async_trait]
@@ -46,7 +46,7 @@ pub(crate) struct Bucket {
 #[derive(Debug)]
 struct OpenedBucket {
     tier: u64,
-    folder: Result<BucketPrefix, ColdError>,
+    prefix: Result<BucketPrefix, ColdError>,
     at: Instant,
     has_failed: Arc<AtomicBool>,
 }
@@ -73,44 +73,53 @@ impl Bucket {
 
     /// Gives the node's owner a moment after the start to set the opener.
     pub(crate) async fn await_opener(&self) {
-        drop(timeout(OPENER_PATIENCE, runtime::ordered(self.opener.subscribe().wait_for(Option::is_some))).await);
+        drop(timeout(OPENER_TIMEOUT, runtime::ordered(self.opener.subscribe().wait_for(Option::is_some))).await);
     }
 
     /// The cluster's folder. After a failure, the bucket is opened anew.
-    pub(crate) async fn folder(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
+    pub(crate) async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
         if let Some(known) = self.known(tier.id) {
             return known;
         }
-        let _turn = self.opening.lock().await;
+        let _request_id = self.opening.lock().await;
         if let Some(known) = self.known(tier.id) {
             return known;
         }
         let has_failed = Arc::<AtomicBool>::default();
-        let folder = match self.unchecked(tier, Arc::clone(&has_failed)).await {
-            Ok(folder) => folder.check_marker().await.map(|()| folder),
+        let prefix = match self.unchecked(tier, Arc::clone(&has_failed)).await {
+            Ok(prefix) => prefix.check_marker().await.map(|()| prefix),
             Err(error) => Err(error.into()),
         };
-        *self.opened.lock() = Some(OpenedBucket { tier: tier.id, folder: folder.clone(), at: Instant::now(), has_failed });
-        folder
+        *self.opened.lock() =
+            Some(OpenedBucket { tier: tier.id, prefix: prefix.clone(), at: Instant::now(), has_failed });
+        prefix
     }
 
     /// Marks the folder of an attachment, whose `live` packs tell the right server from a wrong one.
-    pub(crate) async fn mark_folder(&self, tier: &BucketTier, live: &[PackRecord]) -> Result<BucketPrefix, ColdError> {
-        let folder = self.unchecked(tier, Arc::default()).await?;
-        folder.mend_marker(live).await.map(|()| folder)
+    pub(crate) async fn mark_prefix(&self, tier: &BucketTier, live: &[PackRecord]) -> Result<BucketPrefix, ColdError> {
+        let prefix = self.unchecked(tier, Arc::default()).await?;
+        prefix.repair_marker(live).await.map(|()| prefix)
     }
 
-    pub(crate) fn folder_name(&self, tier: &BucketTier) -> String {
+    pub(crate) fn prefix_name(&self, tier: &BucketTier) -> String {
         BucketPrefix::name_of(self.cluster, tier)
     }
 
-    pub(crate) async fn unchecked(&self, tier: &BucketTier, has_failed: Arc<AtomicBool>) -> Result<BucketPrefix, ObjectError> {
-        Ok(BucketPrefix::new(self.store(tier.address.as_str(), has_failed).await?, self.folder_name(tier), tier.holder()))
+    pub(crate) async fn unchecked(
+        &self,
+        tier: &BucketTier,
+        has_failed: Arc<AtomicBool>,
+    ) -> Result<BucketPrefix, ObjectError> {
+        Ok(BucketPrefix::new(
+            self.store(tier.address.as_str(), has_failed).await?,
+            self.prefix_name(tier),
+            tier.holder(),
+        ))
     }
 
     /// Why the bucket couldn't be opened the last time.
     pub(crate) fn failure(&self) -> Option<ColdError> {
-        self.opened.lock().as_ref()?.folder.clone().err()
+        self.opened.lock().as_ref()?.prefix.clone().err()
     }
 
     /// See [`TieringState::is_crowded`].
@@ -120,15 +129,19 @@ impl Bucket {
 
     fn known(&self, tier: u64) -> Option<Result<BucketPrefix, ColdError>> {
         let (pause, opened) = (self.policy.lock().beat * REOPEN_BEATS, self.opened.lock());
-        let OpenedBucket { folder, at, has_failed, .. } = opened.as_ref().filter(|opened| opened.tier == tier)?;
-        let works = folder.is_ok() && !has_failed.load(Ordering::Relaxed);
-        (works || at.elapsed() < pause).then(|| folder.clone())
+        let OpenedBucket { prefix, at, has_failed, .. } = opened.as_ref().filter(|opened| opened.tier == tier)?;
+        let works = prefix.is_ok() && !has_failed.load(Ordering::Relaxed);
+        (works || at.elapsed() < pause).then(|| prefix.clone())
     }
 
     async fn store(&self, address: &str, has_failed: Arc<AtomicBool>) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let unable = || ObjectError::new(ErrorKind::Refused, "this node opens no buckets: call `set_bucket_opener`");
         let opener = self.opener.borrow().clone().ok_or_else(unable)?;
-        Ok(Arc::new(CountingStore { store: opener.open(address).await?, traffic: Arc::clone(&self.traffic), has_failed }))
+        Ok(Arc::new(CountingStore {
+            store: opener.open(address).await?,
+            traffic: Arc::clone(&self.traffic),
+            has_failed,
+        }))
     }
 }
 
@@ -138,4 +151,4 @@ const REOPEN_BEATS: u32 = 5;
 /// A quarter of the data plane's places, by default.
 const REPAIRS_MAX: usize = 64;
 
-const OPENER_PATIENCE: Duration = Duration::from_secs(5);
+const OPENER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -10,8 +10,8 @@ use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
-use blockraft_catalog::tiering::{PackRecord, CommandPosition};
-use blockraft_node_core::tiering::{ColdError, BucketPrefix};
+use blockraft_catalog::tiering::{CommandPosition, PackRecord};
+use blockraft_node_core::tiering::{BucketPrefix, ColdError};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{Shared, join_all};
@@ -24,7 +24,7 @@ use crate::runtime;
 pub(crate) struct BucketReadCache {
     state: Mutex<CacheState>,
     /// The KiB that requests may have under way.
-    room: Semaphore,
+    budget: Semaphore,
     /// The KiB that all read-ahead may hold.
     ahead: Arc<Semaphore>,
 }
@@ -57,16 +57,16 @@ struct CacheState {
 }
 
 struct RangeRequest {
-    folder: BucketPrefix,
+    prefix: BucketPrefix,
     pack: PackRecord,
     range: Range<u64>,
-    answer: oneshot::Sender<Result<(Option<Bytes>, bool), ColdError>>,
+    reply: oneshot::Sender<Result<(Option<Bytes>, bool), ColdError>>,
 }
 
 impl Default for BucketReadCache {
     fn default() -> Self {
-        let (room, ahead) = (Semaphore::new(UNDER_WAY_KIB_MAX as usize), Arc::new(Semaphore::new(AHEAD_KIB_MAX)));
-        Self { state: Mutex::default(), room, ahead }
+        let (capacity, ahead) = (Semaphore::new(UNDER_WAY_KIB_MAX as usize), Arc::new(Semaphore::new(AHEAD_KIB_MAX)));
+        Self { state: Mutex::default(), budget: capacity, ahead }
     }
 }
 
@@ -74,14 +74,14 @@ impl BucketReadCache {
     /// The bytes of a block, or `None` if the pack is missing or too short; and whether no request began for them.
     pub(crate) async fn read(
         self: &Arc<Self>,
-        folder: &BucketPrefix,
+        prefix: &BucketPrefix,
         pack: &PackRecord,
         range: Range<u64>,
     ) -> Result<(Option<Bytes>, bool), ColdError> {
         let cost = (range.end - range.start).max(RECENT_COST_MIN);
         let (claim, is_known) = {
             let mut state = self.state.lock();
-            let (claim, wanted) = state.claim(folder, pack, range);
+            let (claim, wanted) = state.claim(prefix, pack, range);
             let is_known = wanted.is_none();
             if !is_known && state.gathered.is_empty() {
                 runtime::spawn(Arc::clone(self).gather());
@@ -101,41 +101,41 @@ impl BucketReadCache {
     /// Forgets a block, and reads it by itself.
     pub(crate) async fn read_anew(
         &self,
-        folder: &BucketPrefix,
+        prefix: &BucketPrefix,
         pack: &PackRecord,
         range: Range<u64>,
     ) -> Result<Option<Bytes>, ColdError> {
         self.state.lock().claims.remove(&(pack.id, range.start));
-        self.get(folder, pack, range).await
+        self.get(prefix, pack, range).await
     }
 
     /// Fetches blocks that a reader will await soon, unless they would hold up blocks that are awaited now.
     pub(crate) fn read_ahead(
         self: &Arc<Self>,
-        folder: &BucketPrefix,
+        prefix: &BucketPrefix,
         blocks: Vec<(PackRecord, Range<u64>)>,
     ) -> Option<(Vec<CacheClaim>, OwnedSemaphorePermit)> {
         let mut state = self.state.lock();
         let is_slow = state.slow_at.is_some_and(|at| at.elapsed() < SLOW_FOR);
-        if is_slow || (self.room.available_permits() as u64) < UNDER_WAY_KIB_MAX / 2 {
+        if is_slow || (self.budget.available_permits() as u64) < UNDER_WAY_KIB_MAX / 2 {
             return None;
         }
         let kib: u64 = blocks.iter().map(|(_, range)| ((range.end - range.start) >> 10).max(1)).sum();
-        let room = Arc::clone(&self.ahead).try_acquire_many_owned(kib.try_into().ok()?).ok()?;
+        let capacity = Arc::clone(&self.ahead).try_acquire_many_owned(kib.try_into().ok()?).ok()?;
         let (claims, wanted): (_, Vec<_>) =
-            blocks.into_iter().map(|(pack, range)| state.claim(folder, &pack, range)).unzip();
+            blocks.into_iter().map(|(pack, range)| state.claim(prefix, &pack, range)).unzip();
         drop(state);
         self.request(wanted.into_iter().flatten().collect());
-        Some((claims, room))
+        Some((claims, capacity))
     }
 
-    /// The result of `work`; `None` at `end`, unless blocks arrive. Then the wait ends `patience` after their last bytes.
+    /// The result of `work`; `None` at `end`, unless blocks arrive. Then the wait ends `stall_timeout` after their last bytes.
     ///
     /// The bytes of all readers count, since a read may wait for its turn. The object store ends a single stalled request.
     pub(crate) async fn while_moving<T>(
         &self,
         mut end: Instant,
-        patience: Duration,
+        stall_timeout: Duration,
         work: impl Future<Output = T>,
     ) -> Option<T> {
         let (mut work, begun) = (pin!(work), Instant::now());
@@ -143,7 +143,7 @@ impl BucketReadCache {
             if let Ok(done) = timeout_at(end, &mut work).await {
                 return Some(done);
             }
-            end = self.state.lock().moved_at.filter(|at| begun < *at && end < *at + patience)? + patience;
+            end = self.state.lock().moved_at.filter(|at| begun < *at && end < *at + stall_timeout)? + stall_timeout;
         }
     }
 
@@ -194,24 +194,29 @@ impl BucketReadCache {
 
     async fn fetch(self: Arc<Self>, mut run: Vec<RangeRequest>) {
         let Some((first, last)) = run.first().zip(run.last()) else { return };
-        let (folder, pack, start, end) = (first.folder.clone(), first.pack, first.range.start, last.range.end);
+        let (prefix, pack, start, end) = (first.prefix.clone(), first.pack, first.range.start, last.range.end);
         let read = tokio::select! {
             biased;
-            _ = join_all(run.iter_mut().map(|block| block.answer.closed())) => return,
-            read = self.get(&folder, &pack, start..end) => read,
+            _ = join_all(run.iter_mut().map(|block| block.reply.closed())) => return,
+            read = self.get(&prefix, &pack, start..end) => read,
         };
-        for RangeRequest { range, answer, .. } in run {
+        for RangeRequest { range, reply: response, .. } in run {
             let part = (range.start - start) as usize..(range.end - start) as usize;
             // A copy, so that a block doesn't keep its neighbours in memory.
             let copy = |bytes: Bytes| bytes.get(part).map(Bytes::copy_from_slice);
-            drop(answer.send(read.clone().map(|bytes| (bytes.and_then(copy), start < range.start))));
+            drop(response.send(read.clone().map(|bytes| (bytes.and_then(copy), start < range.start))));
         }
     }
 
-    async fn get(&self, folder: &BucketPrefix, pack: &PackRecord, range: Range<u64>) -> Result<Option<Bytes>, ColdError> {
+    async fn get(
+        &self,
+        prefix: &BucketPrefix,
+        pack: &PackRecord,
+        range: Range<u64>,
+    ) -> Result<Option<Bytes>, ColdError> {
         let (begun, kib) =
             (Instant::now(), ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, UNDER_WAY_KIB_MAX));
-        let _room = self.room.acquire_many(kib as u32).await;
+        let _capacity = self.budget.acquire_many(kib as u32).await;
         let progress = |_: usize| {
             let (mut state, now) = (self.state.lock(), Instant::now());
             state.moved_at = Some(now);
@@ -220,7 +225,7 @@ impl BucketReadCache {
             }
         };
         // Some stores tell nothing before the end.
-        Ok(folder.read_pack(pack, range, &progress).await?.inspect(|bytes| progress(bytes.len())))
+        Ok(prefix.read_pack(pack, range, &progress).await?.inspect(|bytes| progress(bytes.len())))
     }
 }
 
@@ -232,7 +237,12 @@ impl fmt::Debug for BucketReadCache {
 
 impl CacheState {
     /// A claim on a block, and what to fetch if the claim is new. A failure is never handed to a later reader.
-    fn claim(&mut self, folder: &BucketPrefix, pack: &PackRecord, range: Range<u64>) -> (CacheClaim, Option<RangeRequest>) {
+    fn claim(
+        &mut self,
+        prefix: &BucketPrefix,
+        pack: &PackRecord,
+        range: Range<u64>,
+    ) -> (CacheClaim, Option<RangeRequest>) {
         let key = (pack.id, range.start);
         if let Some(claim) = self.claims.get(&key).and_then(Weak::upgrade).filter(|it| outcome(it) != Some(false)) {
             return (claim, None);
@@ -241,10 +251,10 @@ impl CacheState {
             self.claims.retain(|_, claim| 0 < claim.strong_count());
             self.swept = self.claims.len();
         }
-        let (answer, arrival) = oneshot::channel();
+        let (response, arrival) = oneshot::channel();
         let claim = Arc::new(arrival.shared());
         self.claims.insert(key, Arc::downgrade(&claim));
-        (claim, Some(RangeRequest { folder: folder.clone(), pack: *pack, range, answer }))
+        (claim, Some(RangeRequest { prefix: prefix.clone(), pack: *pack, range, reply: response }))
     }
 
     fn remember(&mut self, claim: CacheClaim, cost: u64) {

@@ -61,10 +61,10 @@ impl ObjectStore for CountingStore {
         Ok(bytes)
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
         self.traffic.lock().lists += 1;
         let counted = self.clone();
-        self.store.list(folder).inspect_err(move |error| counted.note(error)).boxed()
+        self.store.list(prefix).inspect_err(move |error| counted.note(error)).boxed()
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {

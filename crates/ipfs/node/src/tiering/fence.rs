@@ -10,7 +10,7 @@ use blockraft_catalog::tiering::BucketTier;
 use blockraft_catalog::{AnyCommand, DagCommand, Request, batch};
 use blockraft_log::LogReader;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
-use blockraft_node_core::tiering::{TieringState, TieringCatalog};
+use blockraft_node_core::tiering::{TieringCatalog, TieringState};
 use blockraft_types::{GroupId, LogIndex};
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -43,7 +43,8 @@ impl BucketFence {
     /// bucket. The time of the first attempt to check it doesn't count against the request timeout.
     pub(crate) async fn pass(&self) -> Result<(), WriteError> {
         let refusal = |within, reason| WriteError::NotProposed { within, reason, leader: None };
-        let decide = || if self.knows_replaced() { Err(refusal(Duration::ZERO, NotProposedReason::Replaced)) } else { Ok(()) };
+        let decide =
+            || if self.knows_replaced() { Err(refusal(Duration::ZERO, NotProposedReason::Replaced)) } else { Ok(()) };
         self.await_first_check().await;
         if let Some(informed) = self.gauge.first_result()
             && self.may_have_bucket()
@@ -94,7 +95,7 @@ pub(crate) fn starts_with_bucket(rows: &TieringCatalog, log: &dyn LogReader, gro
     if rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
         return true;
     }
-    let is_cold = |request: &Request| matches!(request.command, AnyCommand::Graph(DagCommand::Cold(_)));
+    let is_cold = |request: &Request| matches!(request.command, AnyCommand::Dag(DagCommand::Cold(_)));
     let mut next = rows.state().position.index.next();
     // The driver reads the same entries, and reports a failure.
     while let Ok(entries) = log.entries(group, next, last, READ_BYTES_MAX)

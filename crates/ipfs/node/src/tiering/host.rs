@@ -7,14 +7,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
-use blockraft_catalog::tiering::{ColdCommand, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BucketTier, ColdCommand, CommandPosition};
 use blockraft_catalog::{DagCommand, DagOutcome, ReferenceChange, RowError};
 use blockraft_node_core::member::config::Identity;
 use blockraft_node_core::payloads::Exchange;
 use blockraft_node_core::payloads::ticket::CheckTicket;
 use blockraft_node_core::tiering::{
-    CheckpointPart, TieringTasks, ColdError, ColdPolicy, BucketPrefix, TieringHost, TieringMember, PackSource, TieringCatalog, checkpoint_parts,
-    increment_parts,
+    BucketPrefix, CheckpointPart, ColdError, ColdPolicy, PackSource, TieringCatalog, TieringHost, TieringMember,
+    TieringTasks, checkpoint_parts, increment_parts,
 };
 use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
 use futures::future::join;
@@ -44,10 +44,10 @@ pub(crate) struct ColdHost {
 
 impl ColdHost {
     /// Runs until the node stops.
-    pub(crate) async fn do_chores(self) {
+    pub(crate) async fn run_tiering_tasks(self) {
         let (mut roles, bucket) = (runtime::task_roles(self.reader.driver.roles()), Arc::clone(&self.reader.bucket));
         let fence = Arc::clone(&self.reader.removal_fence);
-        let (writer, chores) = (self.writer.clone(), TieringTasks::new(Arc::new(self), Arc::clone(&bucket.gauge)));
+        let (writer, tasks) = (self.writer.clone(), TieringTasks::new(Arc::new(self), Arc::clone(&bucket.gauge)));
         let lead = async {
             while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
                 tokio::select! {
@@ -55,7 +55,7 @@ impl ColdHost {
                     _ = roles.wait_for(|status| status.role != Role::Leader) => {}
                     // A fenced leader steps down only after an election timeout.
                     () = fence.until(true) => {}
-                    () = chores.lead() => {}
+                    () = tasks.lead() => {}
                 }
                 fence.until(false).await;
             }
@@ -63,7 +63,7 @@ impl ColdHost {
         tokio::select! {
             biased;
             () = writer.closed() => {}
-            _ = bucket.await_opener().then(|()| join(chores.serve(), lead)) => {}
+            _ = bucket.await_opener().then(|()| join(tasks.serve(), lead)) => {}
         }
     }
 
@@ -93,19 +93,23 @@ impl ColdHost {
         &self,
         call: impl FnOnce(&mut Exchange<VouchedBlock>) -> T + Send + 'static,
     ) -> Result<T, ColdError> {
-        let (answer, answered) = oneshot::channel();
-        let call = InputBatch::Call(Box::new(move |exchange| drop(answer.send(call(exchange)))));
+        let (reply_sender, reply_receiver) = oneshot::channel();
+        let call = InputBatch::Call(Box::new(move |exchange| drop(reply_sender.send(call(exchange)))));
         self.reader.driver.gate(call).map_err(of_cluster)?;
-        answered.await.map_err(of_cluster)
+        reply_receiver.await.map_err(of_cluster)
     }
 }
 
 /// As [`TieringHost::commit`].
-pub(crate) async fn commit(writer: &CommandWriter, reader: &BlockReader, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
+pub(crate) async fn commit(
+    writer: &CommandWriter,
+    reader: &BlockReader,
+    command: ColdCommand,
+) -> Result<Option<CommandPosition>, ColdError> {
     // These commands make room for the puts that may be waiting.
-    let done = writer.run_without_room(None, DagCommand::Cold(command).into()).await.map_err(of_cluster)?;
+    let done = writer.run_without_permit(None, DagCommand::Cold(command).into()).await.map_err(of_cluster)?;
     reader.apply_through(done.settled.position.index, reader.deadline()).await.map_err(of_cluster)?;
-    Ok(if let Some(DagOutcome::ColdDone { stamp }) = done.graph { Some(stamp) } else { None })
+    Ok(if let Some(DagOutcome::ColdDone { stamp }) = done.dag { Some(stamp) } else { None })
 }
 
 #[async_trait]
@@ -136,8 +140,8 @@ impl TieringHost for ColdHost {
         commit(&self.writer, &self.reader, command).await
     }
 
-    async fn folder(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
-        self.reader.bucket.folder(tier).await
+    async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
+        self.reader.bucket.prefix(tier).await
     }
 }
 
@@ -165,7 +169,7 @@ impl TieringMember for ColdHost {
 
     async fn change_reference(&self, change: ReferenceChange) -> Result<(), ColdError> {
         let command = DagCommand::MoveReference(change).into();
-        let done = self.writer.run_without_room(None, command).await.map_err(of_cluster)?;
+        let done = self.writer.run_without_permit(None, command).await.map_err(of_cluster)?;
         self.reader
             .apply_through(done.settled.position.index, self.reader.deadline())
             .await
@@ -185,7 +189,7 @@ impl TieringMember for ColdHost {
             Lookup::Present(block) => Some(block),
             Lookup::Absent => inlined,
             Lookup::Damaged => {
-                self.reader.scrub.send_modify(|scrub| scrub.found_if_room(*name));
+                self.reader.scrub.send_modify(|scrub| scrub.record_if_capacity(*name));
                 inlined
             }
         };
@@ -213,7 +217,7 @@ impl TieringMember for ColdHost {
 
     async fn is_lost(&self, name: Multihash, length: u32) -> bool {
         // The scrub has more patience with the peers, but may have asked while one was away.
-        self.reader.scrub.send_modify(|scrub| scrub.found_if_room(name));
+        self.reader.scrub.send_modify(|scrub| scrub.record_if_capacity(name));
         let is_listed = self.reader.scrub.borrow().kept.unrepairable.contains(&name);
         let has_overflowed = self.reader.scrub.borrow().kept.has_overflowed;
         (is_listed || has_overflowed)
@@ -222,7 +226,7 @@ impl TieringMember for ColdHost {
     }
 
     async fn keep(&self, block: Block) -> Result<(), ColdError> {
-        self.reader.keep(block, self.reader.deadline()).await.map_err(|_| ColdError::NoRoom)
+        self.reader.keep(block, self.reader.deadline()).await.map_err(|_| ColdError::NoSpace)
     }
 
     async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, ColdError> {

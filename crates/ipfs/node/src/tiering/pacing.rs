@@ -20,7 +20,7 @@ impl BlockReader {
     }
 
     /// Waits while uploads go on, and then a while for the eviction. The store decides whether the put fits.
-    pub(crate) async fn wait_for_room(&self) {
+    pub(crate) async fn wait_for_space(&self) {
         let (gauge, begun) = (&self.bucket.gauge, Instant::now());
         let (enough, mut paced_at) = (gauge.local_bytes().saturating_sub(RELIEF_BYTES), begun);
         while enough < gauge.local_bytes() && begun.elapsed() < WAIT_MAX {
@@ -30,8 +30,8 @@ impl BlockReader {
             } else {
                 // The gauge hears of the last pack a moment after the catalog.
                 let is_fresh = begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_crowded(&policy);
-                let expects_room = is_fresh || gauge.is_tight(&policy, self.clock.now());
-                if !expects_room || self.limits.request_timeout / 2 <= paced_at.elapsed() {
+                let expects_space = is_fresh || gauge.is_tight(&policy, self.clock.now());
+                if !expects_space || self.limits.request_timeout / 2 <= paced_at.elapsed() {
                     return;
                 }
             }

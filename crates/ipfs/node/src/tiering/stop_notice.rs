@@ -3,13 +3,13 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::tiering::{ColdChange, ColdCommand, HistoryChange, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, ColdCommand, CommandPosition, HistoryChange};
 use tokio::time::{sleep, timeout};
 
-use crate::tiering::host::commit;
 use crate::peers::proposer::BatchProposer;
 use crate::peers::stop_gate::{ends_quorum, history};
 use crate::read::reader::BlockReader;
+use crate::tiering::host::commit;
 use crate::write::writer::CommandWriter;
 
 /// Ends once this node has applied its notice, or those of enough others to end the quorum, or after `time_max`.
@@ -38,7 +38,7 @@ pub(crate) async fn record_return(writer: CommandWriter, reader: BlockReader, pr
         // A follower proposes nothing, and its gate would keep the time of an earlier stop.
         drop(proposer.refusal_before_stop());
         let history = history(&reader.rows);
-        if history.is_some_and(|it| it.is_stopping(reader.driver.node())) && !writer.is_room_closed() {
+        if history.is_some_and(|it| it.is_stopping(reader.driver.node())) && !writer.is_admission_closed() {
             set_stopping(&writer, &reader, false).await;
         }
         sleep(if history.is_some() { 10 * PAUSE } else { 50 * PAUSE }).await;

@@ -4,7 +4,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::ReferenceTarget;
 use blockraft_test_inputs::check_parser;
 
-use crate::token::{TokenScope, Token, parse};
+use crate::token::{Token, TokenScope, parse};
 
 fn issued() -> [(Token, String); 2] {
     let name = "ci-1.a".parse().unwrap();
@@ -29,7 +29,9 @@ fn mutated_tokens_prove_nothing_without_the_exact_secret() {
 #[test]
 fn mutated_token_records_survive_encoding() {
     check_parser(&issued().map(|(token, _)| token.to_target().0.to_bytes()), |bytes| {
-        let Ok(Ok(token)) = Cid::from_bytes(bytes).map(|cid| Token::from_target(&ReferenceTarget(cid))) else { return false };
+        let Ok(Ok(token)) = Cid::from_bytes(bytes).map(|cid| Token::from_target(&ReferenceTarget(cid))) else {
+            return false;
+        };
         assert_eq!(Token::from_target(&token.to_target()).unwrap(), token);
         true
     });

@@ -12,7 +12,7 @@ use super::{Upload, UploadKind};
 use crate::account::QuotaAccount;
 use crate::node::Node;
 use crate::node::gc::WasteLevel;
-use crate::pins::dag::tests::{block, lone_node};
+use crate::pins::dag::tests::{block, single_node};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
@@ -21,7 +21,7 @@ fn alice() -> Owner {
 }
 
 async fn node() -> Node {
-    let (node, mut update) = (lone_node(Duration::from_secs(8)).await, OwnerUpdate::default());
+    let (node, mut update) = (single_node(Duration::from_secs(8)).await, OwnerUpdate::default());
     update.quota = Some(Some(10_000));
     node.set_owner(None, alice(), update).await.unwrap();
     node

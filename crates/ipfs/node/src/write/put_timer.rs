@@ -19,7 +19,7 @@ pub(crate) struct PutTimer {
     /// Hashing the blocks of a request, with the wait for a thread. Precedes `put`.
     pub(crate) hash: StageHistogram,
     /// Waiting while too much was being put.
-    pub(crate) room: StageHistogram,
+    pub(crate) permit_wait: StageHistogram,
     /// The time until a majority has the bytes on disk, for a block that isn't inlined.
     pub(crate) copies: StageHistogram,
     /// The time until a majority has the log entry on disk and this node has applied it.
@@ -67,18 +67,20 @@ impl StageHistogram {
 impl PutTimer {
     /// All times since the start of the node.
     pub(crate) fn times(&self) -> PutTimes {
-        let Self { hash, room, copies, entry, put, block_write, log_write } = self;
+        let Self { hash, permit_wait: capacity, copies, entry, put, block_write, log_write } = self;
         let stages = [
             ("put", put),
-            ("room", room),
+            ("room", capacity),
             ("copies", copies),
             ("entry", entry),
             ("block_write", block_write),
             ("log_write", log_write),
             ("hash", hash),
         ];
-        let of_stage =
-            |(stage, counts): (&str, &StageHistogram)| StageTimes { stage: stage.to_owned(), times: counts.histogram() };
+        let of_stage = |(stage, counts): (&str, &StageHistogram)| StageTimes {
+            stage: stage.to_owned(),
+            times: counts.histogram(),
+        };
         PutTimes { stages: stages.into_iter().map(of_stage).collect() }
     }
 }

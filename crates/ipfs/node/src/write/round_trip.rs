@@ -22,14 +22,14 @@ impl PeerRoundTrip {
 
     /// Whether all peers are near. A peer without a measured round trip counts as near.
     pub(crate) fn is_short(&self) -> bool {
-        self.judge(|| {
+        self.is_short_with(|| {
             let peers = self.transport.as_ref().and_then(Weak::upgrade).map(|transport| transport.peers());
             peers.into_iter().flatten().filter_map(|peer| peer.path).map(|path| path.round_trip).max()
         })
     }
 
     /// As [`is_short`](Self::is_short). Calls `round_trip` if a measurement is due.
-    pub(crate) fn judge(&self, round_trip: impl FnOnce() -> Option<Duration>) -> bool {
+    pub(crate) fn is_short_with(&self, round_trip: impl FnOnce() -> Option<Duration>) -> bool {
         let mut last = self.last.lock();
         let was_short = match *last {
             Some((measured, is_short)) if measured.elapsed() < INTERVAL => return is_short,
@@ -55,14 +55,14 @@ const INTERVAL: Duration = Duration::from_millis(100);
 mod tests {
     use tokio::time::advance;
 
-    use super::{PeerRoundTrip, FAR, INTERVAL, NEAR};
+    use super::{FAR, INTERVAL, NEAR, PeerRoundTrip};
 
     #[tokio::test(start_paused = true)]
     async fn between_the_bounds_the_judgement_stays() {
-        let distance = PeerRoundTrip::default();
-        assert!(distance.is_short());
+        let peer_round_trip = PeerRoundTrip::default();
+        assert!(peer_round_trip.is_short());
         for (round_trip, is_short) in [(NEAR, false), (NEAR / 2, true), (FAR / 2, true), (FAR, false), (NEAR, false)] {
-            assert_eq!(distance.judge(|| Some(round_trip)), is_short, "{round_trip:?}");
+            assert_eq!(peer_round_trip.is_short_with(|| Some(round_trip)), is_short, "{round_trip:?}");
             advance(INTERVAL).await;
         }
     }

@@ -16,7 +16,7 @@ use crate::write::round_trip::PeerRoundTrip;
 /// Gathers the writes of the next round.
 #[derive(Debug)]
 pub(crate) struct RoundPacer {
-    distance: PeerRoundTrip,
+    peer_round_trip: PeerRoundTrip,
     /// Changes when a round ends.
     schedule: watch::Sender<RoundSchedule>,
     /// Where moments are counted from.
@@ -34,9 +34,9 @@ pub(crate) struct RoundGuard {
 }
 
 impl RoundPacer {
-    pub(crate) fn new(distance: PeerRoundTrip) -> Self {
+    pub(crate) fn new(peer_round_trip: PeerRoundTrip) -> Self {
         Self {
-            distance,
+            peer_round_trip,
             schedule: watch::Sender::default(),
             started: Instant::now(),
             load_factor: runtime::load_factor(),
@@ -54,17 +54,19 @@ impl RoundPacer {
         loop {
             let writes = gathered.iter().map(|item| writes_of(item) * self.load_factor);
             let until = self.decide(|schedule, now| schedule.wait(now, writes));
-            if !gathered.is_empty() && (until.is_none() || ITEMS_MAX <= gathered.len() || !self.distance.is_short()) {
+            if !gathered.is_empty()
+                && (until.is_none() || ITEMS_MAX <= gathered.len() || !self.peer_round_trip.is_short())
+            {
                 break;
             }
             if !gathered.is_empty() {
                 trace!("waited_for_round");
             }
             let until = until.map_or(self.started, |until| self.started + until.0);
-            let room = ITEMS_MAX - gathered.len();
+            let capacity = ITEMS_MAX - gathered.len();
             tokio::select! {
                 biased;
-                count = queue.recv_many(gathered, room) => if count == 0 { break },
+                count = queue.recv_many(gathered, capacity) => if count == 0 { break },
                 _ = runtime::ordered(ends.changed()) => {}
                 () = sleep_until(until), if !gathered.is_empty() => {}
             }
@@ -122,10 +124,10 @@ pub(crate) struct WriteRounds {
 
 impl WriteRounds {
     /// Starts a task that ends with the last clone.
-    pub(crate) fn start(distance: PeerRoundTrip) -> Self {
+    pub(crate) fn start(peer_round_trip: PeerRoundTrip) -> Self {
         let (callers, mut queue) = mpsc::channel::<(usize, oneshot::Sender<Arc<RoundGuard>>)>(ITEMS_MAX);
         runtime::spawn(async move {
-            let (mut pacer, mut gathered) = (RoundPacer::new(distance), Vec::new());
+            let (mut pacer, mut gathered) = (RoundPacer::new(peer_round_trip), Vec::new());
             while pacer.gather(&mut queue, &mut gathered, |(writes, _)| *writes).await.is_some() {
                 let round = Arc::new(pacer.begin(gathered.iter().map(|(writes, _)| writes).sum()));
                 round.unstarted.store(gathered.len(), Ordering::Release);

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{SessionId, RequestId};
+use blockraft_types::{RequestId, SessionId};
 use tokio::time::sleep;
 
-use crate::read_response::Written;
 use crate::node::Node;
+use crate::read_response::Written;
 use crate::write::session_register::SessionRegister;
 
 /// A session whose writes are carried out once, even if answers are lost.
@@ -66,7 +66,7 @@ impl Session {
     /// See [`WriteError`]. [`Unknown`](WriteError::Unknown) is returned only if the node stops, or the session expires,
     /// before the outcome is known.
     pub async fn put(&self, block: Block) -> Result<Written, WriteError> {
-        self.write(|turn| self.node.put_in(turn, block.clone())).await
+        self.write(|request_id| self.node.put_in(request_id, block.clone())).await
     }
 
     /// Deletes a block, likewise.
@@ -74,7 +74,7 @@ impl Session {
     /// # Errors
     /// As [`put`](Self::put).
     pub async fn delete(&self, multihash: Multihash) -> Result<Written, WriteError> {
-        self.write(|turn| self.node.delete_in(turn, multihash)).await
+        self.write(|request_id| self.node.delete_in(request_id, multihash)).await
     }
 
     async fn write<F>(&self, ask: impl Fn(RequestId) -> F) -> Result<Written, WriteError>
@@ -84,7 +84,7 @@ impl Session {
         let begun = self.register.begin(1).await;
         let mut left_open = None;
         loop {
-            match ask(begun.turn()).await {
+            match ask(begun.request_id()).await {
                 Err(WriteError::Unknown { reason }) => left_open = Some(reason),
                 // The last attempt certainly did nothing, but an earlier one may have succeeded.
                 Err(WriteError::NotProposed { .. }) if left_open.is_some() => {}

@@ -5,7 +5,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{Sequence, SessionId, RequestId, RequestSequencer};
+use blockraft_types::{RequestId, RequestSequencer, Sequence, SessionId};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
@@ -15,7 +15,7 @@ pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<SessionRegister>>>;
 /// The writes under way.
 #[derive(Debug)]
 pub(crate) struct SessionRegister {
-    turns: Mutex<RequestSequencer>,
+    sequencer: Mutex<RequestSequencer>,
     ended: Notify,
     is_usable: AtomicBool,
 }
@@ -29,12 +29,17 @@ pub(crate) struct PendingWrite<'a> {
 
 impl SessionRegister {
     pub(crate) fn new(session: SessionId) -> Self {
-        Self { turns: Mutex::new(RequestSequencer::new(session)), ended: Notify::new(), is_usable: AtomicBool::new(true) }
+        Self {
+            sequencer: Mutex::new(RequestSequencer::new(session)),
+            ended: Notify::new(),
+            is_usable: AtomicBool::new(true),
+        }
     }
 
     /// Notes the error of a write. An unknown outcome may mean that the session refuses all further turns.
     pub(crate) fn note(&self, error: &WriteError) {
-        if matches!(error, WriteError::SessionExpired | WriteError::TurnTaken { .. } | WriteError::Unknown { .. }) {
+        if matches!(error, WriteError::SessionExpired | WriteError::RequestIdTaken { .. } | WriteError::Unknown { .. })
+        {
             self.is_usable.store(false, Ordering::Relaxed);
         }
     }
@@ -44,7 +49,7 @@ impl SessionRegister {
     }
 
     pub(crate) fn session(&self) -> SessionId {
-        self.turns().session()
+        self.request_ids().session()
     }
 
     /// Begins writes with consecutive turns; waits while too many are under way.
@@ -53,7 +58,7 @@ impl SessionRegister {
             let mut ended = pin!(self.ended.notified());
             // Registered before the check, so that no write ends unnoticed in between.
             ended.as_mut().enable();
-            let sequence = self.turns().begin(writes as u64);
+            let sequence = self.request_ids().begin(writes as u64);
             if let Some(sequence) = sequence {
                 return PendingWrite { register: self, sequence };
             }
@@ -61,21 +66,21 @@ impl SessionRegister {
         }
     }
 
-    fn turns(&self) -> MutexGuard<'_, RequestSequencer> {
+    fn request_ids(&self) -> MutexGuard<'_, RequestSequencer> {
         // Every change of the turns is a single statement.
-        self.turns.lock()
+        self.sequencer.lock()
     }
 }
 
 impl PendingWrite<'_> {
-    pub(crate) fn turn(&self) -> RequestId {
-        self.register.turns().turn(self.sequence)
+    pub(crate) fn request_id(&self) -> RequestId {
+        self.register.request_ids().request_id(self.sequence)
     }
 }
 
 impl Drop for PendingWrite<'_> {
     fn drop(&mut self) {
-        self.register.turns().end(self.sequence);
+        self.register.request_ids().end(self.sequence);
         self.register.ended.notify_waiters();
     }
 }

@@ -47,8 +47,8 @@ struct VerifyQueue {
 
 #[derive(Debug)]
 struct VerifyRequest {
-    said: Vec<ClaimedBlock>,
-    answer: oneshot::Sender<Vec<Result<Block, VerifyError>>>,
+    claimed: Vec<ClaimedBlock>,
+    reply: oneshot::Sender<Vec<Result<Block, VerifyError>>>,
 }
 
 impl Default for HashVerifier {
@@ -77,21 +77,21 @@ impl HashVerifier {
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    pub async fn verify(&self, said: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, VerifyError>>> {
+    pub async fn verify(&self, claimed: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, VerifyError>>> {
         let begun = Instant::now();
-        let verified = self.hash(said).await;
+        let verified = self.hash(claimed).await;
         self.shared.timer.hash.end(begun);
         verified
     }
 
-    async fn hash(&self, said: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, VerifyError>>> {
-        if is_quick(&said) || self.shared.queue().is_lone(&said, Instant::now()) {
-            return Some(Block::verify_many(said));
+    async fn hash(&self, claimed: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, VerifyError>>> {
+        if is_quick(&claimed) || self.shared.queue().is_isolated(&claimed, Instant::now()) {
+            return Some(Block::verify_many(claimed));
         }
-        let (answer, verified) = oneshot::channel();
+        let (reply, verified) = oneshot::channel();
         let is_thread_wanted = {
             let mut queue = self.shared.queue();
-            queue.waiting.push_back(VerifyRequest { said, answer });
+            queue.waiting.push_back(VerifyRequest { claimed, reply });
             let is_wanted = queue.threads < self.shared.threads_max;
             queue.threads += usize::from(is_wanted);
             is_wanted
@@ -108,13 +108,13 @@ impl VerifierState {
     /// Hashes until the queue is empty.
     fn work(&self) {
         while let Some(group) = self.next_group() {
-            let lengths: Vec<usize> = group.iter().map(|question| question.said.len()).collect();
-            let (said, answers): (Vec<_>, Vec<_>) =
-                group.into_iter().map(|VerifyRequest { said, answer }| (said, answer)).unzip();
-            let mut verified = Block::verify_many(said.into_iter().flatten().collect()).into_iter();
-            for (answer, length) in answers.into_iter().zip(lengths) {
+            let lengths: Vec<usize> = group.iter().map(|question| question.claimed.len()).collect();
+            let (claimed, replies): (Vec<_>, Vec<_>) =
+                group.into_iter().map(|VerifyRequest { claimed, reply }| (claimed, reply)).unzip();
+            let mut verified = Block::verify_many(claimed.into_iter().flatten().collect()).into_iter();
+            for (reply, length) in replies.into_iter().zip(lengths) {
                 // The caller may have given up.
-                let _ = answer.send(verified.by_ref().take(length).collect());
+                let _ = reply.send(verified.by_ref().take(length).collect());
             }
         }
     }
@@ -127,8 +127,8 @@ impl VerifierState {
         while blocks < GROUP_BLOCKS_MAX
             && let Some(question) = queue.waiting.pop_front()
         {
-            if !question.answer.is_closed() {
-                blocks += question.said.len();
+            if !question.reply.is_closed() {
+                blocks += question.claimed.len();
                 group.push(question);
             }
         }
@@ -147,21 +147,21 @@ impl VerifierState {
 
 impl VerifyQueue {
     /// Notes a request, and tells whether it is short and would find no company in a group.
-    fn is_lone(&mut self, said: &[ClaimedBlock], now: Instant) -> bool {
-        let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| LONE_PAUSE <= now - asked_at);
-        is_quiet && self.threads == 0 && bytes_of(said) <= LONE_BYTES_MAX
+    fn is_isolated(&mut self, claimed: &[ClaimedBlock], now: Instant) -> bool {
+        let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| ISOLATED_PAUSE <= now - asked_at);
+        is_quiet && self.threads == 0 && bytes_of(claimed) <= ISOLATED_BYTES_MAX
     }
 }
 
-fn bytes_of(said: &[ClaimedBlock]) -> usize {
-    said.iter().map(|(_, bytes)| bytes.len()).sum()
+fn bytes_of(claimed: &[ClaimedBlock]) -> usize {
+    claimed.iter().map(|(_, bytes)| bytes.len()).sum()
 }
 
 /// Whether hashing is too short to be worth a switch to another thread.
-fn is_quick(said: &[ClaimedBlock]) -> bool {
-    let bytes = bytes_of(said);
+fn is_quick(claimed: &[ClaimedBlock]) -> bool {
+    let bytes = bytes_of(claimed);
     bytes < APART_BYTES_MIN
-        || bytes < APART_IN_HARDWARE_BYTES_MIN && said.iter().all(|(name, _)| name.hash_code().is_in_hardware())
+        || bytes < APART_IN_HARDWARE_BYTES_MIN && claimed.iter().all(|(name, _)| name.hash_code().is_in_hardware())
 }
 
 /// From this length on, hashing in software takes about a tenth of a millisecond.
@@ -172,8 +172,8 @@ const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
 
 /// After so long a pause, a request of at most this length is hashed in the caller's task. The two switches of threads
 /// would take about as long as the hash.
-const LONE_PAUSE: Duration = Duration::from_millis(1);
-const LONE_BYTES_MAX: usize = 32 << 10;
+const ISOLATED_PAUSE: Duration = Duration::from_millis(1);
+const ISOLATED_BYTES_MAX: usize = 32 << 10;
 
 /// Twice the lanes of the widest vectors.
 const GROUP_BLOCKS_MAX: usize = 32;

@@ -22,35 +22,37 @@ use blockraft_node_core::member::freshness::MonotonicTime;
 use blockraft_node_core::member::pacing::inlining::InliningPolicy;
 use blockraft_node_core::member::pacing::rounds::{SMALL_BYTES_MAX, writes_of};
 use blockraft_node_core::member::write_batch::{self, ReadyBatch};
-use blockraft_node_core::member::write_machine::{CommandOutcome, ConfirmedPresence, LocalCopyState, CompletedWrite, WriteStep, NodeView, WriteMachine};
 use blockraft_node_core::member::write_error::WriteError;
+use blockraft_node_core::member::write_machine::{
+    CommandOutcome, CompletedWrite, ConfirmedPresence, LocalCopyState, NodeView, WriteMachine, WriteStep,
+};
 use blockraft_node_core::payloads::ExchangeInput;
 use blockraft_node_core::payloads::effect::PutFailure;
 use blockraft_node_core::payloads::ticket::PutId;
 use blockraft_peers::{PendingRequest, RemovalFence, RetrySafety};
 use blockraft_types::frames::node::NotProposed;
-use blockraft_types::{SessionId, RequestId};
+use blockraft_types::{RequestId, SessionId};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use crate::read_response::Written;
-use crate::tiering::fence::BucketFence;
+use crate::data_plane::group_gate::InputBatch;
 use crate::driver::NodeDriver;
 use crate::peers::proposer::BatchProposer;
 use crate::peers::stop_gate;
-use crate::data_plane::group_gate::InputBatch;
 use crate::read::read_error::ReadError;
 use crate::read::reader::BlockReader;
+use crate::read_response::Written;
 use crate::runtime;
 use crate::simulation::{TaskEvent, TaskId};
+use crate::tiering::fence::BucketFence;
 use crate::waiters::PayloadWaiters;
-use crate::write::round_trip::PeerRoundTrip;
 use crate::write::late_puts::LatePuts;
-use crate::write::put_timer::{StageHistogram, PutTimer};
-use crate::write::rounds::{RoundPacer, RoundGuard, WriteRounds};
+use crate::write::put_timer::{PutTimer, StageHistogram};
+use crate::write::round_trip::PeerRoundTrip;
+use crate::write::rounds::{RoundGuard, RoundPacer, WriteRounds};
 use crate::write::writer::recent_leaves::RecentLeaves;
 use crate::write::writer::version_raise::raise_version;
 
@@ -60,7 +62,7 @@ pub(crate) type QueuedWrite = write_batch::QueuedCommand<CommandCaller>;
 /// The caller of a command.
 #[derive(Debug)]
 pub(crate) struct CommandCaller {
-    fate: oneshot::Sender<CommandOutcome>,
+    outcome: oneshot::Sender<CommandOutcome>,
     /// The block that the command inlines, so that a leader needn't hash the bytes again.
     inlined: Option<Block>,
     /// Lets a simulation tell equal commands apart.
@@ -69,10 +71,14 @@ pub(crate) struct CommandCaller {
 
 /// A command for the queue, and the receiver of its fate. `block` is the block of a put.
 fn submission(request: Request, block: Option<&Block>) -> (QueuedWrite, oneshot::Receiver<CommandOutcome>) {
-    let (fate, receiver) = oneshot::channel();
+    let (command_outcome, receiver) = oneshot::channel();
     let inlines = matches!(request.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. }));
-    let asker = CommandCaller { fate, inlined: block.filter(|_| inlines).cloned(), task: TaskId::current() };
-    (QueuedWrite { request, asker }, receiver)
+    let caller = CommandCaller {
+        outcome: command_outcome,
+        inlined: block.filter(|_| inlines).cloned(),
+        task: TaskId::current(),
+    };
+    (QueuedWrite { request, requester: caller }, receiver)
 }
 
 /// Carries out writes of the node's clients.
@@ -110,7 +116,7 @@ struct PutRequest<'a> {
 
 /// A place among the writes under way, and room for the bytes of the block.
 struct WritePermit<'a> {
-    _place: SemaphorePermit<'a>,
+    _permit: SemaphorePermit<'a>,
     _bytes: Option<SemaphorePermit<'a>>,
 }
 
@@ -121,7 +127,7 @@ impl CommandWriter {
         driver: NodeDriver,
         waiting: Arc<PayloadWaiters>,
         put_timer: Arc<PutTimer>,
-        distance: PeerRoundTrip,
+        peer_round_trip: PeerRoundTrip,
         (fence, removal_fence): (BucketFence, Arc<RemovalFence>),
     ) -> (Self, mpsc::Receiver<QueuedWrite>) {
         let (commands, queue) = mpsc::channel(limits.puts_max.max(1));
@@ -137,7 +143,7 @@ impl CommandWriter {
             started: Instant::now(),
             put_timer,
             inlining: Arc::default(),
-            transfers: WriteRounds::start(distance),
+            transfers: WriteRounds::start(peer_round_trip),
             late_puts: Arc::default(),
             fence: Arc::new(fence),
             removal_fence,
@@ -152,23 +158,28 @@ impl CommandWriter {
     }
 
     /// Puts a block. See [`Node::put`](crate::Node::put) and [`Node::put_in`](crate::Node::put_in).
-    pub(crate) async fn put(&self, reader: &BlockReader, turn: Option<RequestId>, block: Block) -> Result<Written, WriteError> {
-        self.perform(turn, PutRequest { block: &block, reader, queued: None }).await
+    pub(crate) async fn put(
+        &self,
+        reader: &BlockReader,
+        request_id: Option<RequestId>,
+        block: Block,
+    ) -> Result<Written, WriteError> {
+        self.perform(request_id, PutRequest { block: &block, reader, queued: None }).await
     }
 
-    /// Puts a block in `turn`, and carries out a command in the next turn. Mostly both share an entry, but the command
+    /// Puts a block in `request_id`, and carries out a command in the next turn. Mostly both share an entry, but the command
     /// may be applied without the put, or before. The outer error is the put's, which ends the wait for the command.
     pub(crate) async fn put_before(
         &self,
         reader: &BlockReader,
-        turn: RequestId,
+        request_id: RequestId,
         block: Block,
         command: AnyCommand,
     ) -> Result<Result<CompletedWrite, WriteError>, WriteError> {
         let queued = Notify::new();
-        let mut put = pin!(self.perform(Some(turn), PutRequest { block: &block, reader, queued: Some(&queued) }));
+        let mut put = pin!(self.perform(Some(request_id), PutRequest { block: &block, reader, queued: Some(&queued) }));
         // The command adds no load of its own, and the turns of the session bound the number of such commands.
-        let next = self.run_without_room(Some(turn.plus(1)), command);
+        let next = self.run_without_permit(Some(request_id.plus(1)), command);
         tokio::select! {
             biased;
             put = &mut put => {
@@ -180,19 +191,24 @@ impl CommandWriter {
         }
     }
 
-    async fn perform(&self, turn: Option<RequestId>, put: PutRequest<'_>) -> Result<Written, WriteError> {
+    async fn perform(&self, request_id: Option<RequestId>, put: PutRequest<'_>) -> Result<Written, WriteError> {
         self.pass_fences().await?;
         let (PutRequest { block, reader, .. }, begun) = (put, Instant::now());
-        let (mut course, step) = WriteMachine::put(turn, block.clone(), reader.sees(block.multihash()), &self.limits);
-        course.divert_above(self.inline_bytes_max_beside(0, 0));
-        let done = self.follow((course, step), Some(put)).await?;
+        let (mut machine, step) =
+            WriteMachine::put(request_id, block.clone(), reader.sees(block.multihash()), &self.limits);
+        machine.divert_above(self.inline_bytes_max_beside(0, 0));
+        let done = self.follow((machine, step), Some(put)).await?;
         self.put_timer.put.end(begun);
         Ok(done.settled.into())
     }
 
     /// Deletes a block. See [`Node::delete`](crate::Node::delete) and [`Node::delete_in`](crate::Node::delete_in).
-    pub(crate) async fn delete(&self, turn: Option<RequestId>, multihash: Multihash) -> Result<Written, WriteError> {
-        Ok(self.run_in(turn, Command::Delete { multihash }.into()).await?.settled.into())
+    pub(crate) async fn delete(
+        &self,
+        request_id: Option<RequestId>,
+        multihash: Multihash,
+    ) -> Result<Written, WriteError> {
+        Ok(self.run_in(request_id, Command::Delete { multihash }.into()).await?.settled.into())
     }
 
     /// Opens a session. See [`Node::open_session`](crate::Node::open_session).
@@ -213,35 +229,43 @@ impl CommandWriter {
     }
 
     /// Carries out any command without payload.
-    pub(crate) async fn run_in(&self, turn: Option<RequestId>, command: AnyCommand) -> Result<CompletedWrite, WriteError> {
+    pub(crate) async fn run_in(
+        &self,
+        request_id: Option<RequestId>,
+        command: AnyCommand,
+    ) -> Result<CompletedWrite, WriteError> {
         self.pass_fences().await?;
-        self.follow(WriteMachine::command(turn, command, &self.limits), None).await
+        self.follow(WriteMachine::command(request_id, command, &self.limits), None).await
     }
 
     /// Carries out a command without a wait for room among the writes. The caller bounds the number of such commands.
     pub(crate) async fn run_urgently(&self, command: Command) -> Result<Written, WriteError> {
-        Ok(self.run_without_room(None, command.into()).await?.settled.into())
+        Ok(self.run_without_permit(None, command.into()).await?.settled.into())
     }
 
-    pub(crate) async fn run_without_room(&self, turn: Option<RequestId>, command: AnyCommand) -> Result<CompletedWrite, WriteError> {
-        let (mut course, _admit) = WriteMachine::command(turn, command, &self.limits);
-        let step = course.admitted(self.now());
-        self.follow((course, step), None).await
+    pub(crate) async fn run_without_permit(
+        &self,
+        request_id: Option<RequestId>,
+        command: AnyCommand,
+    ) -> Result<CompletedWrite, WriteError> {
+        let (mut machine, _admit) = WriteMachine::command(request_id, command, &self.limits);
+        let step = machine.admitted(self.now());
+        self.follow((machine, step), None).await
     }
 
     /// Refuses further writes, and ends those that wait or certainly aren't proposed.
     pub(crate) fn close(&self) {
-        self.close_room();
+        self.close_admission();
         self.closing.cancel();
     }
 
     /// Refuses further writes, except for those that need no room.
-    pub(crate) fn close_room(&self) {
+    pub(crate) fn close_admission(&self) {
         self.puts.close();
         self.put_bytes.close();
     }
 
-    pub(crate) fn is_room_closed(&self) -> bool {
+    pub(crate) fn is_admission_closed(&self) -> bool {
         self.puts.is_closed()
     }
 
@@ -269,12 +293,12 @@ impl CommandWriter {
     /// Follows the steps of the course until the answer.
     fn follow<'a>(
         &'a self,
-        (mut course, mut step): (WriteMachine, WriteStep),
+        (mut machine, mut step): (WriteMachine, WriteStep),
         put: Option<PutRequest<'a>>,
     ) -> BoxFuture<'a, Result<CompletedWrite, WriteError>> {
         Box::pin(async move {
             // Held until the write is over.
-            let (mut _room, mut _round, mut _hold) = (None, None, None);
+            let (mut _permit, mut _round, mut _hold) = (None, None, None);
             let timer = &self.put_timer;
             loop {
                 let begun = Instant::now();
@@ -287,13 +311,13 @@ impl CommandWriter {
                 step = match step {
                     WriteStep::Confirm => {
                         let (confirmed, view) = Box::pin(self.confirm(put)).await;
-                        course.confirmed(confirmed, view)
+                        machine.confirmed(confirmed, view)
                     }
-                    WriteStep::CheckCopy => course.checked(Box::pin(check_copy(put)).await),
+                    WriteStep::CheckCopy => machine.checked(Box::pin(check_copy(put)).await),
                     WriteStep::Admit => {
-                        _room = Some(self.admit(put).await?);
-                        ended(&timer.room);
-                        course.admitted(self.now())
+                        _permit = Some(self.admit(put).await?);
+                        ended(&timer.permit_wait);
+                        machine.admitted(self.now())
                     }
                     WriteStep::Spread(block) => {
                         if block.bytes().len() <= SMALL_BYTES_MAX {
@@ -305,18 +329,18 @@ impl CommandWriter {
                         let (outcome, view) = self.spread(&mut open, &name, Instant::now()).await;
                         _hold = Some(hold);
                         ended(&timer.copies);
-                        course.spread(outcome, view)
+                        machine.spread(outcome, view)
                     }
                     WriteStep::Submit(request) => {
-                        let (fate, view) = self.submit(request, put, self.instant(course.deadline())).await;
+                        let (command_outcome, view) = self.submit(request, put, self.instant(machine.deadline())).await;
                         ended(&timer.entry);
-                        course.submitted(fate, view)
+                        machine.submitted(command_outcome, view)
                     }
                     WriteStep::Pause { until } => {
                         Box::pin(self.wait_for_news(self.instant(until))).await;
-                        course.resumed(self.view())
+                        machine.resumed(self.view())
                     }
-                    WriteStep::Answer(answer) => return self.unless_superseded(answer),
+                    WriteStep::Respond(response) => return self.unless_superseded(response),
                 };
             }
         })
@@ -344,7 +368,10 @@ impl CommandWriter {
     /// Waits while too much is being put.
     async fn admit(&self, put: Option<PutRequest<'_>>) -> Result<WritePermit<'_>, WriteError> {
         let Some(PutRequest { block, reader, .. }) = put else {
-            return Ok(WritePermit { _place: self.puts.acquire().await.map_err(|_| WriteError::Stopping)?, _bytes: None });
+            return Ok(WritePermit {
+                _permit: self.puts.acquire().await.map_err(|_| WriteError::Stopping)?,
+                _bytes: None,
+            });
         };
         let length = block.bytes().len() as u32; // a block is at most 64 MiB
         self.limits.blocks.check(length.into())?;
@@ -354,13 +381,13 @@ impl CommandWriter {
     /// Waits for capacity for `puts` puts, at most `puts_max`, with `bytes` in total.
     async fn admit_puts(&self, reader: &BlockReader, puts: u32, bytes: u32) -> Result<WritePermit<'_>, WriteError> {
         if reader.bucket.is_crowded() {
-            Box::pin(self.closing.run_until_cancelled(reader.wait_for_room())).await;
+            Box::pin(self.closing.run_until_cancelled(reader.wait_for_space())).await;
         }
-        let _place = self.puts.acquire_many(puts).await.map_err(|_| WriteError::Stopping)?;
+        let _permit = self.puts.acquire_many(puts).await.map_err(|_| WriteError::Stopping)?;
         // A block longer than the whole budget takes all of it.
         let charge = bytes.clamp(1, self.limits.put_bytes_max);
         let _bytes = Some(self.put_bytes.acquire_many(charge).await.map_err(|_| WriteError::Stopping)?);
-        Ok(WritePermit { _place, _bytes })
+        Ok(WritePermit { _permit, _bytes })
     }
 
     /// Has the data plane begin to spread blocks. Returns a put for each block, in order.
@@ -370,11 +397,11 @@ impl CommandWriter {
     fn open_puts(&self, blocks: Vec<Block>, round: Option<&RoundGuard>) -> (PayloadHold<'_>, Vec<OpenPut<'_>>) {
         let first = self.next_put.fetch_add(blocks.len() as u64, Ordering::Relaxed);
         let ops = first..first + blocks.len() as u64;
-        let open = |op| OpenPut { op, place: Some(self.waiting.puts.wait(op)) };
+        let open = |op| OpenPut { op, waiter: Some(self.waiting.puts.wait(op)) };
         let mut open: Vec<OpenPut<'_>> = ops.clone().map(PutId).map(open).collect();
         let put = |(op, block): (u64, Block)| ExchangeInput::Put { op: PutId(op), payload: block.into() };
         if self.driver.gate_quietly(InputBatch::each(ops.clone().zip(blocks), put)).is_err() {
-            open.iter_mut().for_each(|put| put.place = None);
+            open.iter_mut().for_each(|put| put.waiter = None);
         }
         if round.is_none_or(RoundGuard::start_caller) {
             self.driver.wake();
@@ -392,21 +419,26 @@ impl CommandWriter {
         begun: Instant,
     ) -> (Option<Result<(), PutFailure>>, NodeView) {
         let (op, usual_time) = (open.op, self.limits.request_timeout.saturating_sub(begun.elapsed()));
-        let answered = tokio::select! {
+        let responded = tokio::select! {
             biased;
-            answered = open.outcome() => answered,
+            responded = open.outcome() => responded,
             () = self.closed() => return (None, self.stopping()),
             never = self.late_puts.list_after(usual_time, op, *name) => match never {},
         };
-        match answered {
+        match responded {
             Some(outcome) => (Some(outcome), self.view()),
             None => (None, self.stopping()),
         }
     }
 
     /// Adds a command to the next batch, and waits for its fate.
-    async fn submit(&self, request: Request, put: Option<PutRequest<'_>>, deadline: Instant) -> (CommandOutcome, NodeView) {
-        let (submission, fate) = submission(request, put.map(|put| put.block));
+    async fn submit(
+        &self,
+        request: Request,
+        put: Option<PutRequest<'_>>,
+        deadline: Instant,
+    ) -> (CommandOutcome, NodeView) {
+        let (submission, command_outcome) = submission(request, put.map(|put| put.block));
         match timeout_at(deadline, self.commands.send(submission)).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return (not_proposed(NotProposed::Stopping), self.stopping()),
@@ -415,8 +447,8 @@ impl CommandWriter {
         if let Some(queued) = put.and_then(|put| put.queued) {
             queued.notify_one();
         }
-        match timeout_at(deadline, fate).await {
-            Ok(Ok(fate)) => (fate, self.view()),
+        match timeout_at(deadline, command_outcome).await {
+            Ok(Ok(command_outcome)) => (command_outcome, self.view()),
             Ok(Err(_)) => (STOPPED, self.stopping()),
             Err(_) => (LATE, self.view()),
         }
@@ -430,7 +462,11 @@ impl CommandWriter {
     }
 
     fn view(&self) -> NodeView {
-        NodeView { now: self.now(), leader: self.driver.roles().borrow().leader, is_stopping: self.closing.is_cancelled() }
+        NodeView {
+            now: self.now(),
+            leader: self.driver.roles().borrow().leader,
+            is_stopping: self.closing.is_cancelled(),
+        }
     }
 
     /// The view after a channel has closed: only a stopping node closes its channels.
@@ -470,14 +506,14 @@ struct PayloadHold<'a> {
 struct OpenPut<'a> {
     op: PutId,
     /// Where the data plane's report arrives; `None` after the report, and if the driver has stopped.
-    place: Option<PendingRequest<'a, PutId, Result<(), PutFailure>>>,
+    waiter: Option<PendingRequest<'a, PutId, Result<(), PutFailure>>>,
 }
 
 impl OpenPut<'_> {
     /// Waits for the data plane's report; `None` if the node is stopping. Cancellation loses nothing.
     async fn outcome(&mut self) -> Option<Result<(), PutFailure>> {
-        let outcome = self.place.as_mut()?.answer().await;
-        self.place = None;
+        let outcome = self.waiter.as_mut()?.response().await;
+        self.waiter = None;
         outcome
     }
 }
@@ -485,7 +521,9 @@ impl OpenPut<'_> {
 impl Drop for PayloadHold<'_> {
     fn drop(&mut self) {
         // A stopped driver holds no payload. A later put that needs the capacity queues behind this input.
-        let _ = self.driver.gate_quietly(InputBatch::each(self.ops.clone(), |op| ExchangeInput::PutClosed { op: PutId(op) }));
+        let _ = self
+            .driver
+            .gate_quietly(InputBatch::each(self.ops.clone(), |op| ExchangeInput::PutClosed { op: PutId(op) }));
     }
 }
 
@@ -495,22 +533,22 @@ pub(crate) async fn batch_commands(
     mut queue: mpsc::Receiver<QueuedWrite>,
     proposer: Arc<BatchProposer>,
     limits: BatchLimits,
-    distance: PeerRoundTrip,
+    peer_round_trip: PeerRoundTrip,
     closing: CancellationToken,
 ) {
     let mut gathered = Vec::new();
     tokio::select! {
         biased;
         () = closing.cancelled() => {}
-        () = propose_batches(&mut queue, &mut gathered, proposer, limits, RoundPacer::new(distance)) => {}
+        () = propose_batches(&mut queue, &mut gathered, proposer, limits, RoundPacer::new(peer_round_trip)) => {}
     }
     // Without an answer, the fate of these commands would be unknown, although no entry has them.
     queue.close();
     while let Some(submission) = queue.recv().await {
         gathered.push(submission);
     }
-    let askers = gathered.into_iter().map(|submission| submission.asker).collect();
-    tell(askers, &BatchOutcome::NotProposed { reason: NotProposed::Stopping, leader: None });
+    let callers = gathered.into_iter().map(|submission| submission.requester).collect();
+    tell(callers, &BatchOutcome::NotProposed { reason: NotProposed::Stopping, leader: None });
 }
 
 async fn propose_batches(
@@ -523,44 +561,47 @@ async fn propose_batches(
     Box::pin(raise_version(queue, gathered, tell, &proposer, limits)).await;
     let batches = Arc::new(Semaphore::new(BATCHES_MAX));
     let writes = |submission: &QueuedWrite| writes_of(&submission.request);
-    while let Ok(place) = Arc::clone(&batches).acquire_owned().await {
+    while let Ok(permit) = Arc::clone(&batches).acquire_owned().await {
         if gathered.is_empty() && pacer.gather(queue, gathered, writes).await.is_none() {
             return;
         }
         // Commands whose callers have given up are not carried out.
-        gathered.retain(|submission| !submission.asker.fate.is_closed());
+        gathered.retain(|submission| !submission.requester.outcome.is_closed());
         // The leader would refuse the commands of the last restore point along with the writes in their batch.
         let passes = |submission: &QueuedWrite| stop_gate::passes(&submission.request);
         if gathered.iter().any(passes)
             && let Some(refusal) = proposer.refusal_before_stop()
         {
-            tell(gathered.extract_if(.., |it| !passes(it)).map(|it| it.asker).collect(), &refusal);
+            tell(gathered.extract_if(.., |it| !passes(it)).map(|it| it.requester).collect(), &refusal);
         }
         let before: usize = gathered.iter().map(writes).sum();
-        let have_turns = gathered.iter().all(|submission| submission.request.turn.is_some());
-        let repeat = if have_turns { RetrySafety::Safe } else { RetrySafety::Unsafe };
-        let ReadyBatch { body, mut askers, refused } = write_batch::fill(gathered, limits);
+        let have_request_ids = gathered.iter().all(|submission| submission.request.request_id.is_some());
+        let repeat = if have_request_ids { RetrySafety::Safe } else { RetrySafety::Unsafe };
+        let ReadyBatch { body, requesters: mut callers, refused } = write_batch::fill(gathered, limits);
         let never = BatchOutcome::NotProposed { reason: NotProposed::Invalid, leader: None };
         tell(refused, &never);
-        if askers.is_empty() {
+        if callers.is_empty() {
             continue;
         }
         let (proposer, round) =
             (Arc::clone(&proposer), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
         runtime::spawn(async move {
-            let inlined: Vec<Block> = askers.iter_mut().filter_map(|asker| asker.inlined.take()).collect();
-            runtime::report(|| TaskEvent::Proposes { body: &body, submitters: askers.iter().map(|it| it.task).collect() });
-            let fate = proposer.commit(body, &inlined, repeat, place).await;
+            let inlined: Vec<Block> = callers.iter_mut().filter_map(|caller| caller.inlined.take()).collect();
+            runtime::report(|| TaskEvent::Proposes {
+                body: &body,
+                submitters: callers.iter().map(|it| it.task).collect(),
+            });
+            let command_outcome = proposer.commit(body, &inlined, repeat, permit).await;
             drop(round);
-            tell(askers, &fate);
+            tell(callers, &command_outcome);
         });
     }
 }
 
-fn tell(askers: Vec<CommandCaller>, fate: &BatchOutcome) {
-    for (number, asker) in (0..).zip(askers) {
+fn tell(callers: Vec<CommandCaller>, command_outcome: &BatchOutcome) {
+    for (number, caller) in (0..).zip(callers) {
         // The client may have gone away.
-        let _ = asker.fate.send(fate.of_command(number));
+        let _ = caller.outcome.send(command_outcome.of_command(number));
     }
 }
 

@@ -5,8 +5,8 @@ use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::bucket::BucketOperation;
-use crate::client::dump::DumpOperation;
 use crate::client::dag_frame::DagRequest;
+use crate::client::dump::DumpOperation;
 use crate::client::inspection::InspectionRequest;
 use crate::client::put_progress::PutProgressRequest;
 use crate::client::request::{Request, WireOperation, WireRequest};
@@ -20,7 +20,7 @@ pub enum AnyRequest {
     /// For the times of puts.
     PutTimes,
     /// About pins, imports, references or collection.
-    Graph(DagRequest),
+    Dag(DagRequest),
     /// For the progress of slow puts.
     PutProgress(PutProgressRequest),
     /// About a dump.
@@ -42,7 +42,7 @@ impl AnyRequest {
         let (WireRequest { position, operation }, tail) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         let request = match operation {
             WireOperation::PutTimes => Self::PutTimes,
-            WireOperation::Graph(operation) => Self::Graph(DagRequest { position, operation }),
+            WireOperation::Graph(operation) => Self::Dag(DagRequest { position, operation }),
             WireOperation::PutProgress { multihashes } => Self::PutProgress(PutProgressRequest { multihashes }),
             WireOperation::Dump(operation) => Self::Dump(operation),
             WireOperation::Inspection(inspection) => Self::Inspection(inspection),

@@ -157,8 +157,8 @@ pub struct BucketTraffic {
 impl BucketMember {
     /// The view of `node`.
     #[must_use]
-    pub const fn new(node: NodeId, is_ready: bool, trouble: Option<String>) -> Self {
-        Self { node, is_ready, trouble }
+    pub const fn new(node: NodeId, is_ready: bool, failure: Option<String>) -> Self {
+        Self { node, is_ready, trouble: failure }
     }
 }
 
@@ -181,16 +181,16 @@ struct ExtensibleFields {
 }
 
 impl ExtensibleFields {
-    fn optional(&self, place: usize) -> Option<u64> {
-        self.numbers.get(place).copied().flatten()
+    fn optional(&self, index: usize) -> Option<u64> {
+        self.numbers.get(index).copied().flatten()
     }
 
-    fn number(&self, place: usize) -> u64 {
-        self.optional(place).unwrap_or(0)
+    fn number(&self, index: usize) -> u64 {
+        self.optional(index).unwrap_or(0)
     }
 
-    fn text(&self, place: usize) -> Option<String> {
-        self.texts.get(place).cloned().flatten()
+    fn text(&self, index: usize) -> Option<String> {
+        self.texts.get(index).cloned().flatten()
     }
 }
 
@@ -275,8 +275,8 @@ impl BucketTraffic {
 
     fn of(fields: &ExtensibleFields) -> Self {
         let mut traffic = Self::default();
-        for (place, counter) in traffic.counters().into_iter().enumerate() {
-            *counter = fields.number(place);
+        for (index, counter) in traffic.counters().into_iter().enumerate() {
+            *counter = fields.number(index);
         }
         traffic
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::client::bucket::BucketOperation;
 use crate::client::bucket_result::BucketResult;
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireResult, WireResponse};
+use crate::client::response::{WireResponse, WireResult};
 
 impl BucketOperation {
     /// Writes a frame.
@@ -51,7 +51,7 @@ impl BucketResult {
     /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         match frame::decode_parts(FrameKind::ClientResponse, head, tail)? {
-            (WireResponse::Answered { answer: WireResult::Bucket(answer), .. }, tail) if tail.is_empty() => Ok(answer),
+            (WireResponse::Answered { answer: WireResult::Bucket(result), .. }, tail) if tail.is_empty() => Ok(result),
             _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }
     }

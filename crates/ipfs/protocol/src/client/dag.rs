@@ -9,7 +9,7 @@ use crate::client::consistency::Consistency;
 use crate::client::dag_change::DagChange;
 use crate::client::open_import::{IMPORTS_MAX, OpenImport};
 use crate::client::owner::{ListedOwner, OWNERS_MAX, OwnerRemovalOutcome};
-pub use crate::client::pin_options::{NOTES_MAX, PinNote, PinExtent};
+pub use crate::client::pin_options::{NOTES_MAX, PinExtent, PinNote};
 use crate::client::pin_search::{PinRows, PinSearch};
 use crate::client::reference::{
     KeptVersions, ListedReference, NAME_BYTES_MAX, REFERENCES_MAX, Reference, ReferenceChange,

@@ -6,7 +6,7 @@ use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::dag::{
-    COVER_MAX, DagResult, DagOperation, MISSING_MAX, NAMED_PINS_MAX, NOTES_MAX, PinNote, PINS_MAX, REASON_BYTES_MAX,
+    COVER_MAX, DagOperation, DagResult, MISSING_MAX, NAMED_PINS_MAX, NOTES_MAX, PINS_MAX, PinNote, REASON_BYTES_MAX,
 };
 use crate::client::dag_change::DagChange;
 use crate::client::open_import::IMPORTS_MAX;
@@ -15,7 +15,7 @@ use crate::client::pin_search::PinRows;
 use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::refusal::Refusal;
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireResult, WireResponse};
+use crate::client::response::{WireResponse, WireResult};
 
 /// A request about a graph of blocks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,11 +30,11 @@ pub struct DagRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DagResponse {
     /// The request was carried out.
-    Answered {
+    Success {
         /// The position at which the answer is true.
         position: Position,
         /// The answer.
-        answer: DagResult,
+        result: DagResult,
     },
     /// The request was refused, or its outcome is unknown.
     Refused(Refusal),
@@ -97,8 +97,8 @@ impl DagResponse {
     /// More elements, or a longer reason, than an answer may have.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let response = match self {
-            Self::Answered { position, answer } => {
-                match answer {
+            Self::Success { position, result } => {
+                match result {
                     DagResult::PinIncomplete { missing } => frame::at_most("blocks", missing.len(), MISSING_MAX)?,
                     DagResult::Pins { pins, .. } => frame::at_most("pins", pins.len(), PINS_MAX)?,
                     DagResult::PinRows(rows) => frame::at_most("pins", rows.pins.len(), PinRows::MAX)?,
@@ -128,7 +128,7 @@ impl DagResponse {
                     DagResult::Imports(imports) => frame::at_most("imports", imports.len(), IMPORTS_MAX)?,
                     _ => {}
                 }
-                WireResponse::Answered { position: *position, answer: WireResult::Graph(answer.clone()) }
+                WireResponse::Answered { position: *position, answer: WireResult::Graph(result.clone()) }
             }
             Self::Refused(refusal) => WireResponse::Refused(*refusal),
         };
@@ -142,8 +142,8 @@ impl DagResponse {
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {
-            WireResponse::Answered { position, answer: WireResult::Graph(answer) } if tail.is_empty() => {
-                Ok(Self::Answered { position, answer })
+            WireResponse::Answered { position, answer: WireResult::Graph(result) } if tail.is_empty() => {
+                Ok(Self::Success { position, result })
             }
             WireResponse::Refused(refusal) if tail.is_empty() => Ok(Self::Refused(refusal)),
             _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),

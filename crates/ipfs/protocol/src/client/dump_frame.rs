@@ -5,9 +5,9 @@ use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
-use crate::client::dump::{DUMP_BLOCKS_MAX, DumpResult, DumpOperation, WireDumpResult};
+use crate::client::dump::{DUMP_BLOCKS_MAX, DumpOperation, DumpResult, WireDumpResult};
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireResult, WireResponse};
+use crate::client::response::{WireResponse, WireResult};
 
 impl DumpOperation {
     /// Writes a frame.
@@ -61,7 +61,7 @@ impl DumpResult {
         let other = || DecodeError::Bodies { kind: FrameKind::ClientResponse };
         let (response, mut tail) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         let WireResponse::Answered { answer: WireResult::Dump(header), .. } = response else { return Err(other()) };
-        let answer = match header {
+        let result = match header {
             WireDumpResult::Page => return Ok(Self::Page(tail)),
             WireDumpResult::Blocks(lengths) => {
                 let mut take = |length: u64| {
@@ -73,7 +73,7 @@ impl DumpResult {
             }
             WireDumpResult::Closed => Self::Closed,
         };
-        if tail.is_empty() { Ok(answer) } else { Err(other()) }
+        if tail.is_empty() { Ok(result) } else { Err(other()) }
     }
 }
 
@@ -82,18 +82,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_keeps_empty_blocks_apart_from_missing_ones() {
-        let answer = DumpResult::Blocks(vec![Some(Bytes::new()), None, Some("abc".into())]);
-        let (head, tail) = answer.clone().encode().unwrap().into_parts();
-        assert_eq!(DumpResult::decode_parts(head, tail).unwrap(), answer);
+    fn a_result_keeps_empty_blocks_apart_from_missing_ones() {
+        let result = DumpResult::Blocks(vec![Some(Bytes::new()), None, Some("abc".into())]);
+        let (head, tail) = result.clone().encode().unwrap().into_parts();
+        assert_eq!(DumpResult::decode_parts(head, tail).unwrap(), result);
     }
 
     #[test]
     fn lengths_that_differ_from_the_body_are_refused() {
         for length in [2, 4, u64::MAX] {
-            let answer = WireResult::Dump(WireDumpResult::Blocks(vec![Some(length)]));
-            let response = WireResponse::Answered { position: Position::ZERO, answer };
-            let (head, tail) = frame::encode(FrameKind::ClientResponse, &response, vec!["abc".into()]).unwrap().into_parts();
+            let result = WireResult::Dump(WireDumpResult::Blocks(vec![Some(length)]));
+            let response = WireResponse::Answered { position: Position::ZERO, answer: result };
+            let (head, tail) =
+                frame::encode(FrameKind::ClientResponse, &response, vec!["abc".into()]).unwrap().into_parts();
             assert!(DumpResult::decode_parts(head, tail).is_err(), "{length}");
         }
     }

@@ -90,7 +90,7 @@ impl From<NodeHealth> for WireHealthNumbers {
 
 impl From<WireHealthNumbers> for NodeHealth {
     fn from(WireHealthNumbers(numbers): WireHealthNumbers) -> Self {
-        let at = |place: usize| numbers.get(place).copied().flatten();
+        let at = |index: usize| numbers.get(index).copied().flatten();
         let stores = [StoreHealth::Working, StoreHealth::Full, StoreHealth::Stalled, StoreHealth::Failed];
         Self {
             store: stores.into_iter().find(|store| Some(*store as u64) == at(0)).unwrap_or_default(),

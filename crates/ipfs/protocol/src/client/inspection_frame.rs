@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::client::inspection::{InspectionRequest, InspectionResult};
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireResult, WireResponse};
+use crate::client::response::{WireResponse, WireResult};
 
 impl InspectionRequest {
     /// Writes a frame.
@@ -42,8 +42,12 @@ impl InspectionResult {
         if let Self::Scrubbed(page) = &self {
             frame::at_most("blocks", page.unrepairable.len(), BLOCKS_MAX)?;
         }
-        let answer = WireResult::Inspection(self);
-        frame::encode(FrameKind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
+        let result = WireResult::Inspection(self);
+        frame::encode(
+            FrameKind::ClientResponse,
+            &WireResponse::Answered { position: Position::ZERO, answer: result },
+            Vec::new(),
+        )
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -53,7 +57,7 @@ impl InspectionResult {
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {
-            WireResponse::Answered { answer: WireResult::Inspection(answer), .. } if tail.is_empty() => Ok(answer),
+            WireResponse::Answered { answer: WireResult::Inspection(result), .. } if tail.is_empty() => Ok(result),
             _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }
     }

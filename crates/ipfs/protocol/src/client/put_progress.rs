@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireResult, WireResponse};
+use crate::client::response::{WireResponse, WireResult};
 
 /// Asks a node whether blocks of an unanswered put are still on their way to other members.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,8 +55,12 @@ impl PutProgress {
     /// # Errors
     /// None: the answer always fits.
     pub fn encode(self) -> Result<Frame, EncodeError> {
-        let answer = WireResult::PutProgress { delivered_bytes: self.delivered_bytes };
-        frame::encode(FrameKind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
+        let result = WireResult::PutProgress { delivered_bytes: self.delivered_bytes };
+        frame::encode(
+            FrameKind::ClientResponse,
+            &WireResponse::Answered { position: Position::ZERO, answer: result },
+            Vec::new(),
+        )
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use crate::client::put_times::{Histogram, PutTimes, STAGE_BYTES_MAX, STAGES_MAX, StageTimes};
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireResult, WireResponse};
+use crate::client::response::{WireResponse, WireResult};
 
 /// Asks a node how long the stages of its clients' puts took.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,8 +50,12 @@ impl PutTimes {
             frame::at_most("bytes of a stage's name", stage.len(), STAGE_BYTES_MAX)?;
             frame::at_most("steps of a histogram", times.counts.len(), Histogram::STEPS)?;
         }
-        let answer = WireResult::PutTimes(self.clone());
-        frame::encode(FrameKind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
+        let result = WireResult::PutTimes(self.clone());
+        frame::encode(
+            FrameKind::ClientResponse,
+            &WireResponse::Answered { position: Position::ZERO, answer: result },
+            Vec::new(),
+        )
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).

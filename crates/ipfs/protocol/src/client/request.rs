@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::bucket::BucketOperation;
 use crate::client::consistency::Consistency;
-use crate::client::dump::DumpOperation;
 use crate::client::dag::DagOperation;
+use crate::client::dump::DumpOperation;
 use crate::client::inspection::InspectionRequest;
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::swarm::SwarmOperation;
@@ -83,14 +83,14 @@ pub enum Operation {
     /// Make blocks visible, each once; safe to repeat with the same turn after any outcome.
     PutInSession {
         /// The turn of the first block; every further block has the next turn.
-        turn: RequestId,
+        request_id: RequestId,
         /// At most [`BLOCKS_MAX`].
         blocks: Vec<UnverifiedBlock>,
     },
     /// Make blocks invisible, each once; safe to repeat with the same turn after any outcome.
     DeleteInSession {
         /// The turn of the first block; every further block has the next turn.
-        turn: RequestId,
+        request_id: RequestId,
         /// At most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
     },
@@ -165,7 +165,8 @@ impl Request {
 
     pub(super) fn join((header, tail): (WireRequest, Bytes)) -> Result<Self, DecodeError> {
         let mut bodies = BodyReader::new(tail);
-        let operation = header.operation.join(&mut bodies).ok_or(DecodeError::Bodies { kind: FrameKind::ClientRequest })?;
+        let operation =
+            header.operation.join(&mut bodies).ok_or(DecodeError::Bodies { kind: FrameKind::ClientRequest })?;
         match bodies.rest_bytes() {
             0 => Ok(Self { position: header.position, operation }),
             _ => Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }),
@@ -253,9 +254,9 @@ impl WireOperation {
                 let (blocks, bodies) = split_blocks(blocks);
                 return (Self::Put { blocks }, bodies);
             }
-            Operation::PutInSession { turn, blocks } => {
+            Operation::PutInSession { request_id, blocks } => {
                 let (blocks, bodies) = split_blocks(blocks);
-                return (Self::PutInSession { turn: *turn, blocks }, bodies);
+                return (Self::PutInSession { turn: *request_id, blocks }, bodies);
             }
             Operation::Get { multihashes, consistency } => {
                 Self::Get { multihashes: multihashes.clone(), consistency: *consistency }
@@ -273,8 +274,8 @@ impl WireOperation {
                 Self::ChangeMembersAcceptingDataLoss(WireChange::of(change))
             }
             Operation::OpenSession => Self::OpenSession,
-            Operation::DeleteInSession { turn, multihashes } => {
-                Self::DeleteInSession { turn: *turn, multihashes: multihashes.clone() }
+            Operation::DeleteInSession { request_id, multihashes } => {
+                Self::DeleteInSession { turn: *request_id, multihashes: multihashes.clone() }
             }
         };
         (header, Vec::new())
@@ -284,8 +285,8 @@ impl WireOperation {
     fn join(self, bodies: &mut BodyReader) -> Option<Operation> {
         Some(match self {
             Self::Put { blocks } => Operation::Put { blocks: join_blocks(blocks, bodies)? },
-            Self::PutInSession { turn, blocks } => {
-                Operation::PutInSession { turn, blocks: join_blocks(blocks, bodies)? }
+            Self::PutInSession { turn: request_id, blocks } => {
+                Operation::PutInSession { request_id, blocks: join_blocks(blocks, bodies)? }
             }
             Self::Get { multihashes, consistency } => Operation::Get { multihashes, consistency },
             Self::Stat { multihashes, consistency } => Operation::Stat { multihashes, consistency },
@@ -295,7 +296,9 @@ impl WireOperation {
             Self::ChangeMembers(change) => Operation::ChangeMembers(change.change()),
             Self::ChangeMembersAcceptingDataLoss(change) => Operation::ChangeMembersAcceptingDataLoss(change.change()),
             Self::OpenSession => Operation::OpenSession,
-            Self::DeleteInSession { turn, multihashes } => Operation::DeleteInSession { turn, multihashes },
+            Self::DeleteInSession { turn: request_id, multihashes } => {
+                Operation::DeleteInSession { request_id, multihashes }
+            }
             Self::PutTimes
             | Self::Graph(_)
             | Self::PutProgress { .. }

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::client::bucket_result::BucketResult;
-use crate::client::dump::WireDumpResult;
 use crate::client::dag::DagResult;
+use crate::client::dump::WireDumpResult;
 use crate::client::inspection::InspectionResult;
 use crate::client::limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
 use crate::client::put_times::PutTimes;
@@ -24,12 +24,12 @@ use crate::client::swarm::SwarmResult;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     /// The request was carried out.
-    Answered {
+    Success {
         /// The position at which the answer is true: for a change, its place in the log; for a read, the last entry
         /// applied before.
         position: Position,
         /// The answer.
-        answer: OperationResult,
+        result: OperationResult,
     },
     /// The request was refused, or its outcome is unknown.
     Refused(Refusal),
@@ -160,10 +160,10 @@ impl Response {
     /// More elements than an answer may have, or more bytes than a frame may hold.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let (header, bodies) = match self {
-            Self::Answered { position, answer } => {
-                check(answer)?;
-                let (answer, bodies) = WireResult::split(answer);
-                (WireResponse::Answered { position: *position, answer }, bodies)
+            Self::Success { position, result } => {
+                check(result)?;
+                let (result, bodies) = WireResult::split(result);
+                (WireResponse::Answered { position: *position, answer: result }, bodies)
             }
             Self::Refused(refusal) => (WireResponse::Refused(*refusal), Vec::new()),
         };
@@ -189,9 +189,9 @@ impl Response {
     fn join((header, tail): (WireResponse, Bytes)) -> Result<Self, DecodeError> {
         let mut bodies = BodyReader::new(tail);
         let response = match header {
-            WireResponse::Answered { position, answer } => {
-                let answer = answer.join(&mut bodies).ok_or(DecodeError::Bodies { kind: FrameKind::ClientResponse })?;
-                Self::Answered { position, answer }
+            WireResponse::Answered { position, answer: result } => {
+                let result = result.join(&mut bodies).ok_or(DecodeError::Bodies { kind: FrameKind::ClientResponse })?;
+                Self::Success { position, result }
             }
             WireResponse::Refused(refusal) => Self::Refused(refusal),
         };
@@ -268,8 +268,8 @@ pub(super) enum WireGetResult {
 }
 
 impl WireResult {
-    fn split(answer: &OperationResult) -> (Self, Vec<Bytes>) {
-        let header = match answer {
+    fn split(result: &OperationResult) -> (Self, Vec<Bytes>) {
+        let header = match result {
             OperationResult::Put { outcomes } => Self::Put { outcomes: outcomes.clone() },
             OperationResult::Get { blocks } => {
                 let bodies = blocks.iter().filter_map(|found| match found {
@@ -330,8 +330,8 @@ impl WireGetResult {
     }
 }
 
-fn check(answer: &OperationResult) -> Result<(), EncodeError> {
-    let blocks = match answer {
+fn check(result: &OperationResult) -> Result<(), EncodeError> {
+    let blocks = match result {
         OperationResult::ChangeMembers { .. } | OperationResult::SessionOpened { .. } => return Ok(()),
         OperationResult::Put { outcomes } => outcomes.len(),
         OperationResult::Get { blocks } => blocks.len(),

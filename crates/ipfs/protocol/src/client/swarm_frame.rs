@@ -6,8 +6,8 @@ use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireResult, WireResponse};
-use crate::client::swarm::{ORIGINS_MAX, SwarmResult, SwarmOperation};
+use crate::client::response::{WireResponse, WireResult};
+use crate::client::swarm::{ORIGINS_MAX, SwarmOperation, SwarmResult};
 
 impl SwarmOperation {
     /// Writes a frame.
@@ -52,8 +52,8 @@ impl SwarmResult {
     /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<(Position, Self), DecodeError> {
         match frame::decode_parts(FrameKind::ClientResponse, head, tail)? {
-            (WireResponse::Answered { position, answer: WireResult::Swarm(answer) }, tail) if tail.is_empty() => {
-                Ok((position, *answer))
+            (WireResponse::Answered { position, answer: WireResult::Swarm(result) }, tail) if tail.is_empty() => {
+                Ok((position, *result))
             }
             _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use blockraft_types::{NodeId, Role};
 
 use crate::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
-use crate::health::observation::{ClockOffset, NoReport, ClusterObservations, replaced_by};
+use crate::health::observation::{ClockOffset, ClusterObservations, NoReport, replaced_by};
 use crate::health::problem::{HealthProblem, ProblemKind};
 use crate::health::quorum::{follows, is_member, reaches};
 
@@ -16,7 +16,8 @@ pub(crate) fn problems(seen: &ClusterObservations, view: &GroupStatus) -> Vec<He
         // The observer sees only the abandoned history, whose view of the others is wrong.
         return vec![HealthProblem::of_cluster(ProblemKind::Replaced)];
     }
-    let mut found: Vec<HealthProblem> = view.members.iter().flat_map(|member| member_problems(seen, member.node)).collect();
+    let mut found: Vec<HealthProblem> =
+        view.members.iter().flat_map(|member| member_problems(seen, member.node)).collect();
     // Only a leader certainly knows all new members.
     let others = seen.all_reports().filter(|report| !is_member(view, report.status.node));
     let removed = others.filter(|report| view.role == Role::Leader || report.superseded_by.is_some());

@@ -72,7 +72,7 @@ impl HealthVerdict {
         if leader.is_none() {
             // There is no current leader to follow.
             problems.retain(|problem| !matches!(problem.kind, ProblemKind::NotFollowing(_)));
-            problems.extend(lack_of_quorum(seen, view).map(HealthProblem::of_cluster));
+            problems.extend(missing_quorum(seen, view).map(HealthProblem::of_cluster));
         }
         problems.sort_by_key(|problem| problem.kind.rank());
         let keyless = view.map(|view| keyless_names(seen, view)).unwrap_or_default();
@@ -171,7 +171,9 @@ impl HealthVerdict {
             (HealthState::NoQuorum, _) => String::new(),
             (HealthState::Healthy, 0) => " The cluster tolerates no failure; that takes three voters.".to_owned(),
             (HealthState::Healthy, _) => format!(" The cluster tolerates {failures}."),
-            (HealthState::Degraded, 0) => " The cluster still has a quorum, but tolerates no further failure.".to_owned(),
+            (HealthState::Degraded, 0) => {
+                " The cluster still has a quorum, but tolerates no further failure.".to_owned()
+            }
             (HealthState::Degraded, _) => format!(" The cluster still has a quorum, and tolerates {failures}."),
         };
         let step = self.next_step.as_ref().map(|step| format!(" {step}.")).unwrap_or_default();
@@ -197,7 +199,7 @@ fn leader_with_quorum(seen: &ClusterObservations, view: &GroupStatus) -> Option<
 }
 
 /// `None` if members are superseded: they are the cause, and the cluster that removed them may be working.
-fn lack_of_quorum(seen: &ClusterObservations, view: Option<&GroupStatus>) -> Option<ProblemKind> {
+fn missing_quorum(seen: &ClusterObservations, view: Option<&GroupStatus>) -> Option<ProblemKind> {
     let Some(view) = view else { return Some(ProblemKind::NoMembers) };
     if voters(view).any(|node| seen.superseded_by(node).is_some()) {
         return None;

@@ -8,7 +8,7 @@ use super::{DecodeRowsError, SnapshotRow, decode_rows, encode_rows};
 fn row(code: HashCode, number: u64) -> SnapshotRow {
     let created = Position { term: Term(number), index: LogIndex(number.wrapping_mul(7)) };
     let multihash = Multihash::of(code, &number.to_le_bytes());
-    SnapshotRow { multihash, length: number as u32, created, bond: Bytes::new() }
+    SnapshotRow { multihash, length: number as u32, created, block_refs: Bytes::new() }
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn rows_of_version_2_are_read_and_written_as_ever() {
 
 #[test]
 fn rows_of_version_3_are_read_and_written_as_ever() {
-    let bonded = SnapshotRow { bond: Bytes::from_static(b"bond"), ..row(HashCode::Sha2_512, 7) };
+    let bonded = SnapshotRow { block_refs: Bytes::from_static(b"bond"), ..row(HashCode::Sha2_512, 7) };
     let rows = [row(HashCode::Sha2_256, 300), bonded];
     for (clients, golden) in [(&b"sessions"[..], 0), (b"", 1)] {
         let bytes = encode_rows(&rows, clients);
@@ -42,8 +42,8 @@ fn rows_of_version_3_are_read_and_written_as_ever() {
 }
 
 #[test]
-fn a_bond_that_is_cut_off_is_refused() {
-    let bonded = SnapshotRow { bond: Bytes::from_static(b"bond"), ..row(HashCode::Blake3, 7) };
+fn truncated_block_refs_are_refused() {
+    let bonded = SnapshotRow { block_refs: Bytes::from_static(b"bond"), ..row(HashCode::Blake3, 7) };
     let bytes = Bytes::from(encode_rows(&[bonded], &[]));
     for cut in 6..bytes.len() {
         assert_eq!(decode_rows(&bytes.slice(..cut)), Err(DecodeRowsError::Row { number: 0 }), "{cut} bytes");

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use blockraft_types::frames::node::{self, RequesterState, NodeMessage, ReadIndex};
+use blockraft_types::frames::node::{self, NodeMessage, ReadIndex, RequesterState};
 use blockraft_types::{GroupId, LogIndex, Term};
 use bytes::Bytes;
 
@@ -14,10 +14,10 @@ use crate::samples::{Sample, fixed, ticket};
 #[expect(clippy::disallowed_methods, reason = "blessing writes the golden files")]
 fn the_bytes_of_a_version_never_change() {
     for (name, sample) in fixed() {
-        let path = folder().join(file_of(&name, &sample));
+        let path = golden_dir().join(file_of(&name, &sample));
         let frame = sample.encode().unwrap();
         if std::env::var_os("BLESS").is_some() {
-            fs::create_dir_all(folder()).unwrap();
+            fs::create_dir_all(golden_dir()).unwrap();
             fs::write(&path, hex(&frame)).unwrap();
         }
         let golden = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -28,7 +28,7 @@ fn the_bytes_of_a_version_never_change() {
 
 /// The frame is no [`NodeMessage`] of its own, and so has no sample.
 #[test]
-fn a_question_for_a_read_index_with_the_askers_state_keeps_its_bytes() {
+fn a_request_for_a_read_index_with_the_requesters_state_keeps_its_bytes() {
     let question = ReadIndex { group: GroupId(3), ticket: ticket() };
     let state = RequesterState { term: Term(7), applied: LogIndex(9) };
     let frame = node::encode_with_state(question, state).unwrap();
@@ -42,12 +42,12 @@ fn a_question_for_a_read_index_with_the_askers_state_keeps_its_bytes() {
 #[test]
 fn every_golden_file_has_a_message() {
     let expected: BTreeSet<String> = fixed().iter().map(|(name, sample)| file_of(name, sample)).collect();
-    let found = fs::read_dir(folder()).unwrap();
+    let found = fs::read_dir(golden_dir()).unwrap();
     let found = found.map(|file| file.unwrap().file_name().into_string().unwrap()).collect::<BTreeSet<_>>();
     assert_eq!(found, expected);
 }
 
-fn folder() -> PathBuf {
+fn golden_dir() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden")
 }
 

@@ -5,7 +5,7 @@ use blockraft_types::frames::{DecodeError, FrameKind, Prelude, node};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use crate::samples::{SampleRng, Sample, fixed, random};
+use crate::samples::{Sample, SampleRng, fixed, random};
 
 #[test]
 fn a_frame_cut_short_anywhere_is_refused() {
@@ -142,10 +142,10 @@ proptest! {
     fn mutated_frames_never_panic_and_what_is_read_can_be_written(seed in any::<u64>()) {
         let sample = random(seed);
         let mut frame = sample.encode().unwrap().to_vec();
-        let mut dice = SampleRng::new(seed ^ 1);
-        for _ in 0..=dice.below(3) {
-            let place = dice.below(frame.len() as u64) as usize;
-            frame[place] = if dice.below(2) == 0 { dice.any() as u8 } else { 0xff };
+        let mut rng = SampleRng::new(seed ^ 1);
+        for _ in 0..=rng.below(3) {
+            let index = rng.below(frame.len() as u64) as usize;
+            frame[index] = if rng.below(2) == 0 { rng.any() as u8 } else { 0xff };
         }
         if let Ok(read) = Sample::decode(sample.kind(), frame.into()) {
             let written = read.encode().unwrap();

@@ -1,7 +1,7 @@
 //! Every limit: just below, at and just above.
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_protocol::client::{OperationResult, BLOCKS_MAX, Operation, PutOutcome, Request, Response};
+use blockraft_protocol::client::{BLOCKS_MAX, Operation, OperationResult, PutOutcome, Request, Response};
 use blockraft_types::frames::kind::CONTROL_FRAME_BYTES_MAX;
 use blockraft_types::frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
 use blockraft_types::frames::{DecodeError, EncodeError, FrameKind, frame};
@@ -37,7 +37,7 @@ fn a_frame_holds_so_many_heads_and_no_more() {
 }
 
 #[test]
-fn a_control_frame_has_room_for_4_mib_of_entries() {
+fn a_control_frame_has_capacity_for_4_mib_of_entries() {
     let frame = raft::encode(&[append(64, 64 * 1024)]).unwrap();
     assert!(4 << 20 < frame.len() && frame.len() <= CONTROL_FRAME_BYTES_MAX as usize);
     let refusal = raft::encode(&[append(65, 65 * 1024)]).unwrap_err();
@@ -70,15 +70,15 @@ fn a_request_names_so_many_blocks_and_no_more() {
 
 #[test]
 fn a_reader_takes_no_more_blocks_than_a_writer_may_send() {
-    let answer = |count: usize| {
-        let answer = OperationResult::Put { outcomes: vec![PutOutcome::Created; count] };
-        Response::Answered { position: Position::ZERO, answer }
+    let result = |count: usize| {
+        let result = OperationResult::Put { outcomes: vec![PutOutcome::Created; count] };
+        Response::Success { position: Position::ZERO, result }
     };
-    assert!(matches!(answer(BLOCKS_MAX + 1).encode(), Err(EncodeError::TooMany { .. })));
+    assert!(matches!(result(BLOCKS_MAX + 1).encode(), Err(EncodeError::TooMany { .. })));
     // The same header, written past the check: variant, position, variant, a sequence.
     let forged = |count: usize| (0u8, Position::ZERO, 0u8, vec![0u8; count]);
     let frame = |count| frame::encode(FrameKind::ClientResponse, &forged(count), vec![]).unwrap().into_contiguous();
-    assert_eq!(Response::decode(frame(BLOCKS_MAX)).unwrap(), answer(BLOCKS_MAX));
+    assert_eq!(Response::decode(frame(BLOCKS_MAX)).unwrap(), result(BLOCKS_MAX));
     assert!(matches!(Response::decode(frame(BLOCKS_MAX + 1)), Err(DecodeError::Header { .. })));
 }
 

@@ -4,22 +4,27 @@ use std::fmt::Debug;
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use blockraft_protocol::client::dag::{PinExtent, PinId};
-use blockraft_protocol::client::swarm::{FetchStatus, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation};
+use blockraft_protocol::client::swarm::{FetchStatus, PrivateKey, SwarmFailureKind, SwarmOperation, SwarmResult};
 use blockraft_protocol::client::{
-    AnyRequest, BucketResult, BucketOperation, DumpResult, DagResult, DagChange, DagOperation, DagRequest,
-    DagResponse, Histogram, InspectionRequest, InspectionResult, OwnerUpdate, PinOptions, PinRow, PinRows, PinTerms,
-    PutProgress, PutProgressRequest, PutTimes, StageTimes, UnpinExtents, UnpinOptions,
+    AnyRequest, BucketOperation, BucketResult, DagChange, DagOperation, DagRequest, DagResponse, DagResult, DumpResult,
+    Histogram, InspectionRequest, InspectionResult, OwnerUpdate, PinOptions, PinRow, PinRows, PinTerms, PutProgress,
+    PutProgressRequest, PutTimes, StageTimes, UnpinExtents, UnpinOptions,
 };
 use blockraft_protocol::snapshot::{SnapshotRow, decode_rows, encode_rows};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::frames::{DecodeError, EncodeError, Frame};
-use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, RequestSequencer};
+use blockraft_types::{ImportId, LogIndex, Position, RequestSequencer, Sequence, SessionId};
 use bytes::Bytes;
 
 #[test]
 fn mutated_snapshot_rows_round_trip() {
-    let row = |bond: &'static str| SnapshotRow { multihash: name(), length: 300, created: AT, bond: bond.into() };
+    let row = |block_refs: &'static str| SnapshotRow {
+        multihash: name(),
+        length: 300,
+        created: AT,
+        block_refs: block_refs.into(),
+    };
     let samples =
         [encode_rows(&[row("")], b""), encode_rows(&[row("")], b"a"), encode_rows(&[row("b"), row("")], b"a")];
     check_parser(&samples, |bytes| {
@@ -31,7 +36,7 @@ fn mutated_snapshot_rows_round_trip() {
 
 #[test]
 fn mutated_dag_requests_and_responses_round_trip() {
-    let turn = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
+    let request_id = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(Sequence(9));
     let mut update = OwnerUpdate::default();
     (update.quota, update.grant) = (Some(Some(9)), vec!["g".into()]);
     let changes = [
@@ -40,7 +45,7 @@ fn mutated_dag_requests_and_responses_round_trip() {
         DagChange::SetOwner("o".into(), update),
         DagChange::EndImport(ImportId { opened: LogIndex(7), number: 2 }),
     ];
-    let operations = changes.map(|change| DagOperation::InSession { turn, change: Box::new(change) });
+    let operations = changes.map(|change| DagOperation::InSession { turn: request_id, change: Box::new(change) });
     let operations = operations.into_iter().chain([DagOperation::Survey { after: Some(name()), limit: 9 }]);
     let requests = operations.map(|operation| DagRequest { position: AT, operation });
     round_trips(requests, |request| request.encode(), DagRequest::decode_parts);
@@ -48,8 +53,8 @@ fn mutated_dag_requests_and_responses_round_trip() {
     let (mut row, mut rows) = (PinRow::new(root(), PinExtent::Recursive), PinRows::default());
     (row.owner, row.expires) = (Some("o".into()), Some(7));
     (rows.pins, rows.next) = (vec![row], Some("a".into()));
-    let answers = [DagResult::PinRows(rows), DagResult::PinRefused { reason: "r".into() }];
-    let responses = answers.map(|answer| DagResponse::Answered { position: AT, answer });
+    let results = [DagResult::PinRows(rows), DagResult::PinRefused { reason: "r".into() }];
+    let responses = results.map(|result| DagResponse::Success { position: AT, result });
     round_trips(responses, |response| response.encode(), DagResponse::decode_parts);
 }
 
@@ -63,18 +68,22 @@ fn mutated_swarm_requests_and_responses_round_trip() {
     round_trips(requests, |request| request.encode(), SwarmOperation::decode_parts);
     let mut status = FetchStatus::default();
     (status.missing, status.asked) = (Some(root()), vec!["p".into()]);
-    let answers = [SwarmResult::Fetch(Box::new(status)), SwarmResult::failed(SwarmFailureKind::Invalid, "a")];
-    round_trips(answers.map(|answer| (AT, answer)), |(at, answer)| answer.encode(at), SwarmResult::decode_parts);
+    let results = [SwarmResult::Fetch(Box::new(status)), SwarmResult::failed(SwarmFailureKind::Invalid, "a")];
+    round_trips(results.map(|result| (AT, result)), |(at, result)| result.encode(at), SwarmResult::decode_parts);
 }
 
 #[test]
 fn mutated_operator_requests_and_responses_round_trip() {
     round_trips([BucketOperation::Attach("s3://b".into())], |request| request.encode(), BucketOperation::decode_parts);
-    let answers = [BucketResult::Status(Box::default()), BucketResult::failed("a")];
-    round_trips(answers, BucketResult::encode, BucketResult::decode_parts);
-    round_trips([InspectionRequest::Scrub(None), InspectionRequest::Bucket], InspectionRequest::encode, InspectionRequest::decode_parts);
-    let answers = [InspectionResult::Bucket(Box::default()), InspectionResult::failed("a")];
-    round_trips(answers, InspectionResult::encode, InspectionResult::decode_parts);
+    let results = [BucketResult::Status(Box::default()), BucketResult::failed("a")];
+    round_trips(results, BucketResult::encode, BucketResult::decode_parts);
+    round_trips(
+        [InspectionRequest::Scrub(None), InspectionRequest::Bucket],
+        InspectionRequest::encode,
+        InspectionRequest::decode_parts,
+    );
+    let results = [InspectionResult::Bucket(Box::default()), InspectionResult::failed("a")];
+    round_trips(results, InspectionResult::encode, InspectionResult::decode_parts);
     let blocks = DumpResult::Blocks(vec![Some("ab".into()), None, Some("c".into())]);
     round_trips([blocks], DumpResult::encode, DumpResult::decode_parts);
 }

@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_protocol::client::{
-    OperationResult, ChangeMembersOutcome, Connection, Consistency, ListCursor, DeleteOutcome, GetResult, GiveUpReason, GroupStatus,
-    LeaderHint, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, BlockPresence, PutOutcome, Refusal, Request,
-    QuorumReserve, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
+    BlockPresence, ChangeMembersOutcome, Connection, Consistency, DeleteOutcome, GetResult, GiveUpReason, GroupStatus,
+    LeaderHint, ListCursor, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, OperationResult, PutOutcome,
+    QuorumReserve, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
 };
 use blockraft_types::frames::node::{
-    ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
-    NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, HighWaterQuery, HighWaterReply,
+    ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, HighWaterQuery,
+    HighWaterReply, NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
 };
 use blockraft_types::frames::raft::RaftMessage;
 use blockraft_types::frames::{DecodeError, EncodeError, FrameKind, node, raft};
@@ -21,8 +21,8 @@ use blockraft_types::message::{
 };
 use blockraft_types::{
     BodyDigest, BootNonce, ChainDigest, ChangeRefusal, ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex,
-    LostTail, Membership, MembershipChange, Message, NodeId, Position, RemoteTicket, Role, Sequence, SessionId, Term,
-    RequestId,
+    LostTail, Membership, MembershipChange, Message, NodeId, Position, RemoteTicket, RequestId, Role, Sequence,
+    SessionId, Term,
 };
 use bytes::Bytes;
 use rand_xoshiro::SplitMix64;
@@ -217,25 +217,39 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     request("status", Operation::Status);
     request("change-members", Operation::ChangeMembers(add(Some("10.0.0.4:4001".to_owned()))));
     let session = SessionId { opened: LogIndex(300), number: 2 };
-    let turn = RequestId { session, sequence: Sequence(301), first_unanswered: Sequence(299) };
+    let request_id = RequestId { session, sequence: Sequence(301), first_unanswered: Sequence(299) };
     request("open-session", Operation::OpenSession);
-    request("put-in-session", Operation::PutInSession { turn, blocks: blocks.to_vec() });
-    request("delete-in-session", Operation::DeleteInSession { turn, multihashes: multihashes.clone() });
+    request("put-in-session", Operation::PutInSession { request_id, blocks: blocks.to_vec() });
+    request("delete-in-session", Operation::DeleteInSession { request_id, multihashes: multihashes.clone() });
 
-    let mut answer = |name: &str, answer| {
-        samples.push((format!("response-{name}"), Sample::Response(Response::Answered { position, answer })));
+    let mut operation_result = |name: &str, operation_result| {
+        samples.push((
+            format!("response-{name}"),
+            Sample::Response(Response::Success { position, result: operation_result }),
+        ));
     };
-    answer("put", OperationResult::Put { outcomes: vec![PutOutcome::Created, PutOutcome::AlreadyPresent] });
+    operation_result("put", OperationResult::Put { outcomes: vec![PutOutcome::Created, PutOutcome::AlreadyPresent] });
     let present = GetResult::Present(Bytes::from_static(b"a block"));
-    answer(
+    operation_result(
         "get",
-        OperationResult::Get { blocks: vec![present.clone(), GetResult::Absent, GetResult::Unreadable, present, GetResult::LeftOut] },
+        OperationResult::Get {
+            blocks: vec![present.clone(), GetResult::Absent, GetResult::Unreadable, present, GetResult::LeftOut],
+        },
     );
-    answer("stat", OperationResult::Stat { presences: vec![BlockPresence::Present { length: 7 }, BlockPresence::Absent] });
-    answer("delete", OperationResult::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] });
-    answer("list", OperationResult::List { blocks: vec![ListedBlock { multihash, length: 7 }], next: cursor });
-    answer("status", OperationResult::Status(status()));
-    answer("session-opened", OperationResult::SessionOpened { session });
+    operation_result(
+        "stat",
+        OperationResult::Stat { presences: vec![BlockPresence::Present { length: 7 }, BlockPresence::Absent] },
+    );
+    operation_result(
+        "delete",
+        OperationResult::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] },
+    );
+    operation_result(
+        "list",
+        OperationResult::List { blocks: vec![ListedBlock { multihash, length: 7 }], next: cursor },
+    );
+    operation_result("status", OperationResult::Status(status()));
+    operation_result("session-opened", OperationResult::SessionOpened { session });
     let refusal = ChangeRefusal::NotCaughtUp { node: id, match_index: LogIndex(7), needed: LogIndex(300) };
     for (name, outcome) in [
         ("already-so", ChangeMembersOutcome::AlreadySo),
@@ -243,7 +257,7 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
         ("not-yet", ChangeMembersOutcome::NotYet { refusal: Some(refusal) }),
         ("refused", ChangeMembersOutcome::Refused { refusal: ChangeRefusal::NoVoters }),
     ] {
-        answer(&format!("change-members-{name}"), OperationResult::ChangeMembers { outcome });
+        operation_result(&format!("change-members-{name}"), OperationResult::ChangeMembers { outcome });
     }
 
     let mut refuse =
@@ -264,15 +278,15 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
 
 /// A random message, determined by `seed`.
 pub(crate) fn random(seed: u64) -> Sample {
-    let mut dice = SampleRng::new(seed);
-    match dice.below(4) {
+    let mut rng = SampleRng::new(seed);
+    match rng.below(4) {
         0 => {
-            let messages = (0..dice.below(4)).map(|_| random_raft(&mut dice)).collect();
+            let messages = (0..rng.below(4)).map(|_| random_raft(&mut rng)).collect();
             Sample::Raft(messages)
         }
-        1 => Sample::Node(random_node(&mut dice)),
-        2 => Sample::Request(random_request(&mut dice)),
-        _ => Sample::Response(random_response(&mut dice)),
+        1 => Sample::Node(random_node(&mut rng)),
+        2 => Sample::Request(random_request(&mut rng)),
+        _ => Sample::Response(random_response(&mut rng)),
     }
 }
 
@@ -320,105 +334,106 @@ impl SampleRng {
     }
 }
 
-fn random_raft(dice: &mut SampleRng) -> RaftMessage {
-    let (_, sample) = dice_pick(dice, "raft-");
+fn random_raft(rng: &mut SampleRng) -> RaftMessage {
+    let (_, sample) = rng_pick(rng, "raft-");
     let Sample::Raft(messages) = sample else { unreachable!("chosen by its name") };
     let mut message = messages.into_iter().next().expect("each sample is one message");
-    message.group = GroupId(dice.number() as u32);
+    message.group = GroupId(rng.number() as u32);
     if let Message::AppendEntries(_) = message.message {
-        let entries = (0..dice.below(5)).map(|_| match dice.below(3) {
+        let entries = (0..rng.below(5)).map(|_| match rng.below(3) {
             0 => (EntryKind::Blank, Bytes::new()),
             1 => (EntryKind::Membership(Box::new(membership())), Bytes::new()),
-            _ => (EntryKind::Command, dice.bytes(200)),
+            _ => (EntryKind::Command, rng.bytes(200)),
         });
         (message.message, message.bodies) = append_entries(entries.collect());
     }
     message
 }
 
-fn random_node(dice: &mut SampleRng) -> NodeMessage {
-    let (_, sample) = dice_pick(dice, "node-");
+fn random_node(rng: &mut SampleRng) -> NodeMessage {
+    let (_, sample) = rng_pick(rng, "node-");
     let Sample::Node(mut message) = sample else { unreachable!("chosen by its name") };
     match &mut message {
         NodeMessage::Forward(forward) => {
-            forward.term = Term(dice.number());
-            forward.commands = dice.bytes(200);
+            forward.term = Term(rng.number());
+            forward.commands = rng.bytes(200);
         }
         NodeMessage::ForwardReply(reply) => {
-            reply.ticket.counter = dice.number();
+            reply.ticket.counter = rng.number();
             if let ForwardResult::Committed { position, outcomes } = &mut reply.result {
-                (*position, *outcomes) = (dice.position(), dice.bytes(200));
+                (*position, *outcomes) = (rng.position(), rng.bytes(200));
             }
         }
-        NodeMessage::ReadIndex(question) => question.group = GroupId(dice.number() as u32),
-        NodeMessage::ReadIndexReply(reply) => reply.ticket.boot = BootNonce(dice.number()),
-        NodeMessage::ChangeMembers(question) => question.ticket.counter = dice.number(),
-        NodeMessage::ChangeMembersReply(reply) => reply.ticket.counter = dice.number(),
-        NodeMessage::Recall(question) => question.ticket.counter = dice.number(),
-        NodeMessage::RecallReply(reply) => reply.index = LogIndex(dice.number()),
+        NodeMessage::ReadIndex(question) => question.group = GroupId(rng.number() as u32),
+        NodeMessage::ReadIndexReply(reply) => reply.ticket.boot = BootNonce(rng.number()),
+        NodeMessage::ChangeMembers(question) => question.ticket.counter = rng.number(),
+        NodeMessage::ChangeMembersReply(reply) => reply.ticket.counter = rng.number(),
+        NodeMessage::Recall(question) => question.ticket.counter = rng.number(),
+        NodeMessage::RecallReply(reply) => reply.index = LogIndex(rng.number()),
     }
     message
 }
 
-fn random_request(dice: &mut SampleRng) -> Request {
-    let consistency = dice.one_of(&CONSISTENCIES).1;
-    let count = dice.below(20);
-    let multihashes = (0..count).map(|_| dice.multihash()).collect();
-    let session = SessionId { opened: LogIndex(dice.number()), number: dice.number() as u32 };
-    let turn = RequestId { session, sequence: Sequence(dice.number()), first_unanswered: Sequence(dice.number()) };
-    let operation = match dice.below(7) {
+fn random_request(rng: &mut SampleRng) -> Request {
+    let consistency = rng.one_of(&CONSISTENCIES).1;
+    let count = rng.below(20);
+    let multihashes = (0..count).map(|_| rng.multihash()).collect();
+    let session = SessionId { opened: LogIndex(rng.number()), number: rng.number() as u32 };
+    let request_id = RequestId { session, sequence: Sequence(rng.number()), first_unanswered: Sequence(rng.number()) };
+    let operation = match rng.below(7) {
         0 | 5 => {
-            let block = |_| UnverifiedBlock { multihash: dice.multihash(), bytes: dice.bytes(300) };
+            let block = |_| UnverifiedBlock { multihash: rng.multihash(), bytes: rng.bytes(300) };
             let blocks = (0..count).map(block).collect();
-            if dice.below(2) == 0 { Operation::Put { blocks } } else { Operation::PutInSession { turn, blocks } }
+            if rng.below(2) == 0 { Operation::Put { blocks } } else { Operation::PutInSession { request_id, blocks } }
         }
-        6 => Operation::DeleteInSession { turn, multihashes },
+        6 => Operation::DeleteInSession { request_id, multihashes },
         1 => Operation::Get { multihashes, consistency },
         2 => Operation::Stat { multihashes, consistency },
         3 => Operation::Delete { multihashes },
         _ => {
-            let cursor = dice.maybe(|dice| ListCursor { after: dice.multihash(), position: dice.position() });
-            Operation::List { cursor, limit: dice.number() as u32, consistency }
+            let cursor = rng.maybe(|rng| ListCursor { after: rng.multihash(), position: rng.position() });
+            Operation::List { cursor, limit: rng.number() as u32, consistency }
         }
     };
-    Request { position: dice.position(), operation }
+    Request { position: rng.position(), operation }
 }
 
-fn random_response(dice: &mut SampleRng) -> Response {
-    let count = dice.below(20);
-    let answer = match dice.below(4) {
+fn random_response(rng: &mut SampleRng) -> Response {
+    let count = rng.below(20);
+    let operation_result = match rng.below(4) {
         0 => {
-            let found = |_| match dice.below(4) {
+            let found = |_| match rng.below(4) {
                 0 => GetResult::Absent,
                 1 => GetResult::Unreadable,
                 2 => GetResult::LeftOut,
-                _ => GetResult::Present(dice.bytes(300)),
+                _ => GetResult::Present(rng.bytes(300)),
             };
             OperationResult::Get { blocks: (0..count).map(found).collect() }
         }
         1 => {
             let presence = |_| {
-                dice.maybe(SampleRng::number).map_or(BlockPresence::Absent, |length| BlockPresence::Present { length: length as u32 })
+                rng.maybe(SampleRng::number)
+                    .map_or(BlockPresence::Absent, |length| BlockPresence::Present { length: length as u32 })
             };
             OperationResult::Stat { presences: (0..count).map(presence).collect() }
         }
         2 => {
-            let listed = |_| ListedBlock { multihash: dice.multihash(), length: dice.number() as u32 };
+            let listed = |_| ListedBlock { multihash: rng.multihash(), length: rng.number() as u32 };
             OperationResult::List { blocks: (0..count).map(listed).collect(), next: None }
         }
         _ => {
-            let (_, Sample::Response(response)) = dice_pick(dice, "re") else {
+            let (_, Sample::Response(response)) = rng_pick(rng, "re") else {
                 return Response::Refused(Refusal::OutcomeUnknown);
             };
             return response;
         }
     };
-    Response::Answered { position: dice.position(), answer }
+    Response::Success { position: rng.position(), result: operation_result }
 }
 
-fn dice_pick(dice: &mut SampleRng, prefix: &str) -> (String, Sample) {
+fn rng_pick(rng: &mut SampleRng, prefix: &str) -> (String, Sample) {
     let samples: Vec<_> = fixed().into_iter().filter(|(name, _)| name.starts_with(prefix)).collect();
-    let choice = dice.below(samples.len() as u64) as usize;
+    let choice = rng.below(samples.len() as u64) as usize;
     samples.into_iter().nth(choice).expect("chosen below the length")
 }
 
@@ -426,8 +441,8 @@ fn append_entries(entries: Vec<(EntryKind, Bytes)>) -> (Message, Vec<Bytes>) {
     let prev_chain = ChainDigest::from_bytes([0x11; 16]);
     let (mut chain, mut heads, mut bodies) = (prev_chain, Vec::new(), Vec::new());
     for (number, (kind, body)) in entries.into_iter().enumerate() {
-        let place = position(8, 301 + number as u64);
-        let head = EntryHead::chained(chain, place, kind, body.len() as u32, BodyDigest::of(&body));
+        let entry_position = position(8, 301 + number as u64);
+        let head = EntryHead::chained(chain, entry_position, kind, body.len() as u32, BodyDigest::of(&body));
         chain = head.chain;
         heads.push(head);
         bodies.push(body);

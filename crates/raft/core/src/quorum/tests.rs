@@ -5,7 +5,7 @@ use blockraft_types::message::VoteVerdict;
 use blockraft_types::{Incarnation, Membership, NodeId};
 use proptest::prelude::*;
 
-use super::{VoterSet, VoteTally};
+use super::{VoteTally, VoterSet};
 
 fn half(ids: &[u64]) -> BTreeMap<NodeId, Incarnation> {
     ids.iter().map(|&id| (NodeId(id), Incarnation::from_bytes([0; 16]))).collect()
@@ -29,13 +29,13 @@ proptest! {
     ) {
         let membership =
             Membership { voters: half(&voters), outgoing: half(&outgoing), learners: half(&learners), ..Membership::default() };
-        let electorate = VoterSet::new(&membership);
+        let voter_set = VoterSet::new(&membership);
         let value = |node: NodeId| values.get(node.0 as usize).copied().unwrap_or_default();
         let expected = (0..5).rev().find(|&at_least| naive(&membership, |node| at_least <= value(node)));
-        prop_assert_eq!(electorate.reached(value), expected);
+        prop_assert_eq!(voter_set.reached(value), expected);
         for at_least in 0..6 {
             let yes = |node| at_least <= value(node);
-            prop_assert_eq!(electorate.agrees(yes), naive(&membership, yes));
+            prop_assert_eq!(voter_set.agrees(yes), naive(&membership, yes));
         }
     }
 
@@ -64,8 +64,8 @@ proptest! {
         voters in ids(), outgoing in ids(), some in prop::collection::vec(any::<bool>(), 9),
     ) {
         let membership = Membership { voters: half(&voters), outgoing: half(&outgoing), ..Membership::default() };
-        let electorate = VoterSet::new(&membership);
+        let voter_set = VoterSet::new(&membership);
         let says = |node: NodeId| some.get(node.0 as usize) == Some(&true);
-        prop_assert!(!(electorate.agrees(says) && electorate.agrees(|node| !says(node))));
+        prop_assert!(!(voter_set.agrees(says) && voter_set.agrees(|node| !says(node))));
     }
 }

@@ -64,6 +64,6 @@ impl Raft {
 
     /// Takes the buffer of a range back for a later range. The core still needs to hear whether the range was sent.
     pub fn recycle_range(&mut self, range: AppendRange) {
-        self.member.outbox.spare_terms.keep(range.terms);
+        self.member.outbox.term_buffers.keep(range.terms);
     }
 }

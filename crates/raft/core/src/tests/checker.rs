@@ -5,7 +5,7 @@ use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 use super::cluster::Cluster;
 use super::configurations::{Step, is_quorum};
 use super::node::Node;
-use crate::{LogPoint, AlarmConclusion};
+use crate::{AlarmConclusion, LogPoint};
 
 impl Cluster {
     /// An acknowledged entry is durable and equal to the leader's.
@@ -46,7 +46,7 @@ impl Cluster {
                 }
                 None => {
                     assert!(
-                        self.is_durable_on_quorum(&node.in_force_seen, point),
+                        self.is_durable_on_quorum(&node.seen_membership, point),
                         "{id:?} committed entry {} without a quorum of durable copies",
                         point.position
                     );
@@ -56,11 +56,11 @@ impl Cluster {
                 }
             }
         }
-        self.judge_what_is_in_force(id);
+        self.check_active_membership(id);
         let node = self.nodes.get_mut(&id).expect("the node exists");
         node.commit_seen = commit.min(view_last).max(node.commit_seen);
         let raft = node.raft.as_ref().expect("the node is up");
-        node.in_force_seen = raft.status().membership;
+        node.seen_membership = raft.status().membership;
         if role == Role::Leader {
             let known = *self.oracle.leaders.entry(term).or_insert(id);
             assert_eq!(known, id, "election safety: two leaders of {term:?}");
@@ -81,7 +81,7 @@ impl Cluster {
                     let complete = compacted || newest == expected;
                     assert!(complete || !in_view, "leader completeness: {id:?} leads without entry {earlier}");
                     if self.oracle.leaders.keys().next_back() == Some(&term) {
-                        self.oracle.configurations.judge_election(id, &raft.status().membership);
+                        self.oracle.configurations.check_election(id, &raft.status().membership);
                     }
                 }
             }
@@ -90,12 +90,16 @@ impl Cluster {
             node.led = None;
         }
         for (node, alarm) in &self.alarms {
-            assert_eq!(alarm.proves(), AlarmConclusion::Nothing, "{node:?} raised {alarm:?} although every disk is sound");
+            assert_eq!(
+                alarm.proves(),
+                AlarmConclusion::Nothing,
+                "{node:?} raised {alarm:?} although every disk is sound"
+            );
         }
     }
 
     /// Checks that a leader's new configuration is a valid successor of the previous one.
-    pub(super) fn judge_configuration(&self, id: NodeId, at: Position, next: &Membership) {
+    pub(super) fn check_configuration(&self, id: NodeId, at: Position, next: &Membership) {
         let log = &self.node(id).view;
         let (before_index, before) = log.membership_at(at.index.previous());
         let point = log.point(before_index);
@@ -111,7 +115,7 @@ impl Cluster {
             before_is_own: before_term == Some(at.term),
             own_term_committed,
         };
-        self.oracle.configurations.judge_step(id, &step, next);
+        self.oracle.configurations.check_step(id, &step, next);
         // A reverted demotion is no promotion.
         for node in next.voters.keys().filter(|node| before.learners.contains_key(node) && !before.is_voter(**node)) {
             let Node { disk, forgotten, .. } = self.node(*node);
@@ -121,7 +125,7 @@ impl Cluster {
     }
 
     /// The configuration in force is the newest in the log, committed or not.
-    pub(super) fn judge_what_is_in_force(&self, id: NodeId) {
+    pub(super) fn check_active_membership(&self, id: NodeId) {
         let (view, status) = (&self.node(id).view, self.raft(id).status());
         if status.last != view.last().position {
             return;

@@ -152,7 +152,7 @@ impl Cluster {
             wanted: None,
             boots: 0,
             commit_seen: LogIndex::ZERO,
-            in_force_seen: self.membership.clone(),
+            seen_membership: self.membership.clone(),
             led: None,
         };
         self.nodes.insert(id, node);
@@ -241,9 +241,9 @@ impl Cluster {
         self.oracle.reads.insert(ticket, committed);
         self.step(id, Input::Read { ticket });
         // A follower may instead ask any node that believes to lead.
-        if let Some(asker) = self.nodes[&id].raft.as_ref() {
+        if let Some(requester) = self.nodes[&id].raft.as_ref() {
             let asked = self.nodes.values().filter_map(|node| node.raft.as_ref());
-            for index in asked.filter_map(|raft| raft.read_index_with(id, asker.term())) {
+            for index in asked.filter_map(|raft| raft.read_index_with(id, requester.term())) {
                 assert!(
                     committed <= index,
                     "a follower's read was confirmed at {index} after {committed} was committed"
@@ -330,7 +330,7 @@ impl Cluster {
         let raft = Raft::new(node.config, seed, restored).expect("a disk holds what a member wrote");
         assert!(node.applied <= raft.commit_index(), "what was applied is committed");
         node.commit_seen = raft.commit_index();
-        node.in_force_seen = raft.status().membership;
+        node.seen_membership = raft.status().membership;
         if raft.lost_tail().is_none() {
             // The loss was made good before the power failed.
             node.forgotten = None;
@@ -441,7 +441,7 @@ impl Cluster {
                 if let Some(known) = self.oracle.entries.insert(key, head.chain) {
                     assert_eq!(known, head.chain, "log matching: two entries stand at {}", head.position);
                 } else if let EntryKind::Membership(next) = &head.kind {
-                    self.judge_configuration(id, head.position, next);
+                    self.check_configuration(id, head.position, next);
                 }
             }
             let node = self.node_mut(id);
@@ -458,12 +458,12 @@ impl Cluster {
         for refused in &ready.refused {
             self.note(|| format!("{id:?} refuses the proposal: {:?}", refused.reason));
         }
-        for answer in &ready.changes {
-            self.note(|| transcript::change(id, &answer.outcome));
-            self.changes.insert(answer.ticket, answer.outcome);
+        for response in &ready.changes {
+            self.note(|| transcript::change(id, &response.outcome));
+            self.changes.insert(response.ticket, response.outcome);
         }
-        if let Some(in_force) = &ready.membership {
-            self.note(|| transcript::in_force(id, in_force));
+        if let Some(active_membership) = &ready.membership {
+            self.note(|| transcript::active_membership(id, active_membership));
         }
         for refused in &ready.refused_reads {
             self.note(|| format!("{id:?} refuses the read: {:?}", refused.reason));

@@ -41,7 +41,7 @@ impl Configurations {
 
     /// A member was elected under `own`: every quorum of `own` must meet every quorum of the committed configuration,
     /// so that no other election or commit can miss this one.
-    pub(super) fn judge_election(&self, id: NodeId, own: &Membership) {
+    pub(super) fn check_election(&self, id: NodeId, own: &Membership) {
         let (_, committed) = self.committed();
         assert!(
             quorums_meet(own, committed),
@@ -50,7 +50,7 @@ impl Configurations {
     }
 
     /// The rules of configuration change (Raft paper, section 6), read off two configurations.
-    pub(super) fn judge_step(&self, id: NodeId, step: &Step<'_>, next: &Membership) {
+    pub(super) fn check_step(&self, id: NodeId, step: &Step<'_>, next: &Membership) {
         let before = step.before;
         assert!(quorums_meet(before, next), "{id:?} went from {before:?} to {next:?}, whose quorums need not meet");
         let comes = next.members().map(|(node, _)| node).find(|node| self.gone.contains(node));

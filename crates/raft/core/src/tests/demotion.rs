@@ -14,7 +14,12 @@ use crate::{ChangeTicket, Config, Input};
 type ChangeResult = Result<ChangeOutcome, ChangeRefusal>;
 
 impl Cluster {
-    pub(super) fn set_voters(&mut self, id: NodeId, voters: &BTreeSet<NodeId>, based_on: LogIndex) -> Option<ChangeResult> {
+    pub(super) fn set_voters(
+        &mut self,
+        id: NodeId,
+        voters: &BTreeSet<NodeId>,
+        based_on: LogIndex,
+    ) -> Option<ChangeResult> {
         let ticket = ChangeTicket(self.ticket());
         self.nodes.get_mut(&id)?.raft.as_mut()?.set_voters(ticket, voters, based_on);
         self.settle(id);
@@ -26,7 +31,7 @@ fn set_voters(member: &mut Solo, voters: &[u64], based_on: u64) -> ChangeResult 
     member.raft.set_voters(ChangeTicket(1), &voters.iter().copied().map(NodeId).collect(), LogIndex(based_on));
     // Any input makes the harness take the effects.
     member.step(Input::TransferLeadership { to: SELF });
-    member.answers.pop().expect("every change is answered")
+    member.responses.pop().expect("every change is answered")
 }
 
 fn acknowledge(leader: &mut Solo, peers: &[NodeId], index: u64) {

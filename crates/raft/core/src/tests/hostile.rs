@@ -44,15 +44,15 @@ impl UnknownPeer {
     }
 
     fn append(&mut self, solo: &Solo) -> AppendEntries {
-        let sound = self.0.permille(700);
+        let is_valid = self.0.permille(700);
         let prev = match solo.log.point(LogIndex(self.0.below(12))) {
-            Some(point) if sound => point,
+            Some(point) if is_valid => point,
             _ => LogPoint { position: self.position(), chain: self.chain(solo) },
         };
         let mut heads: Vec<EntryHead> = Vec::new();
         let (mut chain, mut position) = (prev.chain, prev.position);
         for _ in 0..self.0.below(4) {
-            let term = if sound { Term(position.term.0 + self.0.below(2)) } else { self.term() };
+            let term = if is_valid { Term(position.term.0 + self.0.below(2)) } else { self.term() };
             let index = if self.0.permille(950) { position.index.next() } else { self.index() };
             position = Position { term, index };
             let kind = if self.0.permille(50) {
@@ -65,7 +65,7 @@ impl UnknownPeer {
             heads.push(EntryHead { chain, ..head });
         }
         AppendEntries {
-            term: if sound { Term(solo.raft.term().0.max(position.term.0)) } else { self.term() },
+            term: if is_valid { Term(solo.raft.term().0.max(position.term.0)) } else { self.term() },
             stream: StreamEpoch(self.0.below(4)),
             prev: prev.position,
             prev_chain: prev.chain,
@@ -161,12 +161,12 @@ impl UnknownPeer {
 #[test]
 fn nothing_that_arrives_makes_a_member_panic_or_go_back() {
     for seed in 0..300 {
-        let mut stranger = UnknownPeer(TestRng::new(seed));
+        let mut unknown_peer = UnknownPeer(TestRng::new(seed));
         let mut solo = Solo::new(3, &[1, 1, 2, 3]);
         for _ in 0..600 {
             let before = (solo.raft.term(), solo.raft.commit_index());
-            let input = stranger.input(&solo);
-            if stranger.0.permille(500) {
+            let input = unknown_peer.input(&solo);
+            if unknown_peer.0.permille(500) {
                 solo.step(input);
             } else {
                 solo.step_unpersisted(input);

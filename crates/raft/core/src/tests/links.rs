@@ -8,12 +8,12 @@ use std::vec::Vec;
 use blockraft_test_inputs::rounds;
 use blockraft_types::NodeId;
 
-use super::rng::TestRng;
 use super::cluster::{Cluster, voters};
+use super::rng::TestRng;
 use crate::Config;
 
 /// Ticks after which a mutually connected quorum must have committed: ten of the longest election timeouts.
-const PATIENCE: u64 = 300;
+const TEST_TIMEOUT: u64 = 300;
 
 fn check(size: u64, up: &BTreeSet<(NodeId, NodeId)>, seed: u64) {
     let mut cluster = Cluster::new(voters(1..=size), Config::default(), seed);
@@ -27,7 +27,7 @@ fn check(size: u64, up: &BTreeSet<(NodeId, NodeId)>, seed: u64) {
     let Some(_) = cliques.max_by_key(Vec::len) else { return };
     let mut ticket = None;
     let mut late_terms = BTreeSet::new();
-    for now in 0..PATIENCE * 3 {
+    for now in 0..TEST_TIMEOUT * 3 {
         for &id in &ids {
             cluster.tick(id);
         }
@@ -39,12 +39,12 @@ fn check(size: u64, up: &BTreeSet<(NodeId, NodeId)>, seed: u64) {
                 cluster.deliver(envelope);
             }
         }
-        if now == PATIENCE {
+        if now == TEST_TIMEOUT {
             let leader = cluster.leader();
             assert!(leader.is_some(), "somebody leads with the links {up:?}");
             ticket = leader.map(|leader| cluster.propose(leader, &[10]));
         }
-        if PATIENCE * 2 < now {
+        if TEST_TIMEOUT * 2 < now {
             late_terms.extend(cluster.leader().map(|leader| cluster.raft(leader).term()));
         }
     }
@@ -72,10 +72,10 @@ fn all_64_ways_to_cut_the_links_of_three_members_leave_a_connected_quorum_workin
 #[test]
 fn drawn_ways_to_cut_the_links_of_five_members_leave_a_connected_quorum_working() {
     let links = links(5);
-    let mut chance = TestRng::new(5);
+    let mut rng = TestRng::new(5);
     for seed in 0..rounds(30, 400) {
-        let cut = chance.pick(&[50, 200, 400]);
-        let up = links.iter().copied().filter(|_| !chance.permille(cut)).collect();
+        let cut = rng.pick(&[50, 200, 400]);
+        let up = links.iter().copied().filter(|_| !rng.permille(cut)).collect();
         check(5, &up, seed);
     }
 }

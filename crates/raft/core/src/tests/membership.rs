@@ -15,7 +15,7 @@ use blockraft_types::{
 
 use super::cluster::{Cluster, incarnation, voters};
 use super::solo::{OTHER, PEER, SELF, Solo, append, heartbeat, heartbeat_reply};
-use crate::ready::{ChangeOutcome, ProposalRefusal, MembershipStatus};
+use crate::ready::{ChangeOutcome, MembershipStatus, ProposalRefusal};
 use crate::{BodyHead, Config, Input, ProposalTicket};
 
 pub(super) const NEW: NodeId = NodeId(4);
@@ -49,7 +49,7 @@ pub(super) fn leader_with_learner() -> Solo {
     leader
 }
 
-fn in_force(member: &Solo) -> Membership {
+fn active_membership(member: &Solo) -> Membership {
     member.raft.status().membership
 }
 
@@ -62,20 +62,20 @@ fn s6_voters_change_through_a_joint_configuration_which_is_left_by_itself() {
     let mut leader = leader_with_learner();
     let begun = leader.change(reconfigure(&[NEW], &[OTHER])).expect("node 4 has caught up");
     assert_eq!(begun, ChangeOutcome::Begun { position: Position { term: Term(1), index: LogIndex(3) } });
-    let joint = in_force(&leader);
+    let joint = active_membership(&leader);
     assert_eq!((ids(&joint.outgoing), ids(&joint.voters)), (vec![1, 2, 3], vec![1, 2, 4]), "in force at once");
     leader.acknowledge(OTHER, 1, 3);
     assert_eq!(leader.raft.commit_index(), LogIndex(2), "the old majority alone commits nothing");
     leader.acknowledge(NEW, 1, 3);
     assert_eq!(leader.raft.commit_index(), LogIndex(3));
-    let after = in_force(&leader);
+    let after = active_membership(&leader);
     assert_eq!((ids(&after.outgoing), ids(&after.voters)), (vec![], vec![1, 2, 4]));
     assert_eq!(leader.raft.status().membership_index, LogIndex(4));
     leader.acknowledge(OTHER, 1, 4);
     assert_eq!(leader.raft.commit_index(), LogIndex(3), "who is removed is not counted");
     leader.acknowledge(PEER, 1, 4);
     assert_eq!(leader.raft.commit_index(), LogIndex(4));
-    assert!(in_force(&leader).is_removed(OTHER));
+    assert!(active_membership(&leader).is_removed(OTHER));
 }
 
 #[test]
@@ -84,9 +84,12 @@ fn s6_a_later_leader_leaves_the_joint_configuration_that_it_finds() {
     membership.outgoing = voters([1, 2, 9]).voters;
     let mut leader = Solo::of(membership, Config::default(), 0, &[]);
     leader.lead();
-    assert!(in_force(&leader).is_joint(), "not before an entry of its own term is committed");
+    assert!(active_membership(&leader).is_joint(), "not before an entry of its own term is committed");
     leader.acknowledge(PEER, 1, 1);
-    assert_eq!((in_force(&leader).is_joint(), ids(&in_force(&leader).voters)), (false, vec![1, 2, 3]));
+    assert_eq!(
+        (active_membership(&leader).is_joint(), ids(&active_membership(&leader).voters)),
+        (false, vec![1, 2, 3])
+    );
 }
 
 #[test]
@@ -96,7 +99,7 @@ fn s6_a_removed_leader_leads_until_the_change_is_committed_without_counting_itse
     leader.acknowledge(PEER, 1, 2);
     leader.acknowledge(OTHER, 1, 2);
     assert_eq!(leader.raft.status().membership_index, LogIndex(3), "the joint configuration is left");
-    assert_eq!((leader.raft.role(), ids(&in_force(&leader).voters)), (Role::Leader, vec![2, 3]));
+    assert_eq!((leader.raft.role(), ids(&active_membership(&leader).voters)), (Role::Leader, vec![2, 3]));
     leader.acknowledge(PEER, 1, 3);
     assert_eq!(leader.raft.commit_index(), LogIndex(2), "its own copy doesn't count any more");
     leader.said.clear();
@@ -115,7 +118,7 @@ fn t4_2_2_who_alone_has_the_configuration_that_removes_it_campaigns_to_commit_it
     leader.change(reconfigure(&[], &[SELF])).expect("it may go");
     leader.acknowledge(PEER, 1, 2);
     leader.acknowledge(OTHER, 1, 2);
-    assert!(!in_force(&leader).is_voter(SELF), "the leave is in its log alone, so nobody else can win");
+    assert!(!active_membership(&leader).is_voter(SELF), "the leave is in its log alone, so nobody else can win");
     let mut member = leader.restarted();
     member.lead_with(&[PEER, OTHER]);
     assert_eq!(member.raft.role(), Role::Leader);
@@ -176,7 +179,7 @@ fn t4_2_1_a_learner_is_promoted_only_when_it_has_caught_up() {
 }
 
 #[test]
-fn what_is_so_already_is_answered_so_and_changes_nothing() {
+fn what_is_so_already_is_confirmed_and_changes_nothing() {
     let mut leader = leader_with_learner();
     for change in [add(NEW), reconfigure(&[PEER], &[]), reconfigure(&[], &[])] {
         assert_eq!(leader.change(change), Ok(ChangeOutcome::AlreadySo));
@@ -263,27 +266,27 @@ fn a_leader_hands_over_only_after_a_stuck_change() {
 fn a_stuck_change_is_given_up_by_the_leader_that_began_it() {
     let mut leader = stuck();
     for round in 1..8 {
-        if !in_force(&leader).is_joint() {
+        if !active_membership(&leader).is_joint() {
             break;
         }
         leader.tick(5);
         leader.hear(PEER, heartbeat_reply(1, round, 4));
         leader.hear(OTHER, heartbeat_reply(1, round, 4));
     }
-    let reverted = in_force(&leader);
+    let reverted = active_membership(&leader);
     assert_eq!((leader.raft.role(), ids(&reverted.voters)), (Role::Leader, vec![1, 2, 3]));
     assert_eq!((ids(&reverted.outgoing), ids(&reverted.learners)), (vec![], vec![4, 5]));
     assert_eq!(leader.raft.status().membership_index, LogIndex(5));
     leader.acknowledge(PEER, 1, 5);
     assert_eq!(leader.raft.commit_index(), LogIndex(5), "the old majority commits both entries");
-    assert_eq!(in_force(&leader), reverted, "and nothing leaves towards the new voters any more");
+    assert_eq!(active_membership(&leader), reverted, "and nothing leaves towards the new voters any more");
 }
 
 #[test]
 fn an_operator_may_give_up_a_change_that_is_not_committed() {
     let mut leader = stuck();
     assert!(leader.change(MembershipChange::Revert).is_ok());
-    assert_eq!(ids(&in_force(&leader).voters), [1, 2, 3]);
+    assert_eq!(ids(&active_membership(&leader).voters), [1, 2, 3]);
     assert_eq!(leader.change(MembershipChange::Revert), Err(ChangeRefusal::NothingToRevert));
 }
 
@@ -291,7 +294,7 @@ fn an_operator_may_give_up_a_change_that_is_not_committed() {
 fn a_change_is_never_given_up_by_another_leader_nor_in_another_term() {
     // As far as a later leader knows, the joint entry may be committed, and the new voters may go on alone.
     let mut member = stuck().restarted();
-    assert!(in_force(&member).is_joint());
+    assert!(active_membership(&member).is_joint());
     member.lead_with(&[PEER, NEW]);
     assert_eq!((member.raft.role(), member.raft.term()), (Role::Leader, Term(2)));
     assert_eq!(member.change(MembershipChange::Revert), Err(ChangeRefusal::NothingToRevert));
@@ -301,7 +304,7 @@ fn a_change_is_never_given_up_by_another_leader_nor_in_another_term() {
         member.hear(OTHER, heartbeat_reply(2, round, 4));
     }
     assert_ne!(member.raft.role(), Role::Leader, "it makes room");
-    assert!(in_force(&member).is_joint());
+    assert!(active_membership(&member).is_joint());
 }
 
 #[test]
@@ -309,7 +312,7 @@ fn a_configuration_is_told_when_it_is_appended_and_again_when_it_is_committed() 
     let mut leader = leader();
     leader.raft.step(Input::ChangeMembership { ticket: crate::ChangeTicket(1), change: add(NEW) });
     let told = leader.raft.take_ready().membership.expect("it is in force at once");
-    assert_eq!((told.index, told.standing), (LogIndex(2), MembershipStatus::Appended));
+    assert_eq!((told.index, told.membership_status), (LogIndex(2), MembershipStatus::Appended));
     let mut member = Solo::new(1, &[1]);
     let mut message = append(member.log.anchor, 1, &[1], &[1], 2);
     let head = &message.heads[0];
@@ -317,7 +320,7 @@ fn a_configuration_is_told_when_it_is_appended_and_again_when_it_is_committed() 
     message.heads[0] = EntryHead::chained(message.prev_chain, head.position, kind, 0, head.body_digest);
     member.raft.step(Input::Message { from: PEER, message: Message::AppendEntries(message) });
     let told = member.raft.take_ready().membership.expect("it is in force at once");
-    assert_eq!((told.index, told.standing), (LogIndex(2), MembershipStatus::Committed));
+    assert_eq!((told.index, told.membership_status), (LogIndex(2), MembershipStatus::Committed));
 }
 
 #[test]
@@ -351,7 +354,7 @@ fn a_removed_member_is_sent_to_until_it_knows_of_the_commit() {
 }
 
 #[test]
-fn a_removed_member_that_never_answers_is_given_up_after_a_while() {
+fn a_removed_member_that_never_responds_is_given_up_after_a_while() {
     let mut leader = leader();
     leader.change(reconfigure(&[], &[OTHER])).expect("it may go");
     leader.acknowledge(PEER, 1, 2);
@@ -408,7 +411,7 @@ fn a_leader_that_starts_anew_tells_whom_its_log_shows_to_be_removed_until_they_k
     heir.said.clear();
     heir.tick(5);
     let told = heir.said.iter().rev().find_map(|(to, message)| match message {
-        Message::Heartbeat(beat) if *to == OTHER => Some((beat.round, beat.commit)),
+        Message::Heartbeat(heartbeat_round) if *to == OTHER => Some((heartbeat_round.round, heartbeat_round.commit)),
         _ => None,
     });
     let (round, commit) = told.expect("it is told");
@@ -464,12 +467,12 @@ fn a_newcomer_takes_part_in_elections_only_once_it_is_a_voter() {
     run(&mut cluster, 60, &all);
     let leader = cluster.leader().expect("somebody leads");
     assert_eq!(cluster.raft(NEW).role(), Role::Learner);
-    assert!(cluster.change(leader, add(NEW)).is_some_and(|answer| answer.is_ok()));
+    assert!(cluster.change(leader, add(NEW)).is_some_and(|response| response.is_ok()));
     run(&mut cluster, 60, &all);
     assert_eq!(cluster.raft(NEW).commit_index(), cluster.committed(), "it has the whole log");
     let dead = [1, 2, 3].map(NodeId).into_iter().find(|node| *node != leader).expect("two follow");
     cluster.crash(dead, 0);
-    assert!(cluster.change(leader, reconfigure(&[NEW], &[dead])).is_some_and(|answer| answer.is_ok()));
+    assert!(cluster.change(leader, reconfigure(&[NEW], &[dead])).is_some_and(|response| response.is_ok()));
     let alive: Vec<NodeId> = all.into_iter().filter(|node| *node != dead).collect();
     run(&mut cluster, 60, &alive);
     let (_, membership) = cluster.configuration();
@@ -496,9 +499,9 @@ fn a_newcomer_holds_nothing_of_what_all_were_known_to_hold() {
 fn a_configuration_survives_a_restart_committed_or_not() {
     let mut leader = leader_with_learner();
     leader.change(reconfigure(&[NEW], &[])).expect("node 4 has caught up");
-    let joint = in_force(&leader);
+    let joint = active_membership(&leader);
     let member = leader.restarted();
-    assert_eq!((in_force(&member), member.raft.status().membership_index), (joint, LogIndex(3)));
+    assert_eq!((active_membership(&member), member.raft.status().membership_index), (joint, LogIndex(3)));
 }
 
 #[test]
@@ -514,5 +517,6 @@ fn the_stream_to_a_newcomer_begins_like_any_other() {
     assert!(leader.raft.status().progress.contains_key(&NEW));
     leader.said.clear();
     leader.tick(5);
-    assert!(leader.said.iter().any(|(to, message)| *to == NEW && matches!(message, Message::Heartbeat(beat) if ReadRound(0) < beat.round)));
+    assert!(leader.said.iter().any(|(to, message)| *to == NEW
+        && matches!(message, Message::Heartbeat(heartbeat_round) if ReadRound(0) < heartbeat_round.round)));
 }

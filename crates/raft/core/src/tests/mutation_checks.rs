@@ -21,8 +21,8 @@ use crate::{mutations, successor};
 const TICKS: u64 = 1200;
 
 /// The violation that a seed reveals, if any.
-fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
-    mutations::choose(mistake);
+fn verdict(seed: u64, mutation: Option<&str>) -> Option<String> {
+    mutations::choose(mutation);
     let ran = catch_unwind(AssertUnwindSafe(|| {
         run(seed, TICKS);
         the_leader_of_a_removal_dies(seed);
@@ -52,7 +52,7 @@ fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
 }
 
 #[test]
-fn every_seeded_mistake_is_noticed_and_its_absence_is_silent() {
+fn every_mutation_is_noticed_and_its_absence_is_silent() {
     std::panic::set_hook(std::boxed::Box::new(|_| {}));
     let seeds = 3000;
     let chosen = std::env::var("BLOCKRAFT_MISTAKE").ok();

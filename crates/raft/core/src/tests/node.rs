@@ -45,7 +45,7 @@ pub(super) struct Node {
     pub(super) boots: u64,
     pub(super) commit_seen: LogIndex,
     /// The configuration in force before the last step, under which a leader commits.
-    pub(super) in_force_seen: Membership,
+    pub(super) seen_membership: Membership,
     /// For a leader: the term, the end of the log, and the commit index.
     pub(super) led: Option<(Term, LogIndex, LogIndex)>,
 }

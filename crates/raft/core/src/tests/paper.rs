@@ -47,7 +47,7 @@ fn s5_1_requests_of_an_older_term_are_refused_with_the_present_one() {
     member.hear(PEER, request_vote(Ballot::Vote, 4, (9, 9)));
     assert!(member.said.iter().all(|(_, message)| message.term() == Term(5)));
     assert_eq!(member.terms(), [] as [u64; 0]);
-    assert_eq!(member.take_vote_answers(), [(Term(5), REFUSED)]);
+    assert_eq!(member.take_vote_responses(), [(Term(5), REFUSED)]);
 }
 
 // Section 5.2: elections.
@@ -107,7 +107,7 @@ fn s5_2_each_member_votes_for_at_most_one_candidate_in_a_term_first_come_first_s
     member.hear(PEER, request_vote(Ballot::Vote, 1, (0, 0)));
     member.hear(OTHER, request_vote(Ballot::Vote, 1, (0, 0)));
     member.hear(PEER, request_vote(Ballot::Vote, 1, (0, 0)));
-    assert_eq!(member.take_vote_answers(), [(Term(1), GRANTED), (Term(1), REFUSED), (Term(1), GRANTED)]);
+    assert_eq!(member.take_vote_responses(), [(Term(1), GRANTED), (Term(1), REFUSED), (Term(1), GRANTED)]);
 }
 
 #[test]
@@ -199,10 +199,10 @@ fn s5_3_an_append_is_refused_unless_the_entry_before_it_matches() {
     let mut member = Solo::new(3, &[1, 2, 2]);
     member.append(PEER, 3, &[1, 2, 2, 3], &[3], 0);
     member.append(PEER, 3, &[1, 3, 3], &[3], 0);
-    let answers = member.take_append_answers();
-    let AppendVerdict::Conflict { prev_index, hint } = answers[0] else { panic!("too short a log conflicts") };
+    let responses = member.take_append_responses();
+    let AppendVerdict::Conflict { prev_index, hint } = responses[0] else { panic!("too short a log conflicts") };
     assert_eq!((prev_index, hint.term, hint.first_index), (LogIndex(4), None, LogIndex(4)));
-    let AppendVerdict::Conflict { prev_index, hint } = answers[1] else { panic!("another term conflicts") };
+    let AppendVerdict::Conflict { prev_index, hint } = responses[1] else { panic!("another term conflicts") };
     assert_eq!((prev_index, hint.term, hint.first_index), (LogIndex(3), Some(Term(2)), LogIndex(2)));
     assert_eq!(member.terms(), [1, 2, 2]);
 }
@@ -212,7 +212,7 @@ fn s5_3_conflicting_entries_and_all_after_them_are_replaced() {
     let mut member = Solo::new(3, &[1, 2, 2, 2]);
     member.append(PEER, 3, &[1], &[2, 3], 0);
     assert_eq!(member.terms(), [1, 2, 3]);
-    assert_eq!(member.take_append_answers(), [AppendVerdict::Matched { match_index: LogIndex(3) }]);
+    assert_eq!(member.take_append_responses(), [AppendVerdict::Matched { match_index: LogIndex(3) }]);
 }
 
 #[test]
@@ -262,8 +262,8 @@ pub(super) fn s5_4_1_a_vote_goes_only_to_a_log_that_is_at_least_as_up_to_date() 
         for ballot in [Ballot::PreVote, Ballot::Vote] {
             let mut member = Solo::new(3, &[1, 2, 2]);
             member.hear(PEER, request_vote(ballot, 4, last));
-            let answers = member.take_vote_answers();
-            assert_eq!(answers[0].1, verdict, "{ballot:?} for a log that ends at {last:?}");
+            let responses = member.take_vote_responses();
+            assert_eq!(responses[0].1, verdict, "{ballot:?} for a log that ends at {last:?}");
         }
     }
 }
@@ -288,7 +288,7 @@ fn s5_5_requests_that_come_twice_do_no_harm() {
         member.append(PEER, 1, &[], &[1, 1], 0);
     }
     assert_eq!(member.terms(), [1, 1]);
-    assert_eq!(member.take_append_answers(), [AppendVerdict::Matched { match_index: LogIndex(2) }; 3]);
+    assert_eq!(member.take_append_responses(), [AppendVerdict::Matched { match_index: LogIndex(2) }; 3]);
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn s5_5_term_vote_and_log_survive_a_restart() {
     let mut member = member.restarted();
     assert_eq!((member.raft.term(), member.raft.status().last.index), (Term(2), LogIndex(1)));
     member.hear(PEER, request_vote(Ballot::Vote, 2, (1, 1)));
-    assert_eq!(member.take_vote_answers(), [(Term(2), REFUSED)], "the vote of term 2 is given");
+    assert_eq!(member.take_vote_responses(), [(Term(2), REFUSED)], "the vote of term 2 is given");
 }
 
 // Section 6: membership.
@@ -312,13 +312,13 @@ fn s6_a_member_that_hears_a_leader_disregards_candidates() {
     member.said.clear();
     for ballot in [Ballot::PreVote, Ballot::Vote] {
         member.hear(OTHER, request_vote(ballot, 9, (9, 9)));
-        assert_eq!(member.take_vote_answers(), [(Term(1), REFUSED)]);
+        assert_eq!(member.take_vote_responses(), [(Term(1), REFUSED)]);
         assert_eq!(member.raft.term(), Term(1));
     }
     member.tick(15);
     member.said.clear();
     member.hear(OTHER, request_vote(Ballot::Vote, 9, (9, 9)));
-    assert_eq!(member.take_vote_answers(), [(Term(9), GRANTED)]);
+    assert_eq!(member.take_vote_responses(), [(Term(9), GRANTED)]);
 }
 
 #[test]
@@ -455,7 +455,7 @@ fn t4_2_1_a_learner_votes_yet_never_campaigns_and_is_never_counted() {
     learner.tick(500);
     assert_eq!((learner.raft.role(), learner.raft.term()), (Role::Learner, Term(0)));
     learner.hear(PEER, request_vote(Ballot::Vote, 1, (0, 0)));
-    assert_eq!(learner.take_vote_answers(), [(Term(1), GRANTED)], "the candidate may know more than it does");
+    assert_eq!(learner.take_vote_responses(), [(Term(1), GRANTED)], "the candidate may know more than it does");
     let mut membership = voters([1, 2, 3]);
     membership.learners.insert(NodeId(4), incarnation(NodeId(4)));
     let mut leader = Solo::of(membership, Config::default(), 0, &[]);
@@ -469,13 +469,13 @@ fn t4_2_1_a_learner_votes_yet_never_campaigns_and_is_never_counted() {
 fn t9_6_a_pre_vote_for_the_present_term_is_granted_while_the_vote_is_free() {
     let mut free = Solo::new(3, &[1]);
     free.hear(PEER, request_vote(Ballot::PreVote, 3, (1, 1)));
-    assert_eq!(free.take_vote_answers(), [(Term(3), VoteVerdict::Granted)]);
+    assert_eq!(free.take_vote_responses(), [(Term(3), VoteVerdict::Granted)]);
     free.hear(OTHER, request_vote(Ballot::Vote, 3, (1, 1)));
     free.hear(PEER, request_vote(Ballot::PreVote, 3, (1, 1)));
     free.hear(OTHER, request_vote(Ballot::PreVote, 3, (1, 1)));
     let granted = |verdict| (Term(3), verdict);
     assert_eq!(
-        free.take_vote_answers(),
+        free.take_vote_responses(),
         [VoteVerdict::Granted, VoteVerdict::Refused, VoteVerdict::Granted].map(granted)
     );
 }
@@ -484,7 +484,7 @@ fn t9_6_a_pre_vote_for_the_present_term_is_granted_while_the_vote_is_free() {
 fn t9_6_a_pre_vote_changes_neither_term_nor_vote() {
     let mut member = Solo::new(3, &[]);
     member.hear(PEER, request_vote(Ballot::PreVote, 4, (0, 0)));
-    assert_eq!(member.take_vote_answers(), [(Term(4), GRANTED)]);
+    assert_eq!(member.take_vote_responses(), [(Term(4), GRANTED)]);
     assert_eq!((member.raft.term(), member.log.hard_state.voted_for), (Term(3), None));
     let mut cut_off = Solo::new(3, &[]);
     cut_off.tick(1000);

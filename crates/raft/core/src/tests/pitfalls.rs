@@ -24,7 +24,7 @@ fn a_short_stale_append_drops_nothing_and_is_acknowledged_as_far_as_it_went() {
     let mut member = Solo::new(1, &[1, 1, 1, 1]);
     member.append(PEER, 1, &[1], &[1], 4);
     assert_eq!(member.terms(), [1, 1, 1, 1]);
-    assert_eq!(member.take_append_answers(), [matched(2)]);
+    assert_eq!(member.take_append_responses(), [matched(2)]);
     assert_eq!(member.raft.commit_index(), LogIndex(2), "the append proved two entries");
 }
 
@@ -49,7 +49,7 @@ fn what_is_compacted_matches() {
     member.said.clear();
     let genesis = member.log.anchor;
     member.hear(PEER, Message::AppendEntries(append(genesis, 1, &[1, 1], &[1, 1, 1], 4)));
-    assert_eq!(member.take_append_answers(), [matched(5)]);
+    assert_eq!(member.take_append_responses(), [matched(5)]);
     assert_eq!(member.raft.status().last, Position { term: Term(1), index: LogIndex(5) });
     assert!(member.alarms.is_empty());
 }
@@ -61,7 +61,7 @@ fn a_committed_entry_is_never_truncated_and_says_so() {
     member.said.clear();
     member.append(OTHER, 2, &[1], &[2], 0);
     assert_eq!(member.terms(), [1, 1]);
-    assert_eq!(member.take_append_answers(), []);
+    assert_eq!(member.take_append_responses(), []);
     let expected = Alarm::CommittedConflict { from: OTHER, index: LogIndex(2), ours: Term(1), theirs: Term(2) };
     assert_eq!(member.alarms, [expected]);
 }
@@ -71,7 +71,7 @@ fn entries_at_one_position_with_two_digests_are_an_alarm_and_no_acknowledgement(
     let mut member = Solo::new(1, &[1, 1]);
     let foreign = LogPoint { chain: ChainDigest::from_bytes([9; 16]), ..member.log.anchor };
     member.hear(PEER, Message::AppendEntries(append(foreign, 1, &[1], &[1, 1], 0)));
-    assert_eq!(member.take_append_answers(), []);
+    assert_eq!(member.take_append_responses(), []);
     assert!(matches!(member.alarms[..], [Alarm::ChainMismatch { from: PEER, .. }]));
     assert_eq!(member.terms(), [1, 1]);
 }
@@ -93,13 +93,13 @@ fn an_append_that_no_leader_makes_is_dropped_with_an_alarm() {
         let mut member = Solo::new(3, &[]);
         member.hear(PEER, Message::AppendEntries(bad));
         assert_eq!(member.alarms, [Alarm::MalformedAppend { from: PEER }]);
-        assert_eq!(member.take_append_answers(), []);
+        assert_eq!(member.take_append_responses(), []);
         assert!(member.terms().is_empty());
     }
 }
 
 #[test]
-fn answers_to_another_stream_or_term_or_to_nothing_move_no_progress() {
+fn responses_to_another_stream_or_term_or_to_nothing_move_no_progress() {
     // openraft cecb5de8, fbbf37b1.
     let mut leader = Solo::new(0, &[]);
     leader.lead();
@@ -206,7 +206,7 @@ fn a_vote_is_kept_when_a_candidate_follows_within_its_term() {
     member.tick(15);
     member.said.clear();
     member.hear(NodeId(4), request_vote(Ballot::Vote, 1, (9, 9)));
-    assert_eq!(member.take_vote_answers(), [(Term(1), VoteVerdict::Refused)]);
+    assert_eq!(member.take_vote_responses(), [(Term(1), VoteVerdict::Refused)]);
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn a_refused_pre_vote_spreads_the_higher_term() {
     // hashicorp #605, openraft #1796.
     let mut member = Solo::new(7, &[]);
     member.hear(PEER, request_vote(Ballot::PreVote, 3, (9, 9)));
-    assert_eq!(member.take_vote_answers(), [(Term(7), VoteVerdict::Refused)]);
+    assert_eq!(member.take_vote_responses(), [(Term(7), VoteVerdict::Refused)]);
     let mut candidate = Solo::new(2, &[]);
     candidate.tick(30);
     let campaign = candidate.last_vote_request().expect("it asks").campaign;
@@ -231,11 +231,11 @@ fn a_pre_vote_for_a_term_to_come_drops_no_vote_of_the_present_one() {
     member.raft.step(Input::Message { from: PEER, message: request_vote(Ballot::Vote, 2, (1, 1)) });
     member.hear(OTHER, request_vote(Ballot::PreVote, 3, (1, 1)));
     let granted = |term| (Term(term), VoteVerdict::Granted);
-    assert_eq!(member.take_vote_answers(), [granted(2), granted(3)]);
+    assert_eq!(member.take_vote_responses(), [granted(2), granted(3)]);
 }
 
 #[test]
-fn late_answers_to_a_campaign_that_is_over_do_not_count() {
+fn late_responses_to_a_campaign_that_is_over_do_not_count() {
     // openraft #1839.
     let mut member = Solo::new(0, &[]);
     member.tick(30);
@@ -253,25 +253,25 @@ fn late_answers_to_a_campaign_that_is_over_do_not_count() {
 #[test]
 fn a_member_of_no_configuration_never_campaigns() {
     // LogCabin #56, hashicorp #476.
-    let mut stranger = Solo::of(voters([2, 3, 4]), Config::default(), 3, &[1]);
-    stranger.tick(1000);
-    assert_eq!((stranger.raft.term(), stranger.said.len()), (Term(3), 0));
+    let mut unknown_peer = Solo::of(voters([2, 3, 4]), Config::default(), 3, &[1]);
+    unknown_peer.tick(1000);
+    assert_eq!((unknown_peer.raft.term(), unknown_peer.said.len()), (Term(3), 0));
 }
 
 #[test]
-fn the_answer_of_a_stranger_does_not_end_a_term() {
+fn the_response_of_an_unknown_peer_does_not_end_a_term() {
     let vote_reply = Message::RequestVoteReply(RequestVoteReply {
         term: Term(50),
         ballot: Ballot::Vote,
         campaign: CampaignId(1),
         verdict: VoteVerdict::Refused,
     });
-    for answer in [heartbeat_reply(50, 1, 0), vote_reply] {
+    for response in [heartbeat_reply(50, 1, 0), vote_reply] {
         let mut leader = Solo::new(0, &[]);
         leader.lead();
-        leader.hear(NodeId(9), answer.clone());
+        leader.hear(NodeId(9), response.clone());
         assert_eq!((leader.raft.role(), leader.raft.term()), (Role::Leader, Term(1)));
-        leader.hear(PEER, answer);
+        leader.hear(PEER, response);
         assert_eq!((leader.raft.role(), leader.raft.term()), (Role::Follower, Term(50)));
     }
 }
@@ -300,7 +300,7 @@ fn leadership_is_declined_by_who_is_not_flushed_or_not_caught_up() {
 }
 
 #[test]
-fn a_leader_that_cannot_commit_makes_room_and_waits_for_its_tail_to_be_settled() {
+fn a_leader_that_cannot_commit_steps_down_and_waits_for_its_tail_to_be_settled() {
     let mut leader = Solo::new(0, &[]);
     leader.lead();
     let mut round = 1;
@@ -467,7 +467,7 @@ fn the_rest_of_an_append_of_which_a_part_was_let_in_is_not_sent_again() {
 }
 
 #[test]
-fn a_follower_that_answers_but_stands_still_is_an_alarm() {
+fn a_follower_that_responds_but_stands_still_is_an_alarm() {
     // openraft #1810, hashicorp #612: heartbeats fine, no data.
     let mut leader = Solo::new(0, &[]);
     leader.lead();
@@ -483,7 +483,7 @@ fn a_follower_that_answers_but_stands_still_is_an_alarm() {
 }
 
 #[test]
-fn a_lone_voter_leads_on_however_slow_its_disk_is() {
+fn a_single_voter_leads_on_however_slow_its_disk_is() {
     let mut leader = Solo::of(voters([1]), Config::default(), 0, &[]);
     leader.tick(30);
     let body = BodyHead::of(b"a command").expect("small");

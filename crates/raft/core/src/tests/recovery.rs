@@ -31,8 +31,8 @@ fn it_gives_no_vote_and_no_pre_vote_however_good_the_candidate_is() {
     let mut member = bereft();
     for (ballot, term) in [(Ballot::PreVote, 5), (Ballot::Vote, 5), (Ballot::Vote, 9)] {
         member.hear(PEER, request_vote(ballot, term, (4, 99)));
-        let answers = member.take_vote_answers();
-        assert!(matches!(answers[..], [(_, VoteVerdict::Refused)]), "{answers:?}");
+        let responses = member.take_vote_responses();
+        assert!(matches!(responses[..], [(_, VoteVerdict::Refused)]), "{responses:?}");
     }
     assert_eq!(member.log.hard_state.voted_for, None);
 }
@@ -79,7 +79,7 @@ fn another_restart_changes_nothing() {
     assert_eq!(member.raft.lost_tail(), Some(LOST));
     assert_eq!(member.raft.term(), Term(6), "it has left the term of the loss already");
     member.hear(OTHER, request_vote(Ballot::Vote, 7, (6, 99)));
-    assert!(matches!(member.take_vote_answers()[..], [(Term(7), VoteVerdict::Refused)]));
+    assert!(matches!(member.take_vote_responses()[..], [(Term(7), VoteVerdict::Refused)]));
     member.append(PEER, 7, &[1, 1, 2, 3], &[7], 0);
     assert_eq!(member.raft.lost_tail(), None);
     assert_eq!(member.restarted().raft.lost_tail(), None);

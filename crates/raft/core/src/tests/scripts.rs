@@ -18,9 +18,9 @@ use crate::{Config, Input, Options, Snapshot};
 #[test]
 #[expect(clippy::disallowed_methods, reason = "blessing rewrites the scripts themselves")]
 fn scripts_tell_what_happens() {
-    let folder = format!("{}/tests/scripts", env!("CARGO_MANIFEST_DIR"));
+    let dir = format!("{}/tests/scripts", env!("CARGO_MANIFEST_DIR"));
     let mut paths: Vec<_> =
-        fs::read_dir(&folder).expect("the folder exists").map(|entry| entry.expect("an entry").path()).collect();
+        fs::read_dir(&dir).expect("the folder exists").map(|entry| entry.expect("an entry").path()).collect();
     paths.sort();
     assert!(!paths.is_empty(), "there are stories");
     let bless = std::env::var_os("BLESS").is_some();

@@ -8,9 +8,9 @@ use std::vec::Vec;
 
 use blockraft_types::{LogIndex, Membership, MembershipChange, Message, NodeId};
 
-use super::rng::TestRng;
 use super::cluster::{Cluster, Envelope, incarnation, voters};
 use super::configurations::is_quorum;
+use super::rng::TestRng;
 use crate::ready::ChangeOutcome;
 use crate::{Config, Input, Options, Snapshot};
 
@@ -46,8 +46,8 @@ struct RunParameters {
 struct Simulation {
     cluster: Cluster,
     config: Config,
-    chance: TestRng,
-    weather: RunParameters,
+    rng: TestRng,
+    parameters: RunParameters,
     now: u64,
     /// Messages on their way, and the time of arrival.
     network: Vec<(u64, Envelope)>,
@@ -60,17 +60,17 @@ struct Simulation {
 
 /// A cluster and a mix of faults, drawn from `seed`, through `ticks` of trouble and a healing.
 pub(super) fn run(seed: u64, ticks: u64) -> Outcome {
-    let mut world = Simulation::new(seed);
+    let mut simulation = Simulation::new(seed);
     for _ in 0..ticks {
-        world.trouble();
+        simulation.inject_failure();
     }
-    world.heal();
-    let Cluster { snapshots_installed, snapshots_unneeded, .. } = world.cluster;
+    simulation.heal();
+    let Cluster { snapshots_installed, snapshots_unneeded, .. } = simulation.cluster;
     Outcome {
-        committed: world.cluster.committed(),
+        committed: simulation.cluster.committed(),
         snapshots_installed,
         snapshots_unneeded,
-        demotions: world.demotions,
+        demotions: simulation.demotions,
     }
 }
 
@@ -84,17 +84,17 @@ pub(super) struct Outcome {
 
 impl Simulation {
     fn new(seed: u64) -> Self {
-        let mut chance = TestRng::new(seed);
-        let membership = draw_membership(&mut chance);
-        let options = draw_options(&mut chance);
-        let weather = draw_weather(&mut chance);
+        let mut rng = TestRng::new(seed);
+        let membership = draw_membership(&mut rng);
+        let options = draw_options(&mut rng);
+        let parameters = draw_parameters(&mut rng);
         let config = Config::new(options).expect("drawn options fit together");
         let cluster = Cluster::new(membership, config, seed);
         Self {
             cluster,
             config,
-            chance,
-            weather,
+            rng,
+            parameters,
             now: 0,
             network: Vec::new(),
             transfers: Vec::new(),
@@ -104,7 +104,7 @@ impl Simulation {
         }
     }
 
-    fn trouble(&mut self) {
+    fn inject_failure(&mut self) {
         self.draw_faults();
         self.draw_load();
         self.pass();
@@ -120,8 +120,8 @@ impl Simulation {
             }
         }
         for id in self.cluster.ids() {
-            if self.is_awake(id) && self.cluster.has_writes(id) && self.chance.permille(self.weather.persist) {
-                let count = 1 + self.chance.below(3) as usize;
+            if self.is_awake(id) && self.cluster.has_writes(id) && self.rng.permille(self.parameters.persist) {
+                let count = 1 + self.rng.below(3) as usize;
                 self.cluster.persist(id, count);
                 self.post();
             }
@@ -148,8 +148,8 @@ impl Simulation {
     fn transfer(&mut self) {
         for id in self.cluster.ids() {
             if let Some(snapshot) = self.cluster.take_offered(id) {
-                let late = if self.chance.permille(self.weather.straggling) { self.chance.below(150) } else { 0 };
-                let at = self.now + self.chance.below(4 * self.weather.delay_max + 1) + late;
+                let late = if self.rng.permille(self.parameters.straggling) { self.rng.below(150) } else { 0 };
+                let at = self.now + self.rng.below(4 * self.parameters.delay_max + 1) + late;
                 self.transfers.push((at, id, self.cluster.node(id).boots, snapshot));
             }
         }
@@ -172,22 +172,22 @@ impl Simulation {
     /// Puts sent messages on the network, or loses them.
     fn post(&mut self) {
         for envelope in core::mem::take(&mut self.cluster.sent) {
-            if self.cut.contains(&(envelope.from, envelope.to)) || self.chance.permille(self.weather.loss) {
-                if self.chance.permille(self.weather.unreachable) {
+            if self.cut.contains(&(envelope.from, envelope.to)) || self.rng.permille(self.parameters.loss) {
+                if self.rng.permille(self.parameters.unreachable) {
                     self.cluster.step(envelope.from, Input::Unreachable { peer: envelope.to });
                 }
                 continue;
             }
-            let copies = if self.chance.permille(self.weather.duplication) { 2 } else { 1 };
+            let copies = if self.rng.permille(self.parameters.duplication) { 2 } else { 1 };
             for _ in 0..copies {
-                let late = if self.chance.permille(self.weather.straggling) { self.chance.below(150) } else { 0 };
-                let at = self.now + self.weather.distance + self.chance.below(self.weather.delay_max + 1) + late;
+                let late = if self.rng.permille(self.parameters.straggling) { self.rng.below(150) } else { 0 };
+                let at = self.now + self.parameters.distance + self.rng.below(self.parameters.delay_max + 1) + late;
                 let Some((first, rest)) = self.split(&envelope) else {
                     self.network.push((at, envelope.clone()));
                     continue;
                 };
                 self.network.push((at, first));
-                self.network.push((at + self.chance.below(10), rest));
+                self.network.push((at + self.rng.below(10), rest));
             }
         }
     }
@@ -195,11 +195,11 @@ impl Simulation {
     /// The two parts of an append that a gate lets in piece by piece; `None` if the append stays whole.
     fn split(&mut self, envelope: &Envelope) -> Option<(Envelope, Envelope)> {
         let Message::AppendEntries(append) = &envelope.message else { return None };
-        if append.heads.len() < 2 || !self.chance.permille(self.weather.splitting) {
+        if append.heads.len() < 2 || !self.rng.permille(self.parameters.splitting) {
             return None;
         }
         let (mut first, mut rest) = (append.clone(), append.clone());
-        rest.heads = first.heads.split_off(1 + self.chance.below(append.heads.len() as u64 - 1) as usize);
+        rest.heads = first.heads.split_off(1 + self.rng.below(append.heads.len() as u64 - 1) as usize);
         let last = first.heads.last()?;
         (rest.prev, rest.prev_chain) = (last.position, last.chain);
         let part = |append| Envelope { message: Message::AppendEntries(append), ..envelope.clone() };
@@ -207,36 +207,36 @@ impl Simulation {
     }
 
     fn draw_faults(&mut self) {
-        let weather = self.weather;
+        let parameters = self.parameters;
         for id in self.cluster.ids() {
             if !self.cluster.is_up(id) {
-                if self.chance.permille(weather.restart) {
+                if self.rng.permille(parameters.restart) {
                     self.cluster.restart(id);
                 }
                 continue;
             }
             let leads = self.cluster.leader() == Some(id);
-            if self.chance.permille(weather.crash * if leads { 3 } else { 1 }) {
-                let survivors = self.chance.below(4) as usize;
+            if self.rng.permille(parameters.crash * if leads { 3 } else { 1 }) {
+                let survivors = self.rng.below(4) as usize;
                 self.cluster.crash(id, survivors);
-                if self.chance.permille(weather.lost_tail) && self.can_do_without(id) {
-                    let after = LogIndex(self.chance.below(self.cluster.node(id).disk.last().position.index.0 + 1));
+                if self.rng.permille(parameters.lost_tail) && self.can_do_without(id) {
+                    let after = LogIndex(self.rng.below(self.cluster.node(id).disk.last().position.index.0 + 1));
                     self.cluster.lose_tail(id, after);
                 }
-            } else if self.chance.permille(weather.pause) {
-                self.paused_until.insert(id, self.now + 1 + self.chance.below(60));
-            } else if self.chance.permille(weather.compact) {
+            } else if self.rng.permille(parameters.pause) {
+                self.paused_until.insert(id, self.now + 1 + self.rng.below(60));
+            } else if self.rng.permille(parameters.compact) {
                 self.cluster.flush_applied(id);
                 self.cluster.compact(id);
-            } else if self.chance.permille(weather.stall) {
+            } else if self.rng.permille(parameters.stall) {
                 self.cluster.step(id, Input::StorageStalled);
             }
             self.post();
         }
-        if self.chance.permille(weather.partition) {
+        if self.rng.permille(parameters.partition) {
             self.cut.clear();
             let ids = self.cluster.ids();
-            let side: Vec<bool> = ids.iter().map(|_| self.chance.permille(500)).collect();
+            let side: Vec<bool> = ids.iter().map(|_| self.rng.permille(500)).collect();
             for (&from, &from_side) in ids.iter().zip(&side) {
                 for (&to, &to_side) in ids.iter().zip(&side) {
                     if from_side != to_side {
@@ -245,39 +245,39 @@ impl Simulation {
                 }
             }
         }
-        if self.chance.permille(weather.one_way) {
+        if self.rng.permille(parameters.one_way) {
             let ids = self.cluster.ids();
-            self.cut.insert((self.chance.pick(&ids), self.chance.pick(&ids)));
+            self.cut.insert((self.rng.pick(&ids), self.rng.pick(&ids)));
         }
-        if self.chance.permille(weather.partition + weather.one_way) {
+        if self.rng.permille(parameters.partition + parameters.one_way) {
             self.cut.clear();
         }
     }
 
     fn draw_load(&mut self) {
         let ids = self.cluster.ids();
-        let (id, weather) = (self.chance.pick(&ids), self.weather);
+        let (id, parameters) = (self.rng.pick(&ids), self.parameters);
         if !self.is_awake(id) {
             return;
         }
-        if self.chance.permille(weather.propose) {
-            let entries = 1 + self.chance.below(3);
-            let sizes: Vec<u32> = (0..entries).map(|_| self.chance.below(2000) as u32).collect();
+        if self.rng.permille(parameters.propose) {
+            let entries = 1 + self.rng.below(3);
+            let sizes: Vec<u32> = (0..entries).map(|_| self.rng.below(2000) as u32).collect();
             self.cluster.propose(id, &sizes);
         }
-        if self.chance.permille(weather.read) {
+        if self.rng.permille(parameters.read) {
             self.cluster.read(id);
         }
-        if self.chance.permille(weather.transfer) {
-            let to = self.chance.pick(&ids);
+        if self.rng.permille(parameters.transfer) {
+            let to = self.rng.pick(&ids);
             self.cluster.step(id, Input::TransferLeadership { to });
         }
         // Recovering members elect no leader: a change that counts on them can leave no electable member
         // (`recovery.rs`).
         let recovers = ids.iter().any(|id| self.cluster.is_recovering(*id));
-        if self.chance.permille(weather.change) && !recovers {
+        if self.rng.permille(parameters.change) && !recovers {
             let leader = self.cluster.leader().filter(|leader| self.is_awake(*leader)).unwrap_or(id);
-            if self.chance.permille(300) {
+            if self.rng.permille(300) {
                 self.set_voters(leader);
             } else {
                 let change = self.draw_change(leader);
@@ -289,9 +289,9 @@ impl Simulation {
 
     /// Asks `leader` for any set of voters, based on the configuration of some member, which may be outdated.
     fn set_voters(&mut self, leader: NodeId) {
-        let caller = Some(self.chance.pick(&self.cluster.ids())).filter(|id| self.cluster.is_up(*id));
+        let caller = Some(self.rng.pick(&self.cluster.ids())).filter(|id| self.cluster.is_up(*id));
         let seen = self.cluster.raft(caller.unwrap_or(leader)).status();
-        let voters = seen.membership.members().map(|(node, _)| node).filter(|_| self.chance.permille(650)).collect();
+        let voters = seen.membership.members().map(|(node, _)| node).filter(|_| self.rng.permille(650)).collect();
         let before = self.cluster.raft(leader).status();
         if let Some(Ok(ChangeOutcome::Begun { .. })) = self.cluster.set_voters(leader, &voters, seen.membership_index) {
             assert_eq!(seen.membership_index, before.membership_index, "an outdated request changed the voters");
@@ -305,15 +305,15 @@ impl Simulation {
     /// A request that an operator might send to `leader`, sensible or not.
     fn draw_change(&mut self, leader: NodeId) -> MembershipChange {
         let membership = self.cluster.raft(leader).status().membership;
-        let pick = |chance: &mut TestRng, from: Vec<NodeId>, share| -> BTreeSet<NodeId> {
-            from.into_iter().filter(|_| chance.permille(share)).collect()
+        let pick = |rng: &mut TestRng, from: Vec<NodeId>, share| -> BTreeSet<NodeId> {
+            from.into_iter().filter(|_| rng.permille(share)).collect()
         };
         let ids = |half: &BTreeMap<NodeId, _>| half.keys().copied().collect::<Vec<_>>();
-        match self.chance.below(10) {
+        match self.rng.below(10) {
             0 => MembershipChange::Revert,
             1..=3 if membership.members().count() < 6 => {
-                let node = match self.chance.below(8) {
-                    0 => NodeId(1 + self.chance.below(membership.next_id().0)),
+                let node = match self.rng.below(8) {
+                    0 => NodeId(1 + self.rng.below(membership.next_id().0)),
                     _ => membership.next_id(),
                 };
                 if !self.cluster.nodes.contains_key(&node) {
@@ -322,16 +322,16 @@ impl Simulation {
                 MembershipChange::AddLearner { node, incarnation: incarnation(node), address: None }
             }
             4 | 5 => {
-                let promote = pick(&mut self.chance, ids(&membership.learners), 700);
+                let promote = pick(&mut self.rng, ids(&membership.learners), 700);
                 MembershipChange::Reconfigure { promote, remove: BTreeSet::new() }
             }
             6 => {
-                let remove = pick(&mut self.chance, membership.members().map(|(node, _)| node).collect(), 250);
+                let remove = pick(&mut self.rng, membership.members().map(|(node, _)| node).collect(), 250);
                 MembershipChange::Reconfigure { promote: BTreeSet::new(), remove }
             }
             _ => {
-                let promote = pick(&mut self.chance, ids(&membership.learners), 800);
-                let remove = pick(&mut self.chance, ids(&membership.voters), 250);
+                let promote = pick(&mut self.rng, ids(&membership.learners), 800);
+                let remove = pick(&mut self.rng, ids(&membership.voters), 250);
                 MembershipChange::Reconfigure { promote, remove }
             }
         }
@@ -341,8 +341,8 @@ impl Simulation {
     /// proposal reaches every running member, and a read is confirmed. Members may be farther apart, and disks slower,
     /// than the configured timeouts allow for.
     fn heal(&mut self) {
-        let (distance, persist) = (self.chance.pick(&[0, 0, 2, 6, 15]), self.chance.pick(&[1000, 1000, 100, 40]));
-        self.weather = RunParameters { distance, persist, ..CALM };
+        let (distance, persist) = (self.rng.pick(&[0, 0, 2, 6, 15]), self.rng.pick(&[1000, 1000, 100, 40]));
+        self.parameters = RunParameters { distance, persist, ..CALM };
         self.cut.clear();
         self.paused_until.clear();
         let configurations = self.configurations_that_matter();
@@ -351,7 +351,7 @@ impl Simulation {
             down.insert(id);
             let votes = |id| !down.contains(&id) && !self.cluster.is_recovering(id);
             let quorum_left = configurations.iter().all(|membership| is_quorum(membership, votes));
-            if !self.chance.permille(300) || !quorum_left {
+            if !self.rng.permille(300) || !quorum_left {
                 down.remove(&id);
             }
         }
@@ -364,8 +364,8 @@ impl Simulation {
         }
         // A lagging member may get one entry at a time, over the longest line and the slowest disk.
         let lag = self.cluster.ids().into_iter().map(|id| self.cluster.node(id).disk.last().position.index.0).max();
-        let patience = 4000 + lag.unwrap_or(0) * (2 * distance + 3000 / persist);
-        let deadline = self.now + patience;
+        let timeout = 4000 + lag.unwrap_or(0) * (2 * distance + 3000 / persist);
+        let deadline = self.now + timeout;
         let mut asked = None;
         while self.now < deadline {
             self.pass();
@@ -389,7 +389,7 @@ impl Simulation {
         }
         let up = self.cluster.ids().into_iter().filter(|id| self.cluster.is_up(*id));
         let states: Vec<_> = up.map(|id| self.cluster.raft(id).status()).collect();
-        panic!("a healed cluster got on within {patience} ticks: {states:#?}");
+        panic!("a healed cluster got on within {timeout} ticks: {states:#?}");
     }
 
     /// Whether the other members without losses are a quorum, whichever configuration is in force.
@@ -408,8 +408,8 @@ impl Simulation {
             let node = self.cluster.node(id);
             let on_disk = node.disk.membership_at(LogIndex(u64::MAX));
             let status = node.raft.as_ref().map(|raft| raft.status());
-            let in_force = status.as_ref().map(|status| (status.membership_index, &status.membership));
-            let newer = [Some(on_disk), in_force].into_iter().flatten().filter(|(at, _)| index < *at);
+            let active_membership = status.as_ref().map(|status| (status.membership_index, &status.membership));
+            let newer = [Some(on_disk), active_membership].into_iter().flatten().filter(|(at, _)| index < *at);
             found.extend(newer.map(|(_, membership)| membership.clone()));
         }
         found
@@ -439,13 +439,13 @@ const CALM: RunParameters = RunParameters {
     lost_tail: 0,
 };
 
-fn draw_membership(chance: &mut TestRng) -> Membership {
-    let size = chance.pick(&[1, 3, 3, 3, 5, 5, 2, 4]);
+fn draw_membership(rng: &mut TestRng) -> Membership {
+    let size = rng.pick(&[1, 3, 3, 3, 5, 5, 2, 4]);
     let mut membership = voters(1..=size);
-    if chance.permille(150) {
+    if rng.permille(150) {
         membership.outgoing = voters(size.saturating_sub(1).max(1)..=size + 1).voters;
     }
-    if chance.permille(200) {
+    if rng.permille(200) {
         for id in [8, 9] {
             membership.learners.insert(NodeId(id), incarnation(NodeId(id)));
         }
@@ -453,26 +453,26 @@ fn draw_membership(chance: &mut TestRng) -> Membership {
     membership
 }
 
-fn draw_options(chance: &mut TestRng) -> Options {
+fn draw_options(rng: &mut TestRng) -> Options {
     Options {
         heartbeat_ticks: 3,
         election_ticks_min: 10,
         election_ticks_max: 20,
         commit_stall_ticks: 100,
-        append_entries_max: chance.pick(&[1, 1, 2, 5, 100]),
-        append_bytes_max: chance.pick(&[1, 1500, 1 << 20]),
-        inflight_messages_max: chance.pick(&[1, 2, 4, 64]),
-        inflight_bytes_max: chance.pick(&[2000, 8 << 20]),
-        uncommitted_bytes_max: chance.pick(&[3000, 64 << 20]),
-        uncommitted_entries_max: chance.pick(&[8, 65536]),
-        reads_pending_max: chance.pick(&[2, 1000]),
-        persists_inflight_max: chance.pick(&[1, 2, 64, 64]),
+        append_entries_max: rng.pick(&[1, 1, 2, 5, 100]),
+        append_bytes_max: rng.pick(&[1, 1500, 1 << 20]),
+        inflight_messages_max: rng.pick(&[1, 2, 4, 64]),
+        inflight_bytes_max: rng.pick(&[2000, 8 << 20]),
+        uncommitted_bytes_max: rng.pick(&[3000, 64 << 20]),
+        uncommitted_entries_max: rng.pick(&[8, 65536]),
+        reads_pending_max: rng.pick(&[2, 1000]),
+        persists_inflight_max: rng.pick(&[1, 2, 64, 64]),
     }
 }
 
-fn draw_weather(chance: &mut TestRng) -> RunParameters {
-    let mut sometimes = |values: &[u64]| if chance.permille(600) { chance.pick(values) } else { 0 };
-    let mut weather = RunParameters {
+fn draw_parameters(rng: &mut TestRng) -> RunParameters {
+    let mut sometimes = |values: &[u64]| if rng.permille(600) { rng.pick(values) } else { 0 };
+    let mut parameters = RunParameters {
         loss: sometimes(&[10, 50, 200]),
         duplication: sometimes(&[10, 100, 300]),
         delay_max: sometimes(&[1, 3, 8]),
@@ -494,20 +494,20 @@ fn draw_weather(chance: &mut TestRng) -> RunParameters {
         stall: sometimes(&[1, 3]),
         lost_tail: sometimes(&[200, 700]),
     };
-    weather.restart = chance.pick(&[20, 50, 200]);
-    weather.persist = chance.pick(&[100, 300, 700, 1000]);
-    weather.propose = chance.pick(&[50, 300, 800]);
-    weather
+    parameters.restart = rng.pick(&[20, 50, 200]);
+    parameters.persist = rng.pick(&[100, 300, 700, 1000]);
+    parameters.propose = rng.pick(&[50, 300, 800]);
+    parameters
 }
 
 #[cfg(not(mutations))]
 #[test]
 fn the_same_seed_tells_the_same_story() {
     let story = |seed| {
-        let mut world = Simulation::new(seed);
-        world.cluster.story = Some(Vec::new());
-        (0..400).for_each(|_| world.trouble());
-        world.cluster.story.take()
+        let mut simulation = Simulation::new(seed);
+        simulation.cluster.story = Some(Vec::new());
+        (0..400).for_each(|_| simulation.inject_failure());
+        simulation.cluster.story.take()
     };
     for seed in 1..20 {
         let told = story(seed);

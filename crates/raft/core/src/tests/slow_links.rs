@@ -24,7 +24,7 @@ fn only_an_append_of_the_current_term_keeps_a_follower_from_campaigning() {
 }
 
 #[test]
-fn a_leader_waits_for_a_slow_append_and_does_not_repeat_it_when_queued_heartbeats_are_answered() {
+fn a_leader_waits_for_a_slow_append_and_does_not_repeat_it_when_queued_heartbeats_get_responses() {
     let mut solo = leader_after_slow_append();
     (1..=ROUNDS).for_each(|round| solo.hear(PEER, heartbeat_reply(2, round, 0)));
     assert_eq!((solo.raft.role(), solo.raft.commit_index()), (Role::Leader, LogIndex::ZERO));

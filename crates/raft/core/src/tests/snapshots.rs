@@ -86,7 +86,7 @@ fn a_snapshot_of_a_later_term_is_not_refused_but_proves_that_term() {
 }
 
 #[test]
-fn whatever_is_offered_twice_is_answered_twice() {
+fn whatever_is_offered_twice_gets_two_responses() {
     // etcd #3292: a lost acknowledgement must not stop a follower for good.
     let (mut member, snapshot) = offered(&[]);
     member.step(Input::InstallSnapshot(snapshot.clone()));

@@ -31,7 +31,7 @@ pub(super) struct Solo {
     pub(super) config: Config,
     wanted: Option<SnapshotOffer>,
     /// The answers to requested changes of members.
-    pub(super) answers: Vec<Result<ChangeOutcome, ChangeRefusal>>,
+    pub(super) responses: Vec<Result<ChangeOutcome, ChangeRefusal>>,
     tickets: Vec<PersistTicket>,
     sealed: Vec<SealedMessage>,
 }
@@ -56,7 +56,7 @@ impl Solo {
             committed: Vec::new(),
             config,
             wanted: None,
-            answers: Vec::new(),
+            responses: Vec::new(),
             tickets: Vec::new(),
             sealed: Vec::new(),
         }
@@ -94,7 +94,7 @@ impl Solo {
             self.said.extend(ready.messages.into_iter().map(|out| (out.to, out.message)));
             self.wanted = ready.snapshot_wanted.or(self.wanted);
             self.alarms.extend(ready.alarms);
-            self.answers.extend(ready.changes.into_iter().map(|answer| answer.outcome));
+            self.responses.extend(ready.changes.into_iter().map(|response| response.outcome));
             self.committed.extend(ready.committed);
             for range in ready.appends {
                 let heads = (range.prev.index.0 + 1..=range.last.0).filter_map(|index| self.log.head(LogIndex(index)));
@@ -188,27 +188,27 @@ impl Solo {
     }
 
     /// The answers to appends since the last look.
-    pub(super) fn take_append_answers(&mut self) -> Vec<AppendVerdict> {
-        let answers = self.take_said().into_iter().filter_map(|(_, message)| match message {
+    pub(super) fn take_append_responses(&mut self) -> Vec<AppendVerdict> {
+        let responses = self.take_said().into_iter().filter_map(|(_, message)| match message {
             Message::AppendEntriesReply(AppendEntriesReply { verdict, .. }) => Some(verdict),
             _ => None,
         });
-        answers.collect()
+        responses.collect()
     }
 
     /// The answers to votes since the last look.
-    pub(super) fn take_vote_answers(&mut self) -> Vec<(Term, VoteVerdict)> {
-        let answers = self.take_said().into_iter().filter_map(|(_, message)| match message {
+    pub(super) fn take_vote_responses(&mut self) -> Vec<(Term, VoteVerdict)> {
+        let responses = self.take_said().into_iter().filter_map(|(_, message)| match message {
             Message::RequestVoteReply(reply) => Some((reply.term, reply.verdict)),
             _ => None,
         });
-        answers.collect()
+        responses.collect()
     }
 
     /// Asks for another configuration and returns the answer.
     pub(super) fn change(&mut self, change: MembershipChange) -> Result<ChangeOutcome, ChangeRefusal> {
         self.step(Input::ChangeMembership { ticket: ChangeTicket(1), change });
-        self.answers.pop().expect("every change is answered")
+        self.responses.pop().expect("every change is answered")
     }
 
     /// `peer` acknowledges the leader's log up to `match_index` in `stream`.

@@ -8,7 +8,7 @@ use blockraft_types::message::{AppendVerdict, CampaignReason};
 use blockraft_types::{ChangeRefusal, EntryHead, EntryKind, HardState, LogIndex, Membership, Message, NodeId};
 
 use crate::LogPoint;
-use crate::ready::{ChangeOutcome, ActiveMembership, MembershipStatus, StateChange};
+use crate::ready::{ActiveMembership, ChangeOutcome, MembershipStatus, StateChange};
 
 pub(super) fn state(id: NodeId, state: &StateChange) -> String {
     let leader = match state.leader {
@@ -26,12 +26,15 @@ pub(super) fn change(id: NodeId, outcome: &Result<ChangeOutcome, ChangeRefusal>)
     }
 }
 
-pub(super) fn in_force(id: NodeId, ActiveMembership { membership, index, standing }: &ActiveMembership) -> String {
-    let standing = match standing {
+pub(super) fn active_membership(
+    id: NodeId,
+    ActiveMembership { membership, index, membership_status }: &ActiveMembership,
+) -> String {
+    let membership_status = match membership_status {
         MembershipStatus::Appended => "appended",
         MembershipStatus::Committed => "committed",
     };
-    format!("{id:?} has {} in force, {standing} at {index}", members(membership))
+    format!("{id:?} has {} in force, {membership_status} at {index}", members(membership))
 }
 
 /// `{1,2,3}`, `{1,2,3}->{1,2,4}` while joint, `+{5}` for learners.

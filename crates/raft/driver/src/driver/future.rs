@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use crate::apply_thread::{ApplyQueue, ApplyThread};
 use crate::config::DriverConfig;
-use crate::driver::{Driver, DriverParts, DriverLoop, PANICKED, StartError, apply_in_loop, end};
+use crate::driver::{Driver, DriverLoop, DriverParts, PANICKED, StartError, apply_in_loop, end};
 use crate::gate::AppendGate;
 use crate::handle::DriverHandle;
 use crate::inbox::InboxItem;
@@ -159,13 +159,13 @@ impl<O: Send + 'static, G: AppendGate> PolledLoop<O, G> {
             return end(raft, apply, reason);
         }
         // The end waits for the state machine's disk, which a runtime must not do unless no thread can be started.
-        let (remains, received) = mpsc::channel();
+        let (persisted, received) = mpsc::channel();
         drop(Builder::new().name("raft".into()).spawn(move || {
             if let Ok((raft, apply, reason)) = received.recv() {
                 end(raft, apply, reason);
             }
         }));
-        if let Err(SendError((raft, apply, reason))) = remains.send((raft, apply, reason)) {
+        if let Err(SendError((raft, apply, reason))) = persisted.send((raft, apply, reason)) {
             end(raft, apply, reason);
         }
     }

@@ -11,7 +11,7 @@ use blockraft_types::{
 };
 use bytes::Bytes;
 
-use super::{RecoveryPlan, RecoveryRefusal, SurvivorState, RecoveryBatch, TERMS_AHEAD, append};
+use super::{RecoveryBatch, RecoveryPlan, RecoveryRefusal, SurvivorState, TERMS_AHEAD, append};
 use crate::restore::{PersistedState, restore};
 
 const GROUP: GroupId = GroupId(0);
@@ -27,7 +27,7 @@ fn the_survivor_alone_votes_in_a_term_of_its_own_and_all_others_are_removed() {
     assert_eq!(removed, nodes([2, 3]));
     let alone = Membership { removed_through: Some(NodeId(3)), ..voters([1]) };
     assert_eq!(entry.head.kind, EntryKind::Membership(Box::new(alone)));
-    assert!(entry.head.follows(log.remnant().chain));
+    assert!(entry.head.follows(log.survivor_state().chain));
 }
 
 #[test]
@@ -70,9 +70,9 @@ fn a_lost_member_that_comes_back_gets_no_vote_and_is_not_listened_to() {
     let lead = Message::Heartbeat(Heartbeat { term: last.term, round, commit, held_by_all: LogIndex::ZERO });
     for message in [ask(Ballot::PreVote), ask(Ballot::Vote), lead] {
         raft.step(Input::Message { from: NodeId(2), message });
-        let answers = log.perform(&mut raft);
-        let granted = |answer: &Message| matches!(answer, Message::RequestVoteReply(reply) if reply.verdict == VoteVerdict::Granted);
-        assert!(!answers.iter().any(granted), "{answers:?}");
+        let responses = log.perform(&mut raft);
+        let granted = |response: &Message| matches!(response, Message::RequestVoteReply(reply) if reply.verdict == VoteVerdict::Granted);
+        assert!(!responses.iter().any(granted), "{responses:?}");
     }
     assert_eq!(
         (raft.status().role, raft.status().hard_state.term, raft.commit_index()),
@@ -84,8 +84,8 @@ fn a_lost_member_that_comes_back_gets_no_vote_and_is_not_listened_to() {
 fn repeated_it_is_so_already_and_nothing_is_appended() {
     let mut log = Log::of(voters([1, 2, 3])).holding([blank(4)]);
     log.recover([2, 3]);
-    assert_eq!(log.remnant().plan(&nodes([2, 3])), Ok(RecoveryPlan::AlreadySo));
-    assert_eq!(log.remnant().plan(&nodes([3])), Ok(RecoveryPlan::AlreadySo));
+    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Ok(RecoveryPlan::AlreadySo));
+    assert_eq!(log.survivor_state().plan(&nodes([3])), Ok(RecoveryPlan::AlreadySo));
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn after_a_power_cut_in_the_middle_it_is_done_from_the_same_log_again() {
     log.recover([2, 3]);
     log.disk.cut_power();
     log.store = log.disk.open();
-    assert_eq!(log.remnant().plan(&nodes([2, 3])), Ok(RecoveryPlan::AlreadySo));
+    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Ok(RecoveryPlan::AlreadySo));
 }
 
 #[test]
@@ -161,18 +161,19 @@ fn a_learner_may_be_the_survivor() {
 #[test]
 fn it_is_refused_as_long_as_those_who_are_left_can_elect_a_leader() {
     let quorum = |left: &[u64]| Err(RecoveryRefusal::QuorumLeft { voters: nodes(left.iter().copied()) });
-    assert_eq!(Log::of(voters([1])).remnant().plan(&nodes([])), quorum(&[1]), "healthy and alone");
-    assert_eq!(Log::of(voters([1, 2, 3])).remnant().plan(&nodes([])), quorum(&[1, 2, 3]));
-    assert_eq!(Log::of(voters([1, 2, 3])).remnant().plan(&nodes([3])), quorum(&[1, 2]));
-    assert_eq!(Log::of(voters([1, 2, 3, 4, 5])).remnant().plan(&nodes([3, 4])), quorum(&[1, 2, 5]));
+    assert_eq!(Log::of(voters([1])).survivor_state().plan(&nodes([])), quorum(&[1]), "healthy and alone");
+    assert_eq!(Log::of(voters([1, 2, 3])).survivor_state().plan(&nodes([])), quorum(&[1, 2, 3]));
+    assert_eq!(Log::of(voters([1, 2, 3])).survivor_state().plan(&nodes([3])), quorum(&[1, 2]));
+    assert_eq!(Log::of(voters([1, 2, 3, 4, 5])).survivor_state().plan(&nodes([3, 4])), quorum(&[1, 2, 5]));
     let joint = Membership { outgoing: voters([1, 2, 3]).voters, ..voters([1, 4, 5]) };
-    assert_eq!(Log::of(joint.clone()).remnant().plan(&nodes([3, 5])), quorum(&[1, 2, 4]));
+    assert_eq!(Log::of(joint.clone()).survivor_state().plan(&nodes([3, 5])), quorum(&[1, 2, 4]));
     Log::of(joint).succession([4, 5]);
 }
 
 #[test]
 fn ids_that_cannot_be_lost_are_refused_by_name() {
-    let refused = |members: Membership, lost: &[u64]| Log::of(members).remnant().plan(&nodes(lost.iter().copied()));
+    let refused =
+        |members: Membership, lost: &[u64]| Log::of(members).survivor_state().plan(&nodes(lost.iter().copied()));
     let node = NodeId(1);
     assert_eq!(refused(voters([1, 2, 3]), &[1, 2]), Err(RecoveryRefusal::SurvivorLost { node }));
     let node = NodeId(3);
@@ -186,11 +187,11 @@ fn ids_that_cannot_be_lost_are_refused_by_name() {
 fn a_log_of_somebody_who_is_no_member_is_nobodys_to_go_on_with() {
     let node = SURVIVOR;
     assert_eq!(
-        Log::of(voters([2, 3])).remnant().plan(&nodes([2, 3])),
+        Log::of(voters([2, 3])).survivor_state().plan(&nodes([2, 3])),
         Err(RecoveryRefusal::NotAMember { node }),
         "a node that joins and was never told of it"
     );
-    let mut copied = Log::of(voters([1, 2, 3])).remnant();
+    let mut copied = Log::of(voters([1, 2, 3])).survivor_state();
     copied.incarnation = Incarnation::from_bytes([9; 16]);
     assert_eq!(copied.plan(&nodes([2, 3])), Err(RecoveryRefusal::OtherIncarnation { node }));
 }
@@ -200,7 +201,7 @@ fn there_is_an_end_to_terms() {
     let mut log = Log::of(voters([1, 2, 3]));
     let term = Term(u64::MAX - 1);
     log.persist(Some(HardState { term, voted_for: None }), Vec::new());
-    assert_eq!(log.remnant().plan(&nodes([2, 3])), Err(RecoveryRefusal::NoTermLeft { term }));
+    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Err(RecoveryRefusal::NoTermLeft { term }));
 }
 
 /// A group of one or two members can't start if a log lost its end (`RestoreError::Irrecoverable`); a forced recovery
@@ -215,7 +216,7 @@ fn a_lost_tail_counts_as_a_lost_vote_and_is_made_good() {
         log.store = log.disk.open();
         assert!(matches!(log.try_start(), Err(RestoreError::Irrecoverable { .. })));
 
-        let RecoveryPlan::Append(succession) = log.remnant().plan(&nodes(lost.iter().copied())).unwrap() else {
+        let RecoveryPlan::Append(succession) = log.survivor_state().plan(&nodes(lost.iter().copied())).unwrap() else {
             panic!("needed")
         };
         assert_eq!(succession.entry.head.position, Position { term: Term(6 + TERMS_AHEAD), index: LogIndex(2) });
@@ -227,15 +228,15 @@ fn a_lost_tail_counts_as_a_lost_vote_and_is_made_good() {
 }
 
 #[test]
-fn of_three_one_that_lost_its_tail_is_mended_by_the_others_and_not_forced() {
-    let mut remnant = Log::of(voters([1, 2, 3])).holding([blank(4)]).remnant();
-    remnant.lost_tail = Some(LostTail { term: Term(4), index: LogIndex(8) });
+fn of_three_one_that_lost_its_tail_is_repaired_by_the_others_and_not_forced() {
+    let mut survivor_state = Log::of(voters([1, 2, 3])).holding([blank(4)]).survivor_state();
+    survivor_state.lost_tail = Some(LostTail { term: Term(4), index: LogIndex(8) });
     let voters = nodes([2, 3]);
-    assert_eq!(remnant.plan(&nodes([])), Err(RecoveryRefusal::QuorumLeft { voters }));
+    assert_eq!(survivor_state.plan(&nodes([])), Err(RecoveryRefusal::QuorumLeft { voters }));
     // Node 3 has an intact log: going on from the survivor's log would give up entries of node 3.
     let held = RecoveryRefusal::HeldByOthers { node: SURVIVOR, voters: nodes([3]) };
-    assert_eq!(remnant.plan(&nodes([2])), Err(held));
-    assert!(matches!(remnant.plan(&nodes([2, 3])), Ok(RecoveryPlan::Append(_))));
+    assert_eq!(survivor_state.plan(&nodes([2])), Err(held));
+    assert!(matches!(survivor_state.plan(&nodes([2, 3])), Ok(RecoveryPlan::Append(_))));
 }
 
 /// A control: the test above must notice a recovery that gives up entries of node 3.
@@ -243,7 +244,7 @@ fn of_three_one_that_lost_its_tail_is_mended_by_the_others_and_not_forced() {
 #[test]
 fn a_recovery_that_gives_up_what_others_hold_is_noticed() {
     crate::mutations::choose(Some("RecoversTheBereft"));
-    let noticed = std::panic::catch_unwind(of_three_one_that_lost_its_tail_is_mended_by_the_others_and_not_forced);
+    let noticed = std::panic::catch_unwind(of_three_one_that_lost_its_tail_is_repaired_by_the_others_and_not_forced);
     crate::mutations::choose(None);
     assert!(noticed.is_err());
 }
@@ -279,13 +280,13 @@ impl Log {
         self.store.persist(vec![Batch { hard_state, entries, ..Batch::new(ticket) }]).unwrap();
     }
 
-    fn remnant(&self) -> SurvivorState {
+    fn survivor_state(&self) -> SurvivorState {
         let state = self.store.load(GROUP).unwrap().unwrap();
         SurvivorState::new((SURVIVOR, incarnation(1)), &state, LogIndex::ZERO, (LogIndex::ZERO, self.born.clone()))
     }
 
     fn succession<const N: usize>(&self, lost: [u64; N]) -> RecoveryBatch {
-        match self.remnant().plan(&nodes(lost)) {
+        match self.survivor_state().plan(&nodes(lost)) {
             Ok(RecoveryPlan::Append(succession)) => *succession,
             other => panic!("{other:?}"),
         }
@@ -304,8 +305,9 @@ impl Log {
         let log = self.store.load(GROUP).unwrap().unwrap();
         let (membership, membership_index, reader) = (self.born.clone(), LogIndex::ZERO, self.store.reader());
         let (applied, node) = (log.anchor, SURVIVOR);
-        let remains = PersistedState { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader };
-        Raft::new(Config::default(), 1, restore(remains).unwrap())
+        let persisted =
+            PersistedState { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader };
+        Raft::new(Config::default(), 1, restore(persisted).unwrap())
     }
 
     fn run_until_it_leads(&mut self, raft: &mut Raft) -> Vec<Message> {

@@ -76,7 +76,7 @@ fn a_vote_is_remembered_by_who_got_it() {
 }
 
 #[test]
-fn strangers_other_directories_and_those_who_left_are_not_remembered() {
+fn unknown_peers_other_directories_and_those_who_left_are_not_remembered() {
     let (mut witness, before) = (HighWaterMarks::default(), members(&[1, 2, 3]));
     witness.heard(NodeId(1), peer(4, 1), &named(7), &before);
     witness.heard(NodeId(1), peer(3, 1), &named(7), &before);

@@ -58,7 +58,7 @@ fn a_quiet_item_keeps_its_place_and_wakes_no_thread() {
 }
 
 #[tokio::test]
-async fn payloads_wait_for_room_and_none_is_dropped() {
+async fn payloads_wait_for_capacity_and_none_is_dropped() {
     let queue = queue();
     assert!(queue.push_gate_payload(1, BYTES_MAX).await);
     let mut waiting = looked_at(queue.push_gate_payload(2, 1));

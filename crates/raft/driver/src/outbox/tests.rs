@@ -9,7 +9,7 @@ use blockraft_types::{
 };
 use bytes::Bytes;
 
-use super::{APPEND_HEADER_BYTES_MAX, SendOutcome, Outbox, TransportOutbox};
+use super::{APPEND_HEADER_BYTES_MAX, Outbox, SendOutcome, TransportOutbox};
 
 /// Configurations take more memory than a reader grants to so short a frame.
 #[tokio::test]
@@ -42,7 +42,7 @@ fn an_append_that_never_leaves_is_noticed() {
 }
 
 #[test]
-fn the_longest_header_of_one_command_fits_its_room() {
+fn the_longest_header_of_one_command_fits_its_budget() {
     let (term, index, prev_chain) = (Term(u64::MAX), LogIndex(u64::MAX), ChainDigest::from_bytes([255; 16]));
     let (prev, stream, bytes) = (Position { term, index }, StreamEpoch(u64::MAX), 4 << 20);
     let heads = vec![EntryHead::chained(prev_chain, prev, EntryKind::Command, bytes, BodyDigest::of(&[]))];

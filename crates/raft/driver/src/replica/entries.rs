@@ -15,7 +15,7 @@ impl<G: AppendGate> Replica<G> {
         let PersistBatch { ticket, reset, hard_state, truncate_from, mut heads } = persist;
         self.persists.issue(ticket.number(), self.tick);
         if reset.is_some() || truncate_from.is_some() {
-            self.inquiry.give_up();
+            self.verification.give_up();
         }
         if let Some(from) = truncate_from {
             self.compaction.truncated(from);
@@ -62,7 +62,7 @@ impl<G: AppendGate> Replica<G> {
     pub(super) fn apply(&mut self, committed: CommittedRange) {
         let CommittedRange { first, last } = committed;
         let count = last.index.next().since(first) as usize;
-        let run = if self.backlog.has_room() { self.cache.run(first, last.index, u64::MAX) } else { None };
+        let run = if self.backlog.has_capacity() { self.cache.run(first, last.index, u64::MAX) } else { None };
         let entries: Option<Vec<Entry>> = run.filter(|run| run.len() == count).map(|run| run.cloned().collect());
         if let Some(entries) = &entries {
             self.backlog.give(last.index, entries);

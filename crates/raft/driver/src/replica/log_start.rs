@@ -22,7 +22,7 @@ impl<G: AppendGate> Replica<G> {
 
     /// The entry that has to leave the log soon, for the sake of the gate, of a stuck follower, or of a damaged log.
     pub(super) fn compaction_wanted(&mut self) -> Option<LogIndex> {
-        let overdue = |patience| self.stuck.overdue(self.tick, &self.raft.status(), patience);
+        let overdue = |timeout| self.stuck.overdue(self.tick, &self.raft.status(), timeout);
         let stuck = self.gate.held_ticks_max().and_then(overdue);
         let stuck = stuck.filter(|index| *index <= self.gate.compaction_floor());
         // A compaction begins only if it can reach the wanted entry, and the gate's entry may be out of reach.
@@ -115,7 +115,10 @@ impl<G: AppendGate> Replica<G> {
 
     /// How far the log can be compacted. A compaction can't end at a damaged entry.
     pub(super) fn reach(&self) -> CompactionLimits {
-        CompactionLimits { limit: self.damage.last_intact(self.droppable_through()), held_by_all: self.raft.held_by_all() }
+        CompactionLimits {
+            limit: self.damage.last_intact(self.droppable_through()),
+            held_by_all: self.raft.held_by_all(),
+        }
     }
 
     /// The last entry that is applied, and that neither the gate nor a member without snapshots needs.

@@ -2,7 +2,7 @@
 
 use blockraft_core::Alarm;
 
-use crate::contradiction::{LogContradiction, LogCheckResult};
+use crate::contradiction::{LogCheckResult, LogContradiction};
 use crate::effect::{Effect, RangeRead, RangeResult};
 use crate::gate::AppendGate;
 use crate::log_verification::VerificationStep;
@@ -15,14 +15,14 @@ impl<G: AppendGate> Replica<G> {
         if self.durable < position.index {
             return;
         }
-        let contradiction = LogContradiction { from, position, ours, theirs, finding: LogCheckResult::Sound };
-        let begun = self.inquiry.begin(self.ranges.next_request(), contradiction, self.ranges.anchor());
+        let contradiction = LogContradiction { from, position, ours, theirs, finding: LogCheckResult::Intact };
+        let begun = self.verification.begin(self.ranges.next_request(), contradiction, self.ranges.anchor());
         self.inquire(begun);
     }
 
     /// Continues a check that requested these entries.
     pub(super) fn look_on(&mut self, request: RangeRead, result: &RangeResult) {
-        let goes_on = self.inquiry.read(request, result);
+        let goes_on = self.verification.read(request, result);
         self.inquire(goes_on);
     }
 

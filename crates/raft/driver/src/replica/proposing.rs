@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::effect::Effect;
 use crate::gate::{Admission, AppendGate, LogEvent};
 use crate::proposal::NotProposed;
-use crate::replica::{ProposalBody, Proposal, Replica};
+use crate::replica::{Proposal, ProposalBody, Replica};
 
 impl<G: AppendGate> Replica<G> {
     pub(super) fn propose(&mut self, ticket: ProposalTicket, term: Option<Term>, body: Bytes) {

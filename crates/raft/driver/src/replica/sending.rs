@@ -6,7 +6,7 @@ use blockraft_types::{Message, Role};
 
 use crate::effect::{Alarm, Effect, RangeRead, RangeResult};
 use crate::gate::AppendGate;
-use crate::ranges::{FilledAppend, RangeStep, FillFailure};
+use crate::ranges::{FillFailure, FilledAppend, RangeStep};
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {

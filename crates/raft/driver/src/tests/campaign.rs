@@ -25,7 +25,7 @@ impl TestRng {
 
 struct Campaign {
     cluster: Cluster,
-    chance: TestRng,
+    rng: TestRng,
     payloads: Vec<Bytes>,
     tickets: u64,
     transfers: Vec<(u64, Vec<Entry>)>,
@@ -35,11 +35,11 @@ struct Campaign {
 
 impl Campaign {
     fn new(seed: u64) -> Self {
-        let mut chance = TestRng(SplitMix64::seed_from_u64(seed));
-        let voters = if chance.below(4) == 0 { 5 } else { 3 };
+        let mut rng = TestRng(SplitMix64::seed_from_u64(seed));
+        let voters = if rng.below(4) == 0 { 5 } else { 3 };
         Self {
             cluster: Cluster::new(voters, tight()),
-            chance,
+            rng,
             payloads: Vec::new(),
             tickets: 0,
             transfers: Vec::new(),
@@ -49,30 +49,30 @@ impl Campaign {
 
     fn turn(&mut self) {
         let voters = self.cluster.nodes.len();
-        let id = 1 + self.chance.below(voters) as u64;
-        if self.chance.below(600) == 0 {
+        let id = 1 + self.rng.below(voters) as u64;
+        if self.rng.below(600) == 0 {
             self.asleep = if self.asleep.is_none() { Some(id) } else { None };
         }
         if self.asleep == Some(id) {
             return;
         }
-        match self.chance.below(100) {
+        match self.rng.below(100) {
             0..30 => self.cluster.node(id).tick(1),
             30..62 => self.post(),
             62..76 => drop(self.cluster.node(id).persist()),
             76..80 => {
-                let nth = self.chance.below(2);
+                let nth = self.rng.below(2);
                 self.cluster.node(id).read(nth);
             }
             80..84 => {
-                let nth = self.chance.below(2);
-                self.cluster.node(id).answer_read(nth);
+                let nth = self.rng.below(2);
+                self.cluster.node(id).respond_to_read(nth);
             }
             84..90 => drop(self.cluster.node(id).apply()),
             90..94 => self.propose(id),
             94..97 => self.announce(id),
             97..99 => self.transfer(id),
-            _ if self.chance.below(4) == 0 => self.cluster.node(id).restart(),
+            _ if self.rng.below(4) == 0 => self.cluster.node(id).restart(),
             _ => self.cluster.node(id).settle(),
         }
         self.cluster.gather();
@@ -83,9 +83,9 @@ impl Campaign {
         if self.cluster.packets.is_empty() {
             return;
         }
-        let reach = if self.chance.below(4) == 0 { self.cluster.packets.len() } else { 1 };
-        let packet = self.cluster.packets.remove(self.chance.below(reach));
-        match self.chance.below(20) {
+        let reach = if self.rng.below(4) == 0 { self.cluster.packets.len() } else { 1 };
+        let packet = self.cluster.packets.remove(self.rng.below(reach));
+        match self.rng.below(20) {
             0 => {}
             _ if self.asleep == Some(packet.to.0) => {}
             1 => {
@@ -98,8 +98,8 @@ impl Campaign {
 
     fn propose(&mut self, id: u64) {
         self.tickets += 1;
-        let body = Bytes::from(format!("payload {:>1$}", self.tickets, self.chance.below(60)));
-        if self.chance.below(2) == 0 {
+        let body = Bytes::from(format!("payload {:>1$}", self.tickets, self.rng.below(60)));
+        if self.rng.below(2) == 0 {
             self.cluster.node(id).announce(body.clone());
         }
         self.payloads.push(body.clone());
@@ -109,8 +109,8 @@ impl Campaign {
     /// An offered snapshot arrives, or begins a transfer and will be outdated on arrival.
     fn transfer(&mut self, id: u64) {
         self.transfers.extend(self.cluster.take_offered(id).map(|state| (id, state)));
-        if !self.transfers.is_empty() && self.chance.below(3) != 0 {
-            let (id, state) = self.transfers.remove(self.chance.below(self.transfers.len()));
+        if !self.transfers.is_empty() && self.rng.below(3) != 0 {
+            let (id, state) = self.transfers.remove(self.rng.below(self.transfers.len()));
             self.cluster.node(id).complete(state);
         }
     }
@@ -118,7 +118,7 @@ impl Campaign {
     /// A payload, mostly a recent one, reaches a member.
     fn announce(&mut self, id: u64) {
         if let Some(newest) = self.payloads.len().checked_sub(1) {
-            let back = self.chance.below(6).min(newest);
+            let back = self.rng.below(6).min(newest);
             let payload = self.payloads[newest - back].clone();
             self.cluster.node(id).announce(payload);
         }

@@ -263,9 +263,9 @@ impl Node {
         let state = log.load(GROUP).unwrap().unwrap();
         let (membership, membership_index) = (members.clone(), LogIndex::ZERO);
         let reader = log.reader();
-        let remains =
+        let persisted =
             PersistedState { node, group: GROUP, log: state, applied, membership, membership_index, reader: &*reader };
-        Replica::new(options, node.0, restore(remains).unwrap(), gate).unwrap()
+        Replica::new(options, node.0, restore(persisted).unwrap(), gate).unwrap()
     }
 
     /// Starts again, without a power cut, with a gate that needs the log after `floor`.
@@ -354,7 +354,7 @@ impl Node {
             Effect::ReadSafe { .. }
             | Effect::ReadRefused { .. }
             | Effect::RoleChanged(_)
-            | Effect::ChangeAnswered(_)
+            | Effect::ChangeResponse(_)
             | Effect::MembershipChanged(_)
             | Effect::Recovered(_) => {}
         }
@@ -382,7 +382,7 @@ impl Node {
     }
 
     /// Reads the entries, unless read before, and answers.
-    pub(super) fn answer_read(&mut self, nth: usize) -> bool {
+    pub(super) fn respond_to_read(&mut self, nth: usize) -> bool {
         if self.reads.len() <= nth {
             return false;
         }
@@ -430,7 +430,7 @@ impl Node {
 
     /// Carries out all requests to the disk and the state machine.
     pub(super) fn settle(&mut self) {
-        while self.persist() || self.answer_read(0) || self.apply() {}
+        while self.persist() || self.respond_to_read(0) || self.apply() {}
     }
 
     pub(super) fn take_wire(&mut self) -> Vec<(NodeId, Bytes)> {

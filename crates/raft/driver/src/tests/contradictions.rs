@@ -13,11 +13,11 @@ use bytes::Bytes;
 use tokio::time::timeout;
 
 use crate::config::DriverConfig;
-use crate::contradiction::{LogContradiction, LogCheckResult};
+use crate::contradiction::{LogCheckResult, LogContradiction};
 use crate::driver::{Driver, DriverParts};
 use crate::effect::RangeRead;
-use crate::log_verification::{LogVerification, VerificationStep};
 use crate::log_thread::LogThread;
+use crate::log_verification::{LogVerification, VerificationStep};
 use crate::stop::StopReason;
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};
 use crate::tests::shell::alone;
@@ -107,20 +107,20 @@ async fn two_logs_that_both_hold_together_stop_the_member_which_names_the_entry_
     let first = anchor_of(&next(birth(&membership(3)), "one"));
     let (ours, theirs) = (next(first, "changed"), next(first, "two"));
     let found = contradict(&member, first, core::slice::from_ref(&theirs)).await;
-    assert_eq!((found.position, found.finding), (ours.head.position, LogCheckResult::Sound));
+    assert_eq!((found.position, found.finding), (ours.head.position, LogCheckResult::Intact));
     assert_eq!((found.ours, found.theirs), (ours.head.chain, theirs.head.chain));
     let words = found.to_string();
     assert!(words.contains("1.2") && words.contains(&format!("{:?}", ours.head.chain)), "{words}");
 }
 
 /// The result of a check that reads `entries`, if the local log is said to have the digest `ours` at entry 2.
-fn look(inquiry: &mut LogVerification, ours: ChainDigest, entries: Vec<Entry>) -> Option<VerificationStep> {
+fn look(verification: &mut LogVerification, ours: ChainDigest, entries: Vec<Entry>) -> Option<VerificationStep> {
     let position = Position { term: Term(1), index: LogIndex(2) };
     let theirs = ChainDigest::from_bytes([9; 16]);
-    let contradiction = LogContradiction { from: LEADER, position, ours, theirs, finding: LogCheckResult::Sound };
-    let begun = inquiry.begin(RangeRead(1), contradiction, birth(&membership(3)));
+    let contradiction = LogContradiction { from: LEADER, position, ours, theirs, finding: LogCheckResult::Intact };
+    let begun = verification.begin(RangeRead(1), contradiction, birth(&membership(3)));
     match begun {
-        Some(VerificationStep::Read { request, .. }) => inquiry.read(request, &Ok(entries)),
+        Some(VerificationStep::Read { request, .. }) => verification.read(request, &Ok(entries)),
         begun => begun,
     }
 }
@@ -132,12 +132,15 @@ fn entries() -> [Entry; 2] {
 }
 
 #[test]
-fn a_sound_log_is_believed_only_when_the_leader_contradicts_it_again() {
-    let (mut inquiry, entries) = (LogVerification::default(), entries());
+fn an_intact_log_is_believed_only_when_the_leader_contradicts_it_again() {
+    let (mut verification, entries) = (LogVerification::default(), entries());
     let ours = entries[1].head.chain;
-    assert!(look(&mut inquiry, ours, entries.to_vec()).is_none(), "the leader's own log may refuse it meanwhile");
-    let found = look(&mut inquiry, ours, Vec::new());
-    assert!(matches!(found, Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Sound, .. }))), "{found:?}");
+    assert!(look(&mut verification, ours, entries.to_vec()).is_none(), "the leader's own log may refuse it meanwhile");
+    let found = look(&mut verification, ours, Vec::new());
+    assert!(
+        matches!(found, Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Intact, .. }))),
+        "{found:?}"
+    );
 }
 
 #[test]
@@ -151,7 +154,8 @@ fn a_wrong_body_a_wrong_digest_and_a_gap_are_damage() {
     {
         let wrong = LogIndex(read.len() as u64);
         let found = look(&mut LogVerification::default(), ours, read);
-        let Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Damaged { index }, .. })) = found else {
+        let Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Damaged { index }, .. })) = found
+        else {
             panic!("{found:?}");
         };
         assert_eq!(index, wrong);
@@ -161,5 +165,8 @@ fn a_wrong_body_a_wrong_digest_and_a_gap_are_damage() {
 #[test]
 fn a_digest_that_only_this_process_remembers_is_told_from_damage() {
     let found = look(&mut LogVerification::default(), ChainDigest::from_bytes([4; 16]), entries().to_vec());
-    assert!(matches!(found, Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Misremembered, .. }))), "{found:?}");
+    assert!(
+        matches!(found, Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Misremembered, .. }))),
+        "{found:?}"
+    );
 }

@@ -105,7 +105,7 @@ pub(super) fn a_compaction_drops_a_few_megabytes_at_a_time() {
     group.boot(1, 1);
     group.run(100);
     (0..24).for_each(|_| group.write(1 << 20));
-    let (_answer, mut log_bytes) = (group.leader().unwrap().try_propose(vec![0; 1].into()).unwrap(), vec![24 << 20]);
+    let (_response, mut log_bytes) = (group.leader().unwrap().try_propose(vec![0; 1].into()).unwrap(), vec![24 << 20]);
     for _ in 0..30 {
         group.run(1);
         log_bytes.push(group.leader().unwrap().status().log_bytes);
@@ -194,9 +194,9 @@ impl Group {
     }
 
     fn write(&mut self, bytes: usize) {
-        let answer = self.leader().unwrap().try_propose(vec![0; bytes].into()).unwrap();
+        let response = self.leader().unwrap().try_propose(vec![0; bytes].into()).unwrap();
         self.run(10);
-        assert!(matches!(poll(answer), Poll::Ready(Ok(_))));
+        assert!(matches!(poll(response), Poll::Ready(Ok(_))));
     }
 
     fn leader(&self) -> Option<&Handle> {

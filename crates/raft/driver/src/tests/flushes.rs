@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use crate::state_machine::FlushError;
 use crate::stop::StopReason;
 use crate::tests::cluster::{birth, membership};
-use crate::tests::shell::{body, patient};
+use crate::tests::shell::{body, config_with_long_timeouts};
 use crate::tests::trio::{Handle, Threads, Trio, within};
 
 /// Returns once the leader has begun `flush`, with the name of the flush's thread.
@@ -16,7 +16,7 @@ async fn flushing(
     threads: Threads,
     flush: impl FnOnce() -> Result<Anchor, FlushError> + Send + 'static,
 ) -> (Trio, Handle, String) {
-    let mut config = patient();
+    let mut config = config_with_long_timeouts();
     config.replica.compaction.ticks_max = 1;
     let trio = Trio::start_on(threads, config);
     let leader = trio.leader().await;
@@ -31,7 +31,7 @@ async fn flushing(
 }
 
 #[tokio::test]
-async fn proposals_are_answered_during_a_flush() {
+async fn proposals_get_responses_during_a_flush() {
     for threads in [Threads::Own, Threads::Apply] {
         let (end, ended) = mpsc::channel();
         let (trio, handle, thread) = flushing(threads, move || ended.recv().unwrap()).await;

@@ -7,12 +7,12 @@ use tokio::time::Instant;
 
 use crate::proposal::{ProposeError, Unknown};
 use crate::stop::StopReason;
-use crate::tests::shell::{body, in_virtual_time, patient};
+use crate::tests::shell::{body, config_with_long_timeouts, in_virtual_time};
 use crate::tests::trio::{PANIC, Threads, Trio, within};
 
 #[tokio::test]
 async fn proposals_are_applied_and_a_late_member_catches_up_from_the_log() {
-    let mut config = patient();
+    let mut config = config_with_long_timeouts();
     config.replica.recent_entries_max = 4;
     let trio = Trio::start_on(Threads::None, config);
     let leader = trio.leader().await;
@@ -38,8 +38,8 @@ async fn a_proposal_wakes_the_loop_and_waits_for_no_tick() {
 }
 
 #[tokio::test]
-async fn a_dropped_future_answers_all_callers() {
-    let trio = Trio::start_on(Threads::None, patient());
+async fn a_dropped_future_responds_to_all_callers() {
+    let trio = Trio::start_on(Threads::None, config_with_long_timeouts());
     let leader = trio.leader().await;
     let handle = trio.handle(leader);
     let shared = within(handle.propose(body("shared"))).await.unwrap().position;
@@ -55,14 +55,14 @@ async fn a_dropped_future_answers_all_callers() {
 
 #[tokio::test]
 async fn a_future_that_is_dropped_before_its_first_poll_stops_the_member() {
-    let trio = Trio::start_on(Threads::None, patient());
+    let trio = Trio::start_on(Threads::None, config_with_long_timeouts());
     trio.members[&NodeId(1)].task.as_ref().unwrap().abort();
     assert!(matches!(within(trio.handle(NodeId(1)).stopped()).await, StopReason::Cancelled));
 }
 
 #[tokio::test]
 async fn a_panic_of_the_state_machine_stops_the_member() {
-    let trio = Trio::start_on(Threads::None, patient());
+    let trio = Trio::start_on(Threads::None, config_with_long_timeouts());
     let handle = trio.handle(trio.leader().await);
     let outcome = within(handle.propose(Bytes::from_static(PANIC))).await;
     assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));

@@ -5,12 +5,12 @@ use bytes::Bytes;
 
 use crate::proposal::{ProposeError, Unknown};
 use crate::stop::StopReason;
-use crate::tests::shell::{body, patient};
+use crate::tests::shell::{body, config_with_long_timeouts};
 use crate::tests::trio::{POISON, Threads, Trio, within};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn proposals_are_applied_by_all_also_after_a_restart() {
-    let mut trio = Trio::start_on(Threads::Shared, patient());
+    let mut trio = Trio::start_on(Threads::Shared, config_with_long_timeouts());
     let leader = trio.leader().await;
     let handle = trio.handle(leader);
     let mut waiting = tokio::task::JoinSet::new();
@@ -29,7 +29,7 @@ async fn proposals_are_applied_by_all_also_after_a_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_write_and_a_failed_entry_end_the_member() {
-    let trio = Trio::start_on(Threads::Shared, patient());
+    let trio = Trio::start_on(Threads::Shared, config_with_long_timeouts());
     let leader = trio.leader().await;
     let handle = trio.handle(leader);
     within(handle.propose(body("shared"))).await.unwrap();
@@ -39,7 +39,7 @@ async fn a_failed_write_and_a_failed_entry_end_the_member() {
     assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));
     assert!(matches!(within(handle.stopped()).await, StopReason::LogFailed { .. }));
 
-    let trio = Trio::start_on(Threads::Shared, patient());
+    let trio = Trio::start_on(Threads::Shared, config_with_long_timeouts());
     let handle = trio.handle(trio.leader().await);
     let outcome = within(handle.propose(Bytes::from_static(POISON))).await;
     assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));

@@ -12,7 +12,7 @@ const NOTICED: [(&str, fn()); 12] = [
         steps::another_entry_below_an_unchanged_last_position_is_taken_or_refused_and_no_reason_to_panic,
     ),
     ("CompactedTakenForNew", steps::an_append_that_begins_below_the_compacted_end_brings_its_new_entries),
-    ("AnswersPileUp", steps::answers_that_wait_for_a_disk_that_hangs_are_bounded_and_the_newest_stay),
+    ("AnswersPileUp", steps::responses_that_wait_for_a_disk_that_hangs_are_bounded_and_the_newest_stay),
     ("UnsendableProposed", defaults::a_body_beyond_a_frame_is_refused_and_the_largest_one_is_committed),
     ("MembersCompactedAway", defaults::a_restart_after_a_compaction_keeps_the_members),
     ("OtherIncarnationHeard", defaults::a_wiped_member_makes_no_quorum),
@@ -24,11 +24,11 @@ const NOTICED: [(&str, fn()); 12] = [
 ];
 
 #[test]
-fn every_duty_that_is_neglected_by_mistake_is_missed() {
-    for (mistake, test) in NOTICED {
-        mutations::choose(Some(mistake));
+fn every_mutation_that_skips_a_duty_is_noticed() {
+    for (mutation, test) in NOTICED {
+        mutations::choose(Some(mutation));
         let ran = catch_unwind(test);
         mutations::choose(None);
-        assert!(ran.is_err(), "nothing notices {mistake}");
+        assert!(ran.is_err(), "nothing notices {mutation}");
     }
 }

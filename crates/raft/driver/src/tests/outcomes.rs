@@ -6,37 +6,39 @@ use blockraft_types::{LogIndex, Position, Term};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
-use crate::proposals::{ProposalResponder, PendingProposals};
+use crate::proposals::{PendingProposals, ProposalResponder};
 
 type ProposalReceiver = oneshot::Receiver<Result<CommittedProposal<u8>, ProposeError>>;
 
 struct Table {
     proposals: PendingProposals<ProposalResponder<u8>>,
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
 }
 
 impl Table {
     fn new() -> Self {
-        Self { proposals: PendingProposals::new(), room: Arc::new(Semaphore::new(100)) }
+        Self { proposals: PendingProposals::new(), capacity: Arc::new(Semaphore::new(100)) }
     }
 
     fn accept(&mut self, term: u64, index: u64) -> ProposalReceiver {
-        let (sender, answer) = oneshot::channel();
-        let permit = || Arc::clone(&self.room).try_acquire_owned().unwrap();
-        self.proposals
-            .accept(at(term, index), ProposalResponder { answer: sender, permits: Some([permit(), permit()]), at_commit: None });
-        answer
+        let (sender, response) = oneshot::channel();
+        let permit = || Arc::clone(&self.capacity).try_acquire_owned().unwrap();
+        self.proposals.accept(
+            at(term, index),
+            ProposalResponder { response: sender, permits: Some([permit(), permit()]), at_commit: None },
+        );
+        response
     }
 
     fn expire(&mut self, now: u64) {
-        for (promise, error) in self.proposals.expire(now) {
-            promise.keep(Err(error));
+        for (responder, error) in self.proposals.expire(now) {
+            responder.respond(Err(error));
         }
     }
 
     fn apply(&mut self, term: u64, index: u64) {
-        for (promise, result) in self.proposals.resolve(vec![(at(term, index), 7)], None) {
-            promise.keep(result);
+        for (responder, result) in self.proposals.resolve(vec![(at(term, index), 7)], None) {
+            responder.respond(result);
         }
     }
 }
@@ -51,26 +53,26 @@ const OVERWRITTEN: Result<CommittedProposal<u8>, ProposeError> =
 #[test]
 fn the_entry_itself_applied_means_committed() {
     let mut table = Table::new();
-    let mut answer = table.accept(3, 10);
+    let mut response = table.accept(3, 10);
     table.apply(3, 9);
-    assert!(answer.try_recv().is_err(), "nothing is decided yet");
+    assert!(response.try_recv().is_err(), "nothing is decided yet");
     table.apply(3, 10);
-    assert_eq!(answer.try_recv().unwrap(), Ok(CommittedProposal { position: at(3, 10), output: 7 }));
-    assert_eq!(table.room.available_permits(), 100);
+    assert_eq!(response.try_recv().unwrap(), Ok(CommittedProposal { position: at(3, 10), output: 7 }));
+    assert_eq!(table.capacity.available_permits(), 100);
 }
 
 #[test]
-fn another_entry_applied_in_its_place_means_not_proposed_whatever_its_term() {
+fn another_entry_applied_in_its_position_means_not_proposed_whatever_its_term() {
     for term in [2, 4] {
         let mut table = Table::new();
-        let mut answer = table.accept(3, 10);
+        let mut response = table.accept(3, 10);
         table.apply(term, 10);
-        assert_eq!(answer.try_recv().unwrap(), OVERWRITTEN);
+        assert_eq!(response.try_recv().unwrap(), OVERWRITTEN);
     }
 }
 
 #[test]
-fn an_entry_of_a_later_term_applied_before_its_place_means_not_proposed() {
+fn an_entry_of_a_later_term_applied_before_its_position_means_not_proposed() {
     let mut table = Table::new();
     let (mut lost, mut open) = (table.accept(3, 10), table.accept(4, 10));
     table.apply(4, 9);
@@ -82,8 +84,8 @@ fn an_entry_of_a_later_term_applied_before_its_place_means_not_proposed() {
 fn what_a_snapshot_covers_is_unknown_though_entries_of_later_terms_are_applied_behind_it() {
     let mut table = Table::new();
     let (mut covered, mut behind) = (table.accept(1, 4), table.accept(1, 9));
-    for (promise, error) in table.proposals.skip(LogIndex(6)) {
-        promise.keep(Err(error));
+    for (responder, error) in table.proposals.skip(LogIndex(6)) {
+        responder.respond(Err(error));
     }
     table.apply(2, 7);
     assert!(matches!(covered.try_recv().unwrap(), Err(ProposeError::Unknown { reason: Unknown::LeadershipLost })));

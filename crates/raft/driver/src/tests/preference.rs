@@ -2,7 +2,7 @@
 
 use blockraft_types::{LogIndex, NodeId};
 
-use crate::condition::{MemberCondition, ConditionReports};
+use crate::condition::{ConditionReports, MemberCondition};
 use crate::event::Event;
 use crate::preference::LeaderPreference;
 use crate::tests::cluster::{Cluster, tight};
@@ -38,9 +38,10 @@ impl Fixture {
         while self.now < began + 40_000 {
             self.now += 1;
             status.commit_index = LogIndex(self.now);
-            for (node, condition, ticks) in
-                [(2, MemberCondition { priority: 1, ..MemberCondition::default() }, 0), (3, self.condition, self.disk_ticks)]
-            {
+            for (node, condition, ticks) in [
+                (2, MemberCondition { priority: 1, ..MemberCondition::default() }, 0),
+                (3, self.condition, self.disk_ticks),
+            ] {
                 status.progress.get_mut(&NodeId(node)).unwrap().match_index = LogIndex(self.now - ticks);
                 self.reports.take(self.now, NodeId(node), condition, LogIndex::ZERO);
             }
@@ -65,40 +66,40 @@ impl Fixture {
 
 #[test]
 fn each_failed_transfer_doubles_the_probation_up_to_a_limit() {
-    let mut scene = Fixture::new();
+    let mut fixture = Fixture::new();
     for seconds in [3, 6, 12, 24, 48, 96, 192, 384, 384] {
-        assert_eq!(scene.next_transfer(1), Some((3, seconds)));
+        assert_eq!(fixture.next_transfer(1), Some((3, seconds)));
     }
 }
 
 #[test]
 fn a_voter_that_loses_each_transfer_does_not_keep_the_next_best_from_leading() {
-    let mut scene = Fixture::new();
-    assert_eq!([scene.next_transfer(0), scene.next_transfer(0)], [Some((3, 3)), Some((2, 0))]);
+    let mut fixture = Fixture::new();
+    assert_eq!([fixture.next_transfer(0), fixture.next_transfer(0)], [Some((3, 3)), Some((2, 0))]);
 }
 
 #[test]
 fn a_short_tenure_doubles_the_probation_once_and_a_long_one_resets_it() {
-    let mut scene = Fixture::new();
+    let mut fixture = Fixture::new();
     for (seconds, tenure) in [(3, 100), (6, 38_399), (12, 38_400), (3, 0)] {
-        assert_eq!(scene.next_transfer(1), Some((3, seconds)));
-        scene.tenure(tenure);
+        assert_eq!(fixture.next_transfer(1), Some((3, seconds)));
+        fixture.tenure(tenure);
     }
 }
 
 #[test]
 fn a_voter_that_is_unfit_in_any_way_is_passed_over() {
     let faults: [fn(&mut Fixture); 4] = [
-        |scene| scene.condition.is_log_full = true,
-        |scene| scene.condition.is_obstructed = true,
-        |scene| scene.condition.declines_leadership = true,
-        |scene| scene.disk_ticks = u64::from(TIMEOUT) + 1,
+        |fixture| fixture.condition.is_log_full = true,
+        |fixture| fixture.condition.is_obstructed = true,
+        |fixture| fixture.condition.declines_leadership = true,
+        |fixture| fixture.disk_ticks = u64::from(TIMEOUT) + 1,
     ];
     for fault in faults {
-        let mut scene = Fixture::new();
-        fault(&mut scene);
-        assert_eq!(scene.next_transfer(0), Some((2, 3)));
-        assert_eq!(scene.next_transfer(1), None);
+        let mut fixture = Fixture::new();
+        fault(&mut fixture);
+        assert_eq!(fixture.next_transfer(0), Some((2, 3)));
+        assert_eq!(fixture.next_transfer(1), None);
     }
 }
 

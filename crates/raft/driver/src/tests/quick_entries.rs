@@ -8,13 +8,13 @@ use tokio::time::interval;
 
 use crate::proposal::{ProposeError, Unknown};
 use crate::stop::StopReason;
-use crate::tests::shell::{body, patient};
+use crate::tests::shell::{body, config_with_long_timeouts};
 use crate::tests::trio::{PANIC, POISON, SLOW, Threads, Trio, within};
 
 #[tokio::test]
 async fn only_a_loop_that_is_a_future_applies_quick_entries_itself() {
     for (threads, count) in [(Threads::Apply, 0), (Threads::Own, 10)] {
-        let trio = Trio::start_on(threads, patient());
+        let trio = Trio::start_on(threads, config_with_long_timeouts());
         let leader = trio.leader().await;
         for _ in 0..10 {
             within(trio.handle(leader).propose(body("quick"))).await.unwrap();
@@ -28,7 +28,7 @@ async fn only_a_loop_that_is_a_future_applies_quick_entries_itself() {
 
 #[tokio::test]
 async fn a_quick_entry_waits_behind_a_slow_one_while_the_loop_goes_on() {
-    let trio = Trio::start_on(Threads::Apply, patient());
+    let trio = Trio::start_on(Threads::Apply, config_with_long_timeouts());
     let leader = trio.leader().await;
     let handle = trio.handle(leader);
     let first = within(handle.propose(body("first"))).await.unwrap().position.index;
@@ -53,7 +53,7 @@ async fn a_quick_entry_waits_behind_a_slow_one_while_the_loop_goes_on() {
 
 #[tokio::test]
 async fn quick_and_slow_entries_keep_their_order() {
-    let trio = Trio::start_on(Threads::Apply, patient());
+    let trio = Trio::start_on(Threads::Apply, config_with_long_timeouts());
     let handle = trio.handle(trio.leader().await);
     for number in 0..1_000 {
         let body = if number % 3 == 0 { Bytes::from_static(SLOW) } else { body("quick") };
@@ -67,7 +67,7 @@ async fn quick_and_slow_entries_keep_their_order() {
 #[tokio::test]
 async fn a_quick_entry_that_fails_or_panics_ends_the_member() {
     for doomed in [POISON, PANIC] {
-        let trio = Trio::start_on(Threads::Apply, patient());
+        let trio = Trio::start_on(Threads::Apply, config_with_long_timeouts());
         let handle = trio.handle(trio.leader().await);
         let outcome = within(handle.propose(Bytes::from_static(doomed))).await;
         assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));

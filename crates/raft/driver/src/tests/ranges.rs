@@ -13,7 +13,7 @@ use bytes::Bytes;
 use crate::body_cache::BodyCache;
 use crate::damage::Damage;
 use crate::event::Event;
-use crate::ranges::{RangeStep, PendingRanges};
+use crate::ranges::{PendingRanges, RangeStep};
 use crate::tests::cluster::{Cluster, Node, tight};
 
 /// A leader that is reading the log for a follower without entries.
@@ -61,7 +61,7 @@ fn appends_with_entries(node: &Node) -> usize {
 fn a_follower_that_is_far_behind_is_fed_from_the_log() {
     let (mut cluster, leader) = lagging();
     let before = appends_with_entries(cluster.node(leader));
-    assert!(cluster.node(leader).answer_read(0));
+    assert!(cluster.node(leader).respond_to_read(0));
     assert!(before < appends_with_entries(cluster.node(leader)));
     cluster.run(100);
     assert!(level(&cluster));
@@ -86,7 +86,7 @@ fn what_was_read_for_a_leader_of_the_past_is_not_sent() {
     let other = NodeId(1 + leader % 3);
     cluster.node(leader).receive(other, message, Vec::new());
     let before = appends_with_entries(cluster.node(leader));
-    assert!(cluster.node(leader).answer_read(0));
+    assert!(cluster.node(leader).respond_to_read(0));
     assert_eq!(appends_with_entries(cluster.node(leader)), before);
 }
 
@@ -100,7 +100,7 @@ fn bodies_of_another_term_never_leave_in_an_append() {
     entries.iter_mut().for_each(|entry| entry.head.position.term = Term(entry.head.position.term.0 + 1));
     node.reads[0].replace(Ok(entries));
     let before = appends_with_entries(node);
-    assert!(node.answer_read(0));
+    assert!(node.respond_to_read(0));
     assert_eq!(appends_with_entries(node), before);
     assert!(node.alarms.iter().any(|alarm| alarm.starts_with("UnreadableRange")), "{:?}", node.alarms);
     cluster.run(100);

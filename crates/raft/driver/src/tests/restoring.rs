@@ -10,8 +10,16 @@ fn restored(log: LogState, applied: Anchor) -> Result<HardState, RestoreFailure>
     let mut store = MemoryDisk::new().open();
     store.create_group(GROUP, birth(&membership(3))).unwrap();
     let (membership, membership_index, reader) = (membership(3), LogIndex::ZERO, store.reader());
-    restore(PersistedState { node: NodeId(1), group: GROUP, log, applied, membership, membership_index, reader: &*reader })
-        .map(|restored| restored.hard_state)
+    restore(PersistedState {
+        node: NodeId(1),
+        group: GROUP,
+        log,
+        applied,
+        membership,
+        membership_index,
+        reader: &*reader,
+    })
+    .map(|restored| restored.hard_state)
 }
 
 fn at(term: u64, index: u64) -> Anchor {

@@ -13,7 +13,7 @@ use crate::config::{DriverConfig, ReplicaOptions};
 use crate::driver::{Driver, DriverParts, StartError};
 use crate::gate::OpenGate;
 use crate::log_thread::LogThread;
-use crate::outbox::{SendOutcome, Outbox};
+use crate::outbox::{Outbox, SendOutcome};
 use crate::proposal::{NotProposed, ProposeError, Unknown};
 use crate::read::{FollowerReadState, ReadError};
 use crate::status::{DriverStatus, RoleStatus};
@@ -26,7 +26,7 @@ pub(super) fn body(text: &'static str) -> Bytes {
 }
 
 /// For real time: no timeout expires within hours, so the leader changes only by a handover.
-pub(super) fn patient() -> DriverConfig {
+pub(super) fn config_with_long_timeouts() -> DriverConfig {
     with_election_ticks(1_000_000)
 }
 
@@ -47,8 +47,8 @@ fn with_election_ticks(ticks: u32) -> DriverConfig {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_proposal_resolves_with_its_place_and_output_and_is_applied_by_all() {
-    let trio = Trio::start(patient());
+async fn a_proposal_resolves_with_its_position_and_output_and_is_applied_by_all() {
+    let trio = Trio::start(config_with_long_timeouts());
     let leader = trio.handle(trio.leader().await);
     let first = within(leader.propose(body("one"))).await.unwrap();
     let second = within(leader.propose(body("two"))).await.unwrap();
@@ -62,7 +62,7 @@ async fn a_proposal_resolves_with_its_place_and_output_and_is_applied_by_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_proposals_at_once_all_resolve_each_with_its_own_output() {
-    let trio = Trio::start(patient());
+    let trio = Trio::start(config_with_long_timeouts());
     let leader = trio.handle(trio.leader().await);
     let mut waiting = tokio::task::JoinSet::new();
     for number in 0..2_000_u32 {
@@ -80,7 +80,7 @@ async fn many_proposals_at_once_all_resolve_each_with_its_own_output() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_refuses_proposals_and_reads_and_names_the_leader() {
-    let trio = Trio::start(patient());
+    let trio = Trio::start(config_with_long_timeouts());
     let leader = trio.leader().await;
     let follower = trio.handle(trio.others(leader)[0]);
     within(follower.roles().wait_for(|status| status.leader == Some(leader))).await.unwrap();
@@ -91,7 +91,7 @@ async fn a_follower_refuses_proposals_and_reads_and_names_the_leader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_index_covers_what_was_committed_before() {
-    let trio = Trio::start(patient());
+    let trio = Trio::start(config_with_long_timeouts());
     let leader = trio.handle(trio.leader().await);
     for _ in 0..20 {
         let committed = within(leader.propose(body("x"))).await.unwrap();
@@ -117,10 +117,10 @@ async fn a_follower_that_has_applied_the_commit_needs_no_round_for_its_read() {
     let id = trio.leader().await;
     let leader = trio.handle(id);
     let position = within(leader.propose(body("x"))).await.unwrap().position;
-    let following = FollowerReadState { node: trio.others(id)[0], term: position.term, applied: position.index };
+    let follower_read = FollowerReadState { node: trio.others(id)[0], term: position.term, applied: position.index };
     trio.isolate(id);
-    assert_eq!(within(leader.read_index_for(Some(following))).await, Ok(position.index));
-    let behind = FollowerReadState { applied: position.index.previous(), ..following };
+    assert_eq!(within(leader.read_index_for(Some(follower_read))).await, Ok(position.index));
+    let behind = FollowerReadState { applied: position.index.previous(), ..follower_read };
     let read = within(leader.read_index_for(Some(behind))).await;
     assert!(matches!(read, Err(ReadError::NotLeader { .. })), "{read:?}");
 }
@@ -147,7 +147,7 @@ async fn what_another_leader_overwrote_was_not_proposed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fate_that_stays_open_is_unknown_after_the_bound() {
+async fn an_outcome_that_stays_open_is_unknown_after_the_bound() {
     let trio = Trio::start_on(
         Threads::Virtual,
         DriverConfig { unknown_after_ticks: 5, ..with_election_ticks(ELECTION_TICKS) },
@@ -161,7 +161,7 @@ async fn a_fate_that_stays_open_is_unknown_after_the_bound() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_fails_stops_its_driver_for_good() {
-    fail_the_leaders_log(&Trio::start(patient())).await;
+    fail_the_leaders_log(&Trio::start(config_with_long_timeouts())).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -189,7 +189,7 @@ async fn fail_the_leaders_log(trio: &Trio) -> NodeId {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_disk_stalls_loses_its_place_and_its_proposal_is_decided_later() {
+async fn a_leader_whose_disk_stalls_loses_the_leadership_and_its_proposal_is_decided_later() {
     let trio = in_virtual_time();
     let old = trio.leader().await;
     within(trio.handle(old).propose(body("shared"))).await.unwrap();
@@ -205,8 +205,8 @@ async fn a_leader_whose_disk_stalls_loses_its_place_and_its_proposal_is_decided_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn beyond_the_queue_callers_wait_or_are_refused_and_a_dropped_call_gives_its_room_back() {
-    let trio = Trio::start(DriverConfig { proposals_max: 2, ..patient() });
+async fn beyond_the_queue_callers_wait_or_are_refused_and_a_dropped_call_gives_its_capacity_back() {
+    let trio = Trio::start(DriverConfig { proposals_max: 2, ..config_with_long_timeouts() });
     let leader = trio.leader().await;
     let handle = trio.handle(leader);
     within(handle.propose(body("shared"))).await.unwrap();
@@ -249,21 +249,21 @@ async fn hand_over(trio: &Trio, from: NodeId, to: NodeId) -> Term {
 /// The leader of term 1 gets a proposal but has no room; leadership moves away and back, and then the leader has room.
 /// The caller has seen the new terms, and may have repeated the command and undone it since.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_waited_for_room_in_one_term_never_enters_the_log_in_another() {
-    let trio = Trio::start(DriverConfig { proposals_max: 1, ..patient() });
+async fn what_waited_for_capacity_in_one_term_never_enters_the_log_in_another() {
+    let trio = Trio::start(DriverConfig { proposals_max: 1, ..config_with_long_timeouts() });
     let leader = trio.leader().await;
     let (handle, other) = (trio.handle(leader), trio.others(leader)[0]);
     within(handle.propose(body("shared"))).await.unwrap();
     let term = handle.roles().borrow().term;
     let applying = trio.members[&leader].applying.lock().await;
-    let takes_the_room = handle.try_propose(body("takes the room")).unwrap();
+    let takes_the_capacity = handle.try_propose(body("takes the room")).unwrap();
     let mut late = Box::pin(handle.propose_in(term, body("late")));
     let polled = core::future::poll_fn(|context| core::task::Poll::Ready(late.as_mut().poll(context).is_pending()));
     assert!(polled.await, "it waits for room");
     hand_over(&trio, leader, other).await;
     let term = hand_over(&trio, other, leader).await;
     drop(applying);
-    within(takes_the_room).await.unwrap();
+    within(takes_the_capacity).await.unwrap();
     let refused = ProposeError::NotProposed { reason: NotProposed::OtherTerm { term }, leader: Some(leader) };
     assert_eq!(within(late).await, Err(refused));
     within(handle.propose_in(term, body("in time"))).await.unwrap();
@@ -271,7 +271,7 @@ async fn what_waited_for_room_in_one_term_never_enters_the_log_in_another() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_shuts_down_hands_over_first() {
-    let trio = Trio::start(patient());
+    let trio = Trio::start(config_with_long_timeouts());
     let old = trio.leader().await;
     let handle = trio.handle(old);
     within(handle.propose(body("shared"))).await.unwrap();
@@ -305,7 +305,7 @@ async fn a_leader_that_shuts_down_passes_over_a_dead_voter_with_the_whole_log() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_comes_back_from_its_disk_and_catches_up() {
-    let mut trio = Trio::start(patient());
+    let mut trio = Trio::start(config_with_long_timeouts());
     let leader = trio.leader().await;
     let follower = trio.others(leader)[0];
     within(trio.handle(leader).propose(body("before"))).await.unwrap();
@@ -318,7 +318,7 @@ async fn a_member_comes_back_from_its_disk_and_catches_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_entry_that_cannot_be_applied_stops_the_member_and_is_named() {
-    let trio = Trio::start(patient());
+    let trio = Trio::start(config_with_long_timeouts());
     let leader = trio.handle(trio.leader().await);
     let before = within(leader.propose(body("fine"))).await.unwrap();
     let outcome = within(leader.propose(Bytes::from_static(POISON))).await;
@@ -358,7 +358,7 @@ pub(super) fn alone(group: GroupId, log: &LogThread) -> DriverParts<Echo, OpenGa
 async fn the_last_handle_takes_the_driver_with_it_and_the_log_is_closed() {
     let disk = MemoryDisk::new();
     let log = LogThread::start(Box::new(disk_with(&disk, &[GROUP]))).unwrap();
-    let handle = Driver::start(without_jitter(patient()), alone(GROUP, &log)).unwrap();
+    let handle = Driver::start(without_jitter(config_with_long_timeouts()), alone(GROUP, &log)).unwrap();
     within(handle.roles().wait_for(|status| status.role == Role::Leader)).await.unwrap();
     within(handle.propose(body("x"))).await.unwrap();
     let stopped = handle.stopped();
@@ -371,14 +371,14 @@ async fn the_last_handle_takes_the_driver_with_it_and_the_log_is_closed() {
 async fn groups_share_a_log_and_a_group_has_one_driver() {
     let disk = MemoryDisk::new();
     let log = LogThread::start(Box::new(disk_with(&disk, &[GroupId(1), GroupId(2)]))).unwrap();
-    let config = without_jitter(patient());
+    let config = without_jitter(config_with_long_timeouts());
     let members = [1, 2].map(|group| Driver::start(config, alone(GroupId(group), &log)).unwrap());
     for member in &members {
         within(member.roles().wait_for(|status| status.role == Role::Leader)).await.unwrap();
         within(member.propose(body("x"))).await.unwrap();
     }
     for group in [GroupId(1), GroupId(7)] {
-        let refused = Driver::start(patient(), alone(group, &log)).err();
+        let refused = Driver::start(config_with_long_timeouts(), alone(group, &log)).err();
         assert!(matches!(refused, Some(StartError::NoLog { .. })), "{refused:?}");
     }
 }

@@ -106,7 +106,7 @@ pub(super) fn a_proposal_that_is_replaced_within_one_turn_ends_its_lease() {
 }
 
 #[test]
-pub(super) fn answers_that_wait_for_a_disk_that_hangs_are_bounded_and_the_newest_stay() {
+pub(super) fn responses_that_wait_for_a_disk_that_hangs_are_bounded_and_the_newest_stay() {
     let mut node = Node::new(1, &membership(3), tight());
     let heartbeat = |round| Heartbeat {
         term: Term(1),

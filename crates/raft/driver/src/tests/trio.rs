@@ -289,10 +289,10 @@ async fn pump(transport: Arc<dyn Transport>, handle: Handle) {
 
 /// Turns a hang into a failure.
 pub(super) async fn within<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.expect("the wait ends")
+    tokio::time::timeout(TEST_TIMEOUT, future).await.expect("the wait ends")
 }
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) const POISON: &[u8] = b"poison";
 

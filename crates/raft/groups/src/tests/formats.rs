@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tempfile::TempDir;
 
 use crate::host::HostId;
-use crate::message::{ChannelId, DialRequest, PeerIdentity, HostMessage, PREFIX_BYTES_MAX, DialVerdict};
+use crate::message::{ChannelId, DialRequest, DialVerdict, HostMessage, PREFIX_BYTES_MAX, PeerIdentity};
 use crate::tests::line::{LAN, open, peer, start_host};
 
 fn dial(channel: ChannelId, from: u64) -> HostMessage {

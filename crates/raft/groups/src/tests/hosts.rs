@@ -49,15 +49,15 @@ async fn start_on_disk(root: &Path, new: &[&str]) -> Vec<(Host, Vec<RaftNode<Jou
 
 #[tokio::test]
 async fn a_member_whose_restore_has_failed_is_not_listed_and_starts_no_empty_group() {
-    for place in ["", "raft"] {
+    for subdir in ["", "raft"] {
         let root = TempDir::new().unwrap();
         let host = start(root.path()).await.unwrap();
         let group = host.group("a", NodeId(1)).await.unwrap();
-        let builder = member(1, 1).on_disk(group.directory().join(place), FileLog::opener());
+        let builder = member(1, 1).on_disk(group.directory().join(subdir), FileLog::opener());
         group.start(builder.bootstrap_from(root.path().join("no-backup"))).await.unwrap_err();
         assert_eq!(host.groups(), []);
         let group = host.group("a", NodeId(1)).await.unwrap();
-        let builder = member(1, 1).on_disk(group.directory().join(place), FileLog::opener());
+        let builder = member(1, 1).on_disk(group.directory().join(subdir), FileLog::opener());
         let refusal = group.start(builder).await.unwrap_err();
         assert!(refusal.to_string().contains("a restore has failed"), "{refusal}");
         host.delete("a", NodeId(1)).await.unwrap();

@@ -24,7 +24,7 @@ use tokio::time::timeout;
 
 use crate::tests::simulation::operator::Operator;
 use crate::tests::simulation::recovery::recover_by_force;
-use crate::tests::simulation::run_state::{Sabotage, RunState};
+use crate::tests::simulation::run_state::{RunState, Sabotage};
 
 #[test]
 fn groups_survive_faults_while_they_are_created_moved_and_deleted() {
@@ -79,13 +79,13 @@ fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<BTreeMap<&'static str, u
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(Tasks::run(|tasks| async move {
         let (failures, mut failed) = mpsc::unbounded_channel();
-        let world = Arc::new(RunState::new(seed, sabotage, tasks, failures));
-        world.start_hosts_and_faults();
+        let simulation = Arc::new(RunState::new(seed, sabotage, tasks, failures));
+        simulation.start_hosts_and_faults();
         let (running, mut ended) = mpsc::channel::<()>(1);
         for group in GROUPS {
-            let operator = Operator::new(&world, group);
+            let operator = Operator::new(&simulation, group);
             let running = running.clone();
-            world.tasks.spawn(async move {
+            simulation.tasks.spawn(async move {
                 operator.run().await;
                 drop(running);
             });
@@ -93,15 +93,15 @@ fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<BTreeMap<&'static str, u
         drop(running);
         let operations = async {
             ended.recv().await;
-            recover_by_force(&world, world.pick(&GROUPS)).await
+            recover_by_force(&simulation, simulation.pick(&GROUPS)).await
         };
         tokio::select! {
             biased;
-            Some(failure) = failed.recv() => Err(format!("{failure}\n{}", world.describe())),
+            Some(failure) = failed.recv() => Err(format!("{failure}\n{}", simulation.describe())),
             ended = timeout(RUN_TIME_MAX, operations) => match ended {
-                Ok(Ok(())) => Ok(world.counts()),
-                Ok(Err(failure)) => Err(format!("{failure}\n{}", world.describe())),
-                Err(_) => Err(format!("an operation never ended\n{}", world.describe())),
+                Ok(Ok(())) => Ok(simulation.counts()),
+                Ok(Err(failure)) => Err(format!("{failure}\n{}", simulation.describe())),
+                Err(_) => Err(format!("an operation never ended\n{}", simulation.describe())),
             },
         }
     }))

@@ -24,8 +24,11 @@ async fn fixed_addresses_stay_and_a_removed_node_goes_after_its_farewell() {
         removed_through: Some(NodeId(4)),
         ..Membership::of_voters(members.map(|node| (node, incarnation)))
     };
-    let (driver, memberships) =
-        watch::channel(ActiveMembership { membership, index: LogIndex(1), standing: MembershipStatus::Committed });
+    let (driver, memberships) = watch::channel(ActiveMembership {
+        membership,
+        index: LogIndex(1),
+        membership_status: MembershipStatus::Committed,
+    });
     let mut keeping = Box::pin(keep_addresses(NodeId(1), memberships, Arc::clone(&transport) as _, [NodeId(2)].into()));
 
     timeout(FAREWELL / 10, &mut keeping).await.unwrap_err();
@@ -40,7 +43,7 @@ async fn fixed_addresses_stay_and_a_removed_node_goes_after_its_farewell() {
     assert_eq!(addresses(), ["owner:1", "log:1", "log:1"]);
 
     // A later configuration doesn't prolong the farewell.
-    driver.send_modify(|in_force| in_force.index = LogIndex(2));
+    driver.send_modify(|active_membership| active_membership.index = LogIndex(2));
     timeout(FAREWELL * 2 / 3, &mut keeping).await.unwrap_err();
     assert_eq!(addresses(), ["owner:1", "log:1"]);
 

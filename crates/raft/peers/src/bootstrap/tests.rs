@@ -2,7 +2,7 @@
 
 use blockraft_types::Incarnation;
 
-use super::{BootstrapResponse, Bootstrap, BootstrapDecision};
+use super::{Bootstrap, BootstrapDecision, BootstrapResponse};
 
 fn volume(number: u8) -> Incarnation {
     Incarnation::from_bytes([number; 16])
@@ -13,8 +13,8 @@ fn empty(number: u8) -> BootstrapResponse {
 }
 
 fn last_verdict(own: u8, rounds: &[&[(u8, BootstrapResponse)]]) -> BootstrapDecision<u8> {
-    let mut founding = Bootstrap::new(own, volume(own), [1, 2, 3].into());
-    let mut verdicts: Vec<_> = rounds.iter().map(|round| founding.decide(&round.iter().copied().collect())).collect();
+    let mut bootstrap = Bootstrap::new(own, volume(own), [1, 2, 3].into());
+    let mut verdicts: Vec<_> = rounds.iter().map(|round| bootstrap.decide(&round.iter().copied().collect())).collect();
     verdicts.pop().unwrap()
 }
 

@@ -87,8 +87,11 @@ async fn a_peer_below_the_oldest_version_exchanges_no_frames_and_the_status_says
     for (greeting, is_accepted) in [("bS\x01\x02\0", false), ("bS\x01\x03\0", true)] {
         for has_policy in [true, false] {
             let [ours, theirs] = pair(&Network::new(), 1);
-            let ours: Arc<dyn Transport> =
-                if has_policy { Arc::new(guarded(ours, None)) } else { GuardedTransport::versions_only(ours, VERSIONS) };
+            let ours: Arc<dyn Transport> = if has_policy {
+                Arc::new(guarded(ours, None))
+            } else {
+                GuardedTransport::versions_only(ours, VERSIONS)
+            };
             for text in [greeting, "vote"] {
                 theirs.send(NodeId(1), text.into()).unwrap();
             }
@@ -190,7 +193,7 @@ fn guarded(transport: Arc<dyn Transport>, heard: Option<Peer>) -> GuardedTranspo
     let starts = Arc::new(CloneDetector::default());
     heard.into_iter().for_each(|peer| starts.heard(peer));
     let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
-    policy.judge_starts_by(starts);
+    policy.set_clone_detector(starts);
     GuardedTransport::new(transport, Arc::new(policy), VERSIONS)
 }
 

@@ -24,8 +24,8 @@ fn witness(term: u64) -> HighWaterMarks {
 
 #[test]
 fn the_latest_marks_are_read() {
-    let folder = tempdir().unwrap();
-    let path = folder.path().join("witness");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("witness");
     assert_eq!(read(&path), HighWaterMarks::default(), "a first life has no file");
     for seen in [witness(4), witness(5)] {
         std::fs::write(&path, seen.encode()).unwrap();
@@ -46,8 +46,8 @@ async fn equal_marks_are_written_again_only_after_a_failure() {
 
 #[test]
 fn a_file_that_is_torn_is_no_reason_not_to_start() {
-    let folder = tempdir().unwrap();
-    let path = folder.path().join("witness");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("witness");
     let whole = witness(4).encode();
     std::fs::write(&path, &whole[..whole.len() - 1]).unwrap();
     assert_eq!(read(&path), HighWaterMarks::default());

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::{ActiveMembership, RoleStatus, MembershipStatus};
+use blockraft_driver::{ActiveMembership, MembershipStatus, RoleStatus};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Role, Term};
 use tokio::sync::watch;
@@ -18,7 +18,7 @@ fn peer(node: u64, incarnation: u8) -> Peer {
 }
 
 #[test]
-fn a_member_is_known_by_its_incarnation_and_a_stranger_is_admitted() {
+fn a_member_is_known_by_its_incarnation_and_an_unknown_peer_is_admitted() {
     let members = [peer(1, 1), peer(2, 2), peer(3, 3)];
     let voters = members.map(|member| (member.node, member.incarnation));
     let known = KnownMembers::new(Membership::of_voters(voters));
@@ -59,7 +59,7 @@ async fn ended_by(
         biased;
         () = refusals => None,
         () = sleep(Duration::from_secs(60)) => None,
-        why = known.disowned(roles.subscribe()) => Some((why, begun.elapsed().as_secs())),
+        why = known.exit_reason(roles.subscribe()) => Some((why, begun.elapsed().as_secs())),
     }
 }
 
@@ -128,7 +128,7 @@ fn of_two_processes_of_one_member_the_earlier_is_refused_once_the_later_takes_pa
     let (known, starts) = (KnownMembers::new(members), Arc::new(CloneDetector::default()));
     let [earlier, later] = [1, 2].map(|boot| Peer { boot: BootNonce(boot), ..peer(2, 2) });
     assert_eq!(known.admit(earlier), Ok(()), "nothing was heard yet");
-    known.judge_starts_by(Arc::clone(&starts));
+    known.set_clone_detector(Arc::clone(&starts));
     starts.heard(earlier);
     for start in [later, earlier] {
         assert_eq!(known.admit(start), Ok(()), "the later one may run on an old copy, and end");
@@ -145,7 +145,8 @@ fn a_removed_member_is_refused_once_its_removal_is_committed_and_not_before() {
     membership.voters.remove(&NodeId(3));
     membership.removed_through = Some(NodeId(3));
     let known = KnownMembers::new(before);
-    let told = |standing| ActiveMembership { membership: membership.clone(), index: LogIndex(9), standing };
+    let told =
+        |membership_status| ActiveMembership { membership: membership.clone(), index: LogIndex(9), membership_status };
     known.learn(&told(MembershipStatus::Appended));
     assert_eq!(known.admit(peer(3, 3)), Ok(()), "it may be rolled back");
     known.learn(&told(MembershipStatus::Committed));
@@ -159,7 +160,7 @@ async fn a_fenced_node_keeps_running_only_while_it_reaches_a_quorum() {
     let second = network.endpoint(peer(2, 2));
     let transport: Arc<dyn Transport> = Arc::new(network.endpoint(peer(3, 3)));
     transport.set_peer(NodeId(2), Some(network.address()));
-    let fence = Arc::new(RemovalFence::new(NodeId(3), known.known.read().in_force.clone(), &transport));
+    let fence = Arc::new(RemovalFence::new(NodeId(3), known.known.read().active_membership.clone(), &transport));
     known.refused_by(NodeId(1), IdentityRefusal::Removed);
     known.report_removals_to(&fence);
     assert_eq!(fence.superseded_by(), Some(NodeId(1)), "a report during the start counts");
@@ -174,7 +175,7 @@ async fn a_fenced_node_keeps_running_only_while_it_reaches_a_quorum() {
 async fn a_removed_node_keeps_running_until_its_fence_is_stored() {
     let (known, roles) = third(None);
     let transport: Arc<dyn Transport> = Arc::new(Network::new().endpoint(peer(3, 3)));
-    let fence = Arc::new(RemovalFence::new(NodeId(3), known.known.read().in_force.clone(), &transport));
+    let fence = Arc::new(RemovalFence::new(NodeId(3), known.known.read().active_membership.clone(), &transport));
     let (has_space, disk) = watch::channel(false);
     fence.restore(None, move |_| if *disk.borrow() { Ok(()) } else { Err(std::io::ErrorKind::StorageFull.into()) });
     known.report_removals_to(&fence);

@@ -12,7 +12,7 @@ use blockraft_types::{BootNonce, GroupId, Incarnation, NodeId, Term};
 use bytes::Bytes;
 use tokio::time::{advance, timeout};
 
-use super::{PartOutcome, DRAINED_AFTER, PartHeader, MAGIC, PART_BYTES, PartKind, PartTransfers, REPORT_INTERVAL};
+use super::{DRAINED_AFTER, MAGIC, PART_BYTES, PartHeader, PartKind, PartOutcome, PartTransfers, REPORT_INTERVAL};
 
 impl PartHeader {
     fn encode(self, part: &[u8]) -> Bytes {
@@ -80,7 +80,10 @@ async fn only_a_frame_that_arrives_slowly_is_reported_at_both_ends() {
         let complete = PartOutcome { progress: report(TransitProgress::RequestArriving), frame: Some(frame.clone()) };
         assert_eq!(take(&receiver, SENDER, &last), Some(complete));
         let receipt = queued(&sender).await.pop();
-        assert_eq!(receipt.and_then(|receipt| take(&sender, RECEIVER, &receipt)?.progress), report(TransitProgress::Confirmed));
+        assert_eq!(
+            receipt.and_then(|receipt| take(&sender, RECEIVER, &receipt)?.progress),
+            report(TransitProgress::Confirmed)
+        );
     }
 }
 

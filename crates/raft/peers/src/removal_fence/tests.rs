@@ -23,15 +23,18 @@ fn fence_of(node: u64) -> (Arc<RemovalFence>, watch::Sender<ActiveMembership>) {
     let mut membership = Membership::of_voters([1, 2, 3].map(|id| (NodeId(id), INCARNATION)));
     membership.learners.insert(NodeId(4), INCARNATION);
     let fence = Arc::new(RemovalFence::new(own.node, membership.clone(), &transport));
-    let (driver, memberships) =
-        watch::channel(ActiveMembership { membership, index: LogIndex(1), standing: MembershipStatus::Committed });
+    let (driver, memberships) = watch::channel(ActiveMembership {
+        membership,
+        index: LogIndex(1),
+        membership_status: MembershipStatus::Committed,
+    });
     let maintained = Arc::clone(&fence);
     tokio::spawn(async move { maintained.maintain(memberships).await });
     (fence, driver)
 }
 
 async fn configure(driver: &watch::Sender<ActiveMembership>, change: impl FnOnce(&mut Membership)) {
-    driver.send_modify(|in_force| change(&mut in_force.membership));
+    driver.send_modify(|active_membership| change(&mut active_membership.membership));
     sleep(Duration::from_millis(1)).await;
 }
 
@@ -121,7 +124,11 @@ async fn a_voter_whose_recovery_was_undone_fences_again_only_after_it_has_connec
         written.lock().push(bytes.to_vec());
         Ok(())
     });
-    let driver = watch::Sender::new(ActiveMembership { membership, index: LogIndex(1), standing: MembershipStatus::Committed });
+    let driver = watch::Sender::new(ActiveMembership {
+        membership,
+        index: LogIndex(1),
+        membership_status: MembershipStatus::Committed,
+    });
     let maintained = Arc::clone(&fence);
     let memberships = driver.subscribe();
     tokio::spawn(async move { maintained.maintain(memberships).await });

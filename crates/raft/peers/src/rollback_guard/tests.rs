@@ -7,7 +7,7 @@ use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
 use blockraft_driver::{Outbox, TransportOutbox};
 use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
-use blockraft_types::frames::node::{self, NodeMessage, HighWaterReply};
+use blockraft_types::frames::node::{self, HighWaterReply, NodeMessage};
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote, RequestVoteReply, VoteVerdict};
 use blockraft_types::{BootNonce, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term};
 use bytes::Bytes;
@@ -69,7 +69,7 @@ async fn asked(remembered: HighWaterMark) -> Result<BTreeSet<NodeId>, RolledBack
     endpoint.set_peer(NodeId(2), Some(network.address()));
     let starting = starting(endpoint, 1, [2]);
     tokio::select! {
-        asked = starting.ask_all(PATIENCE) => asked,
+        asked = starting.ask_all(TEST_TIMEOUT) => asked,
         () = remembers(&network, remembered) => unreachable!("node 2 answers for ever"),
     }
 }
@@ -92,10 +92,10 @@ async fn members_that_are_away_are_waited_for_so_long_and_no_longer() {
     let endpoint = Arc::new(network.endpoint(peer(1)));
     let begun = Instant::now();
     let trio = starting(Arc::clone(&endpoint) as _, 1, [2, 3]);
-    assert_eq!(trio.ask_all(PATIENCE).await.unwrap(), BTreeSet::new());
-    assert_eq!(begun.elapsed(), PATIENCE);
-    assert_eq!(starting(endpoint, 1, []).ask_all(PATIENCE).await.unwrap(), BTreeSet::new());
-    assert_eq!(begun.elapsed(), PATIENCE, "a lone node asks nobody");
+    assert_eq!(trio.ask_all(TEST_TIMEOUT).await.unwrap(), BTreeSet::new());
+    assert_eq!(begun.elapsed(), TEST_TIMEOUT);
+    assert_eq!(starting(endpoint, 1, []).ask_all(TEST_TIMEOUT).await.unwrap(), BTreeSet::new());
+    assert_eq!(begun.elapsed(), TEST_TIMEOUT, "a lone node asks nobody");
 }
 
 #[tokio::test(start_paused = true)]
@@ -105,7 +105,7 @@ async fn members_that_start_together_do_not_wait_for_each_other() {
     one.set_peer(NodeId(2), Some(network.address()));
     let begun = Instant::now();
     let (one, two) = (starting(one, 1, [2]), starting(two, 2, [1]));
-    let (first, second) = tokio::join!(one.ask_all(PATIENCE), two.ask_all(PATIENCE));
+    let (first, second) = tokio::join!(one.ask_all(TEST_TIMEOUT), two.ask_all(TEST_TIMEOUT));
     assert_eq!((first.unwrap(), second.unwrap()), ([NodeId(2)].into(), [NodeId(1)].into()));
     assert!(begun.elapsed() < Duration::from_millis(200), "{:?}", begun.elapsed());
 }
@@ -153,15 +153,15 @@ async fn messages_without_end_do_not_hold_up_a_start() {
 fn a_pre_vote_supersedes_nobody_and_a_vote_does() {
     let (term, campaign, reason) = (Term(6), CampaignId(1), CampaignReason::Timeout);
     let asks = |ballot| Message::RequestVote(RequestVote { term, ballot, campaign, reason, last: Position::ZERO });
-    let answers = |ballot, verdict| Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict });
+    let responses = |ballot, verdict| Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict });
     let members = Membership::of_voters([1, 2, 3].map(|node| (NodeId(node), peer(node).incarnation)));
     let (live, copy) = (peer(2), Peer { boot: BootNonce(99), ..peer(2) });
     for (message, supersedes) in [
         (asks(Ballot::PreVote), false),
-        (answers(Ballot::PreVote, VoteVerdict::Granted), false),
-        (answers(Ballot::PreVote, VoteVerdict::Refused), false),
+        (responses(Ballot::PreVote, VoteVerdict::Granted), false),
+        (responses(Ballot::PreVote, VoteVerdict::Refused), false),
         (asks(Ballot::Vote), true),
-        (answers(Ballot::Vote, VoteVerdict::Granted), true),
+        (responses(Ballot::Vote, VoteVerdict::Granted), true),
     ] {
         let guard = starting(Arc::new(Noisy), 1, [2, 3]);
         guard.heard(live, &asks(Ballot::Vote), &members);
@@ -197,4 +197,4 @@ fn a_guarded_outbox_has_the_size_limit_of_a_frame() {
     assert_eq!(guarded.body_bytes_max(), TransportOutbox::new(Arc::new(Noisy)).body_bytes_max());
 }
 
-const PATIENCE: Duration = Duration::from_secs(1);
+const TEST_TIMEOUT: Duration = Duration::from_secs(1);

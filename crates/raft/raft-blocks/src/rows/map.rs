@@ -6,7 +6,7 @@ pub(crate) enum RowRange {
     /// The request records of `Deduplicated`, by number.
     Requests,
     /// The bytes of held blocks. Only a flush writes them.
-    Held,
+    PendingWrites,
     /// One row without a key.
     Rules,
     /// The application's own state.
@@ -23,7 +23,7 @@ impl RowRange {
     pub(crate) fn row(self, key: &[u8]) -> Vec<u8> {
         match self {
             Self::Requests => [&[4], key].concat(),
-            Self::Held => [&[5], key].concat(),
+            Self::PendingWrites => [&[5], key].concat(),
             Self::Rules => [&[6], key].concat(),
             Self::Entries => [&[7], key].concat(),
             Self::Holds => [&[8], key].concat(),

@@ -7,7 +7,7 @@ use blockraft_table::{KeyRange, PageLimit, Table};
 
 use crate::rows::gaps::behind;
 use crate::rows::map::RowRange;
-use crate::rows::{WriteBuffer, ROW_BYTES, Rows};
+use crate::rows::{ROW_BYTES, Rows, WriteBuffer};
 
 /// A key and its value.
 pub(crate) type KeyValue = (Vec<u8>, Vec<u8>);
@@ -70,7 +70,8 @@ impl Rows {
         let start = self.gaps.skip(map.row(first));
         let range = KeyRange { first: &start, end: &end };
         let stored = table.map(|table| self.checked(table.view().scan_page(range, limit))).transpose()?;
-        let mut sources = vec![PageSource::of(stored.into_iter().flatten().map(|(row, value)| (row, Some(value))), limit)];
+        let mut sources =
+            vec![PageSource::of(stored.into_iter().flatten().map(|(row, value)| (row, Some(value))), limit)];
         for layer in self.layers() {
             let records = layer.records.range(start.clone()..).take_while(|(row, _)| **row < end);
             sources.push(PageSource::of(records.map(|(row, value)| (row.clone(), value.clone())), limit));

@@ -5,7 +5,7 @@
 
 use core::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_table::{TableSpace, Table};
+use blockraft_table::{Table, TableSpace};
 use parking_lot::Mutex;
 
 use crate::rows::journal::STEP_ROWS;
@@ -65,7 +65,7 @@ impl SpaceGauge {
     }
 
     /// Renews the verdict. A full volume needs some more space to count as free again, so that the verdict doesn't flap.
-    pub(crate) fn judge(&self, unsaved: UnsavedSize) {
+    pub(crate) fn update_verdict(&self, unsaved: UnsavedSize) {
         let guard = self.space.lock();
         let Some(space) = guard.as_ref() else { return };
         let margin = if self.is_full() { headroom(space) / 16 } else { 0 };

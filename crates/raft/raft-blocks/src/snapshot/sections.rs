@@ -21,7 +21,7 @@ use crate::recent_deletes::{DELETES_MAX, RecentDeletes};
 
 pub(crate) struct SnapshotSections<B: Backend> {
     pub(crate) rules: ListRules,
-    pub(crate) held: Vec<B::Command>,
+    pub(crate) pending_writes: Vec<B::Command>,
 }
 
 impl<B: Backend> SnapshotSections<B> {
@@ -37,16 +37,16 @@ impl<B: Backend> SnapshotSections<B> {
             write_start(HOLD_RULES, 0, out)?;
             Snapshot::of_items([rules]).write_to(out)?;
         }
-        if !self.held.is_empty() {
-            write_start(HELD, self.held.len(), out)?;
-            Snapshot::of_items(self.held).write_to(out)?;
+        if !self.pending_writes.is_empty() {
+            write_start(PENDING_WRITES, self.pending_writes.len(), out)?;
+            Snapshot::of_items(self.pending_writes).write_to(out)?;
         }
         Ok(())
     }
 
     /// Also returns the first number and count that belong to no section.
     pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> io::Result<(Self, (u8, u64))> {
-        let mut sections = Self { rules: ListRules::default(), held: Vec::new() };
+        let mut sections = Self { rules: ListRules::default(), pending_writes: Vec::new() };
         loop {
             match snapshot.item::<(u8, u64)>()? {
                 (IGNORES_CODECS, 0) => sections.rules.ignores_codecs = true,
@@ -56,7 +56,9 @@ impl<B: Backend> SnapshotSections<B> {
                     sections.rules.recent_deletes = Some(RecentDeletes { first, fingerprints });
                 }
                 (HOLD_RULES, 0) => sections.rules.holds = Some(snapshot.item()?),
-                (HELD, count) => sections.held = (0..count).map(|_| snapshot.item()).collect::<io::Result<_>>()?,
+                (PENDING_WRITES, count) => {
+                    sections.pending_writes = (0..count).map(|_| snapshot.item()).collect::<io::Result<_>>()?
+                }
                 list => return Ok((sections, list)),
             }
         }
@@ -69,5 +71,5 @@ fn write_start(number: u8, count: usize, out: &mut dyn Write) -> io::Result<()> 
 
 const IGNORES_CODECS: u8 = 32;
 const RECENT_DELETES: u8 = 33;
-const HELD: u8 = 34;
+const PENDING_WRITES: u8 = 34;
 const HOLD_RULES: u8 = 36;

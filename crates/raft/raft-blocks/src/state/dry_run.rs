@@ -45,7 +45,7 @@ impl<'a, S: CidStore> DryRun<'a, S> {
     }
 
     fn with_list<T>(&self, read: impl FnOnce(&BlockList) -> T) -> T {
-        read(self.state.0.copies.read().list())
+        read(self.state.0.tracker.read().list())
     }
 
     /// As [`BlockList::related`], after the changes.

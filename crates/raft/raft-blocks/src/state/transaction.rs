@@ -171,15 +171,15 @@ pub(super) trait ErasedBlocks: Sync {
 
 impl<S: CidStore> ErasedBlocks for CidBlocks<S> {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        self.0.copies.read().list().rows.get(RowRange::Entries, key)
+        self.0.tracker.read().list().rows.get(RowRange::Entries, key)
     }
 
     fn entries(&self, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
-        self.0.copies.read().list().rows.pairs(RowRange::Entries, first, limit)
+        self.0.tracker.read().list().rows.pairs(RowRange::Entries, first, limit)
     }
 
     fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
-        self.0.copies.write().set_entry(key, value)
+        self.0.tracker.write().set_entry(key, value)
     }
 
     fn has_block(&self, cid: &Cid) -> bool {
@@ -187,12 +187,12 @@ impl<S: CidStore> ErasedBlocks for CidBlocks<S> {
     }
 
     fn hold_block(&self, cid: &Cid) -> io::Result<bool> {
-        let is_listed = self.0.copies.write().hold_for_logic(&key(cid))?;
+        let is_listed = self.0.tracker.write().hold_for_logic(&key(cid))?;
         Ok(is_listed || self.is_inline(cid))
     }
 
     fn change_block(&self, cid: &Cid, effect: BlockEffect<(Cid, Bytes)>) -> io::Result<bool> {
-        self.0.copies.write().apply_as(Holder::Logic, &key(cid), effect)
+        self.0.tracker.write().apply_as(Holder::Logic, &key(cid), effect)
     }
 }
 

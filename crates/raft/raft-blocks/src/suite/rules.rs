@@ -12,7 +12,9 @@ use cid::Cid;
 
 use crate::suite::factory::StoreFactory;
 use crate::suite::probe::Presence::{Absent, Present};
-use crate::suite::probe::{Block, CheckResult, StoreUnderTest, RAW, called, chain, describe, identity, noise, raw, small};
+use crate::suite::probe::{
+    Block, CheckResult, RAW, StoreUnderTest, called, chain, describe, identity, noise, raw, small,
+};
 
 pub(super) async fn round_trip(factory: &mut impl StoreFactory) -> CheckResult {
     let store = StoreUnderTest::create(factory).await?;

@@ -11,7 +11,7 @@ use crate::calls::BlockNode;
 use crate::error::BlockError;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, soon};
-use crate::tests::store::{Change, Cids, WriteOutcome, RAW, cid, cid_with, data, delete};
+use crate::tests::store::{Change, Cids, RAW, WriteOutcome, cid, cid_with, data, delete};
 
 fn cids(numbers: core::ops::Range<u32>) -> impl Iterator<Item = io::Result<Cid>> {
     numbers.map(cid).map(Ok)

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::calls::BlockNode;
 use crate::cid_command::cid_of;
 use crate::tests::group::{Group, assert_says, pass, soon, until};
-use crate::tests::store::{Cids, WriteOutcome, RAW, cid, data, delete, put};
+use crate::tests::store::{Cids, RAW, WriteOutcome, cid, data, delete, put};
 
 fn received_bytes(group: &Group) -> usize {
     core::mem::take(&mut group.traffic.lock().transfers).iter().map(Bytes::len).sum()

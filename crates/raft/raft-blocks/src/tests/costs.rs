@@ -8,7 +8,7 @@ use futures::future::join_all;
 
 use crate::tests::cids::with;
 use crate::tests::group::Group;
-use crate::tests::store::{Calls, Change, WriteOutcome, RAW, cid_with, put};
+use crate::tests::store::{Calls, Change, RAW, WriteOutcome, cid_with, put};
 
 /// The fewest puts per write of any member's store, when each caller awaits one put after the other.
 async fn puts_per_write(callers: u32, each: u32, member_of: impl Fn(u32) -> u64) -> usize {

@@ -9,13 +9,13 @@ use blockraft_blocks::{HashCode, Multihash};
 use blockraft_raft::NodeId;
 use cid::Cid;
 
-use crate::tests::group::{Group, PATIENCE, soon, until};
+use crate::tests::group::{Group, TEST_TIMEOUT, soon, until};
 use crate::tests::store::{Change, Cids, RAW, cid, cid_with};
 
 fn on_disk(size: u64) -> (Group, PathBuf) {
     let (mut group, directory) = (Group::planned(size), tempfile::tempdir().unwrap());
     let backup = directory.path().join("backup");
-    (group.config.request_timeout, group.directory) = (PATIENCE, Some(directory));
+    (group.config.request_timeout, group.directory) = (TEST_TIMEOUT, Some(directory));
     (group, backup)
 }
 

@@ -43,7 +43,7 @@ fn no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete() {
 
 #[test]
 fn the_simulation_of_the_testkit_finds_no_difference_between_members() {
-    let command = |chance: &mut StdRng| [put, put, delete][chance.random_range(0..3)](chance.random_range(0..12));
+    let command = |rng: &mut StdRng| [put, put, delete][rng.random_range(0..3)](rng.random_range(0..12));
     let content =
         |blocks: &Cids| Vec::from_iter(blocks.list(None).map(|cid| (cid, block_on(blocks.get(&cid)).unwrap())));
     let simulation = Simulation::with_fingerprint(|| Cids::volatile(Store::default()), command, content);
@@ -85,9 +85,9 @@ async fn simulate<A: TestApp>(
     logic: Option<(LogicCommand<A>, Notes<A>)>,
     mut more_work: impl AsyncFnMut(),
 ) -> Nemesis<'_, A> {
-    let mut chance = StdRng::seed_from_u64(seed);
-    let mut clients = [1, 2, 3].map(|id| Client::new(id, StdRng::from_rng(&mut chance)));
-    let mut nemesis = Nemesis::start(seed, chance, model).await;
+    let mut rng = StdRng::seed_from_u64(seed);
+    let mut clients = [1, 2, 3].map(|id| Client::new(id, StdRng::from_rng(&mut rng)));
+    let mut nemesis = Nemesis::start(seed, rng, model).await;
     let (logic, notes) = logic.unzip();
     nemesis.notes = notes;
     let rivals = Rivals::new(seed, model, logic);
@@ -102,7 +102,7 @@ async fn simulate<A: TestApp>(
         nemesis.check_upgrade().await;
     }
     // Only a member that joins before the first compaction replays the group's past.
-    let has_early_join = !is_upgraded && nemesis.chance.random_bool(0.3);
+    let has_early_join = !is_upgraded && nemesis.rng.random_bool(0.3);
     if has_early_join {
         nemesis.replace().await;
         nemesis.start_stopped().await;

@@ -7,7 +7,7 @@ use crate::key::Key;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says};
 use crate::tests::state::{bytes, restore};
-use crate::tests::store::{Cids, WriteOutcome, Store, cid, put};
+use crate::tests::store::{Cids, Store, WriteOutcome, cid, put};
 
 /// A member that has received the list of block 1.
 fn with_list() -> (Cids, Store) {

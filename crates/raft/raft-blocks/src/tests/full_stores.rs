@@ -13,8 +13,8 @@ use tokio::sync::{Notify, Semaphore};
 
 use crate::calls::BlockNode;
 use crate::cid_blocks::CidBlocks;
-use crate::tests::group::{Group, PATIENCE, assert_says, pass, soon, until};
-use crate::tests::store::{WriteOutcome, Store, cid, data, delete, put};
+use crate::tests::group::{Group, TEST_TIMEOUT, assert_says, pass, soon, until};
+use crate::tests::store::{Store, WriteOutcome, cid, data, delete, put};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn full_stores_refuse_puts_and_still_read_and_delete_also_after_a_restart() {
@@ -182,7 +182,7 @@ async fn puts_and_reads_continue_during_a_flush_and_during_a_compaction() {
     let check = async |by_size: bool| {
         let store = SlowStore(Store::default(), Arc::new((false.into(), Notify::new(), Semaphore::new(0))));
         let mut group = Group::planned(2);
-        (group.config.request_timeout, group.directory) = (PATIENCE, Some(tempfile::tempdir().unwrap()));
+        (group.config.request_timeout, group.directory) = (TEST_TIMEOUT, Some(tempfile::tempdir().unwrap()));
         for (id, store) in [(1, store.clone()), (2, SlowStore(Store::default(), Arc::clone(&store.1)))] {
             group.start_app(id, CidBlocks::on_disk(store, MemoryTable::new()).unwrap()).await.unwrap();
         }

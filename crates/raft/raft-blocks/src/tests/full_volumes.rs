@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_raft::{Deduplicated, ErrorKind, Request};
 use blockraft_table::memory::Fault;
 use blockraft_table::table::{FlushError, WriteError};
-use blockraft_table::{KeyRange, MemoryTable, TableSpace, Table, View, WriteBatch};
+use blockraft_table::{KeyRange, MemoryTable, Table, TableSpace, View, WriteBatch};
 use blockraft_table_redb::RedbTable;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};

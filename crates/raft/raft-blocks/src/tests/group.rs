@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::block_app::BlockApp;
 use crate::state::{BlocksWithState, StateLogic};
 use crate::tests::group::volume::{OnVolume, Volume};
-use crate::tests::store::{Cids, WriteOutcome, Store, cid, put};
+use crate::tests::store::{Cids, Store, WriteOutcome, cid, put};
 
 pub(super) struct Group<A: App = Cids> {
     pub(super) network: Network,
@@ -108,8 +108,8 @@ impl<A: App> Group<A> {
             None => builder.in_memory(self.storages.entry(id).or_default()),
         };
         self.seed += 1;
-        let chance = StdRng::seed_from_u64(self.seed);
-        let node = builder.start_with(chance, |member| drop(self.tasks.insert(id, tokio::spawn(member)))).await?;
+        let rng = StdRng::seed_from_u64(self.seed);
+        let node = builder.start_with(rng, |member| drop(self.tasks.insert(id, tokio::spawn(member)))).await?;
         self.nodes.insert(id, node);
         Ok(())
     }
@@ -149,7 +149,7 @@ impl<A: TestApp> Group<A> {
             Some(volume) => Cids::on_disk(self.store(id), OnVolume(table, volume)).unwrap(),
             None => Cids::on_disk(self.store(id), table).unwrap(),
         };
-        blocks.0.copies.write().rows_mut().layer_rows_max = 16;
+        blocks.0.tracker.write().rows_mut().layer_rows_max = 16;
         A::around(blocks)
     }
 
@@ -197,9 +197,9 @@ impl Group {
     }
 
     /// Crashes the member. Its table keeps all that it was given, and its store loses the unflushed writes.
-    pub(super) async fn cut_power(&mut self, id: u64, fate: WriteOutcome) {
+    pub(super) async fn cut_power(&mut self, id: u64, outcome: WriteOutcome) {
         self.crash(id).await;
-        self.store(id).cut_power(|| fate);
+        self.store(id).cut_power(|| outcome);
     }
 
     /// Starts a member that waits to be added.
@@ -306,7 +306,7 @@ impl Hooks for Link {
 }
 
 pub(super) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    timeout(PATIENCE, future).await.expect("an end")
+    timeout(TEST_TIMEOUT, future).await.expect("an end")
 }
 
 pub(super) async fn until(holds: impl AsyncFn() -> bool) {
@@ -332,4 +332,4 @@ pub(super) fn assert_says(error: &impl Display, words: &str) {
 const STORE_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// Only turns a hang into a failure. In real time, it is also the request timeout.
-pub(super) const PATIENCE: Duration = Duration::from_secs(100);
+pub(super) const TEST_TIMEOUT: Duration = Duration::from_secs(100);

@@ -58,7 +58,7 @@ impl CidStore for HangingStore {
 }
 
 #[tokio::test(start_paused = true)]
-pub(super) async fn a_read_that_the_store_does_not_answer_goes_to_a_peer_or_fails_in_time() {
+pub(super) async fn a_read_that_the_store_does_not_serve_goes_to_a_peer_or_fails_in_time() {
     for size in [3, 1] {
         let mut group = Group::planned(size);
         let stores = [(); 3].map(|()| Arc::<HangingStore>::default());

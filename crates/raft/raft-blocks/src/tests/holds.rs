@@ -74,7 +74,7 @@ fn run(app: &mut Shared, command: impl Into<Command>) -> bool {
 }
 
 fn enter_protocol_2(blocks: &Cids) {
-    blocks.0.copies.write().record_holds().unwrap();
+    blocks.0.tracker.write().record_holds().unwrap();
 }
 
 fn holders(app: &Shared, cid: Cid) -> (bool, bool) {
@@ -172,13 +172,13 @@ struct Model {
 pub(super) fn holds_follow_a_model_through_snapshots_and_restarts() {
     const NAMES: [fn(u32) -> Cid; 3] = [cid, raw, version_0];
     for seed in 0..8 {
-        let mut chance = StdRng::seed_from_u64(seed);
+        let mut rng = StdRng::seed_from_u64(seed);
         let table = (seed % 4 != 0).then(MemoryTable::new);
         let open = || {
             let on_disk = |table| Cids::on_disk(Store::default(), table).unwrap();
             let blocks = table.clone().map_or_else(|| Cids::durable(Store::default()), on_disk);
-            blocks.0.copies.write().rows_mut().layer_rows_max = 8;
-            blocks.0.copies.write().set_has_task(true);
+            blocks.0.tracker.write().rows_mut().layer_rows_max = 8;
+            blocks.0.tracker.write().set_has_task(true);
             blocks.with_state::<Direct>()
         };
         let mut app = open();
@@ -187,13 +187,13 @@ pub(super) fn holds_follow_a_model_through_snapshots_and_restarts() {
         let mut model = Model::default();
         let mut frozen = Vec::new();
         for _ in 0..400 {
-            let number = chance.random_range(0..6);
-            let name = NAMES[chance.random_range(0..3)](number);
+            let number = rng.random_range(0..6);
+            let name = NAMES[rng.random_range(0..3)](number);
             let is_replicated = app.blocks().has(&name);
-            match chance.random_range(0..24) {
+            match rng.random_range(0..24) {
                 0 => frozen.push((app.blocks().0.snapshot_for(SnapshotPurpose::CatchUp).unwrap(), model.clone())),
                 1 | 2 if !frozen.is_empty() => {
-                    let (snapshot, earlier) = frozen.swap_remove(chance.random_range(0..frozen.len()));
+                    let (snapshot, earlier) = frozen.swap_remove(rng.random_range(0..frozen.len()));
                     restore(&mut app, &bytes(snapshot)).unwrap();
                     model = earlier;
                 }
@@ -202,7 +202,7 @@ pub(super) fn holds_follow_a_model_through_snapshots_and_restarts() {
                     app = open();
                 }
                 4..6 => {
-                    let mark = app.blocks().0.copies.read().list().rules().recent_deletes.as_ref().unwrap().mark();
+                    let mark = app.blocks().0.tracker.read().list().rules().recent_deletes.as_ref().unwrap().mark();
                     let was_put = NAMES.iter().any(|name| model.put.contains(&name(number)));
                     let is_new = model.adopted.insert(number) && !was_put;
                     assert_eq!(run(&mut app, Change::adopt_multihash(raw(number), mark)), is_new);

@@ -129,7 +129,7 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("UntrackedDeletedDuringAdoption", removals::untracked_blocks_stay_until_an_interrupted_adoption_is_finished),
         (
             "HangingReadWithoutDeadline",
-            hanging_stores::a_read_that_the_store_does_not_answer_goes_to_a_peer_or_fails_in_time,
+            hanging_stores::a_read_that_the_store_does_not_serve_goes_to_a_peer_or_fails_in_time,
         ),
         ("FrozenViewSeesLaterEntries", own_state::the_entries_behave_like_a_sorted_map),
         ("RestoreKeepsOldEntries", own_state::the_entries_behave_like_a_sorted_map),

@@ -13,11 +13,11 @@ use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::{RngExt, SeedableRng};
 
 use crate::blocks::Blocks;
-use crate::tracker::backpressure;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, pass, soon};
 use crate::tests::state::bytes;
-use crate::tests::store::{Cids, WriteOutcome, Store, cid, delete, put};
+use crate::tests::store::{Cids, Store, WriteOutcome, cid, delete, put};
+use crate::tracker::backpressure;
 
 fn on_disk(size: u64) -> Group {
     Group { tables: Some(BTreeMap::new()), ..Group::planned(size) }
@@ -25,13 +25,13 @@ fn on_disk(size: u64) -> Group {
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn the_table_is_never_ahead_of_the_store() {
-    for fate in [WriteOutcome::Lost, WriteOutcome::Torn] {
+    for outcome in [WriteOutcome::Lost, WriteOutcome::Torn] {
         let mut group = on_disk(1).started(0).await;
         for number in 0..40 {
             group.put(1, [number]).await;
         }
         group[1].append_entries([delete(0), delete(39)]).await.unwrap();
-        group.cut_power(1, fate).await;
+        group.cut_power(1, outcome).await;
         group.start(1).await;
         assert!((16..39).contains(&group[1].read_stale(Cids::count).await.unwrap()));
         group.until_missing(1, 0).await;
@@ -41,7 +41,7 @@ pub(super) async fn the_table_is_never_ahead_of_the_store() {
 
 #[test]
 fn lists_and_snapshots_are_those_of_a_plain_set_whatever_the_layers() {
-    let (mut chance, mut blocks) = (StdRng::seed_from_u64(1), on_disk(1).app(1));
+    let (mut rng, mut blocks) = (StdRng::seed_from_u64(1), on_disk(1).app(1));
     let (mut plain, mut frozen) = (BTreeSet::from_iter(0..2_500), Vec::new());
     plain.iter().for_each(|number| assert!(blocks.apply(put(*number))));
     for round in 0..6 {
@@ -52,7 +52,7 @@ fn lists_and_snapshots_are_those_of_a_plain_set_whatever_the_layers() {
         };
         frozen.push((take(&blocks), bytes(take(&expected))));
         for step in 0..1_500 {
-            let (number, is_put) = (chance.random_range(0..3_000), chance.random());
+            let (number, is_put) = (rng.random_range(0..3_000), rng.random());
             let is_change = if is_put { plain.insert(number) } else { plain.remove(&number) };
             assert_eq!(blocks.apply(if is_put { put(number) } else { delete(number) }), is_change);
             let database = blocks.database().unwrap();
@@ -113,7 +113,7 @@ fn a_start_a_put_and_a_sync_touch_the_same_rows_at_any_size() {
             let database = blocks.database().unwrap();
             database.commit(b"position").and_then(|()| database.sync()).unwrap();
             assert_eq!(
-                blocks.0.copies.read().list().rows.recent_rows() + blocks.0.copies.read().list().rows.sealed_layers(),
+                blocks.0.tracker.read().list().rows.recent_rows() + blocks.0.tracker.read().list().rows.sealed_layers(),
                 0
             );
             table.take_count()
@@ -172,7 +172,7 @@ fn commands_slow_down_but_continue_while_the_table_lags() {
     let table = CountingTable::default();
     let mut blocks = Cids::on_disk(Store::default(), table.clone()).unwrap();
     let replica = Arc::clone(&blocks.0);
-    replica.copies.write().set_has_task(true);
+    replica.tracker.write().set_has_task(true);
     let running_flush = replica.flushing.lock();
     for layer in 0..5 {
         let start = std::time::Instant::now();

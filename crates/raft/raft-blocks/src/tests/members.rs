@@ -9,11 +9,11 @@ use blockraft_raft::{Builder, ErrorKind, MemoryStorage, Network, NodeId, RaftCon
 use super::state::{block, hash};
 use crate::blocks::Blocks;
 use crate::command::Command::{Delete, Put};
-use crate::tests::group::PATIENCE;
+use crate::tests::group::TEST_TIMEOUT;
 
 fn single(store: Arc<dyn BlockStore>) -> Builder<Blocks> {
     let builder = RaftNode::builder(NodeId(1), Blocks::shared(store)).members("1=a:7000").transport(Network::new());
-    builder.config(RaftConfig::default().with_request_timeout(PATIENCE))
+    builder.config(RaftConfig::default().with_request_timeout(TEST_TIMEOUT))
 }
 
 async fn on_disk(builder: Builder<Blocks>, directory: &Path) -> RaftNode<Blocks> {
@@ -65,8 +65,9 @@ async fn a_full_store_refuses_puts_and_the_log_keeps_the_last_one_for_the_next_s
 async fn a_new_member_gets_the_groups_blocks_and_keeps_its_own() {
     let (directory, network, store) =
         (tempfile::tempdir().unwrap(), Network::new(), Arc::new(HookedStore(NeedsTokio::default())));
-    let config = RaftConfig::default().with_max_log_entries(2).with_request_timeout(PATIENCE);
-    let first = single(Arc::new(HookedStore(NeedsTokio::default()))).bootstrap().transport(network.clone()).config(config);
+    let config = RaftConfig::default().with_max_log_entries(2).with_request_timeout(TEST_TIMEOUT);
+    let first =
+        single(Arc::new(HookedStore(NeedsTokio::default()))).bootstrap().transport(network.clone()).config(config);
     let first = on_disk(first, &directory.path().join("1")).await;
     for command in (1..9).map(block).map(Put).chain((3..9).map(hash).map(Delete)) {
         first.append_entry(command).await.unwrap();

@@ -17,7 +17,7 @@ use crate::tests::cids::encode;
 use crate::tests::group::{Group, assert_says, soon, until};
 use crate::tests::lists::CountingTable;
 use crate::tests::state::{bytes, restore};
-use crate::tests::store::{Cids, WriteOutcome, RAW, Store, cid, cid_with, data, put};
+use crate::tests::store::{Cids, RAW, Store, WriteOutcome, cid, cid_with, data, put};
 use crate::{
     AttachedBlock, BlockNode, BlocksWithState, ByMultihash, CidBlocks, StateCommand, StateLogic, StateNode,
     Transaction, cid_of,
@@ -147,7 +147,7 @@ pub(super) async fn a_member_keeps_the_attached_blocks_of_the_log_that_a_list_re
 #[tokio::test(start_paused = true)]
 async fn a_member_that_missed_40_small_blocks_of_100_mib_receives_under_1_mib() {
     let [_, mut group] = groups(3).await;
-    let large = Bytes::from(Vec::from_iter((0..(1 << 20) + 100).map(|place: u32| (place % 251) as u8)));
+    let large = Bytes::from(Vec::from_iter((0..(1 << 20) + 100).map(|index: u32| (index % 251) as u8)));
     for number in 0..100 {
         let bytes = large.slice(number..number + (1 << 20));
         group[1].execute_with(Command::Link(format!("large {number}")), [(cid_of(RAW, &bytes), bytes)]).await.unwrap();
@@ -239,7 +239,7 @@ pub(super) async fn request_ids_backups_and_full_stores_work_with_a_state() {
 
     restored.store(1).set_capacity(Some(1));
     restored[1].append_entry(link(1).into()).await.unwrap().unwrap();
-    until(async || restored[1].read(|app| app.blocks().0.copies.read().report().health.is_full).await.unwrap()).await;
+    until(async || restored[1].read(|app| app.blocks().0.tracker.read().report().health.is_full).await.unwrap()).await;
     assert_eq!(restored[1].append_entry(link(2).into()).await.unwrap_err().kind(), ErrorKind::StorageFull);
     restored[1].append_entry(StateCommand::new(Command::Unlink("0".into())).into()).await.unwrap().unwrap();
     until(async || restored.stores[&1].copy(&cid(1)).is_some()).await;
@@ -263,26 +263,26 @@ async fn a_block_store_by_multihash_takes_all_built_in_cids() {
 #[test]
 pub(super) fn the_entries_behave_like_a_sorted_map() {
     for seed in 0..20 {
-        let mut chance = StdRng::seed_from_u64(seed);
+        let mut rng = StdRng::seed_from_u64(seed);
         let table = (seed % 4 != 0).then(MemoryTable::new);
         let open = || {
             let blocks = table
                 .clone()
                 .map_or_else(|| Ok(Cids::durable(Store::default())), |it| Cids::on_disk(Store::default(), it));
             let app = blocks.unwrap().with_state::<Names>();
-            app.blocks().0.copies.write().rows_mut().layer_rows_max = 8;
-            app.blocks().0.copies.write().set_has_task(true);
+            app.blocks().0.tracker.write().rows_mut().layer_rows_max = 8;
+            app.blocks().0.tracker.write().set_has_task(true);
             app
         };
         let mut app = open();
         let mut model = BTreeMap::new();
         let mut frozen = Vec::new();
         for _ in 0..600 {
-            let key = Vec::from_iter((0..chance.random_range(0..4)).map(|_| [0, 1, 0xff][chance.random_range(0..3)]));
-            match chance.random_range(0..40) {
+            let key = Vec::from_iter((0..rng.random_range(0..4)).map(|_| [0, 1, 0xff][rng.random_range(0..3)]));
+            match rng.random_range(0..40) {
                 0 => frozen.push((app.blocks().0.snapshot_for(SnapshotPurpose::CatchUp).unwrap(), model.clone())),
                 1 if !frozen.is_empty() => {
-                    let (snapshot, earlier) = frozen.swap_remove(chance.random_range(0..frozen.len()));
+                    let (snapshot, earlier) = frozen.swap_remove(rng.random_range(0..frozen.len()));
                     restore(&mut app, &bytes(snapshot)).unwrap();
                     model = earlier;
                 }
@@ -291,7 +291,7 @@ pub(super) fn the_entries_behave_like_a_sorted_map() {
                     app = open();
                 }
                 _ => {
-                    let value = chance.random_bool(0.6).then(|| vec![chance.random(); chance.random_range(0..3)]);
+                    let value = rng.random_bool(0.6).then(|| vec![rng.random(); rng.random_range(0..3)]);
                     let reply = app.apply(StateCommand::new(Command::Set(key.clone(), value.clone())));
                     let earlier = match value {
                         Some(value) => model.insert(key.clone(), value),
@@ -315,7 +315,7 @@ fn a_snapshot_fails_if_its_table_is_closed_before_the_entries_are_written() {
     let database = app.database().unwrap();
     database.commit(b"position").and_then(|()| database.sync()).unwrap();
     let snapshot = app.snapshot();
-    app.blocks().0.copies.write().rows_mut().close();
+    app.blocks().0.tracker.write().rows_mut().close();
     let error = snapshot.write_to(&mut Vec::new()).unwrap_err();
     assert!(error.to_string().contains("the member has stopped"), "{error}");
 }
@@ -348,8 +348,8 @@ fn a_command_and_its_save_touch_the_same_rows_with_any_number_of_keys() {
 
 #[test]
 fn the_simulation_of_the_testkit_runs_an_application_with_a_state() {
-    let command = |chance: &mut StdRng| match chance.random_range(0..12) {
-        number if chance.random_bool(0.6) => link(number),
+    let command = |rng: &mut StdRng| match rng.random_range(0..12) {
+        number if rng.random_bool(0.6) => link(number),
         number => StateCommand::new(Command::Unlink(number.to_string())),
     };
     let content = |app: &Named| (entries(app), Vec::from_iter(app.blocks().list(None)));

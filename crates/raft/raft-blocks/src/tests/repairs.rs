@@ -14,7 +14,7 @@ use crate::blocks::Blocks;
 use crate::command::Command::Put;
 use crate::tests::group::{Group, assert_says, pass, soon, until};
 use crate::tests::state::{block, hash};
-use crate::tests::store::{Change, Cids, WriteOutcome, RAW, cid, cid_with, data, delete, put};
+use crate::tests::store::{Change, Cids, RAW, WriteOutcome, cid, cid_with, data, delete, put};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn an_emptied_or_rolled_back_store_is_refilled_without_a_read() {

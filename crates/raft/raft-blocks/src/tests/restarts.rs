@@ -14,7 +14,7 @@ use crate::tests::store::{Cids, WriteOutcome, cid, delete, put};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn a_power_cut_of_the_only_member_loses_no_put() {
-    for fate in [WriteOutcome::Kept, WriteOutcome::Lost, WriteOutcome::Torn] {
+    for outcome in [WriteOutcome::Kept, WriteOutcome::Lost, WriteOutcome::Torn] {
         for has_snapshot in [false, true] {
             let mut group = Group::of(1, 20).await;
             if has_snapshot {
@@ -23,7 +23,7 @@ pub(super) async fn a_power_cut_of_the_only_member_loses_no_put() {
             group[1].append_entries([delete(0), delete(1), put(20), put(21)]).await.unwrap();
             group.put(1, [1]).await;
             group.crash(1).await;
-            group.store(1).cut_power(|| fate);
+            group.store(1).cut_power(|| outcome);
             group.start(1).await;
             group.until_missing(1, 0).await;
             group.store(1).assert_holds(1..22);

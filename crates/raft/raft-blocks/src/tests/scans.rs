@@ -12,7 +12,7 @@ use crate::key::Key;
 use crate::replica::paged;
 use crate::rows::map::RowRange;
 use crate::rows::records::{KeyValue, scan};
-use crate::rows::{Rows, KeySet};
+use crate::rows::{KeySet, Rows};
 use crate::tests::lists::CountingTable;
 use crate::tests::store::{Cids, Store};
 
@@ -27,7 +27,8 @@ pub(super) fn entries(rows: &Rows, first: &[u8]) -> impl Iterator<Item = KeyValu
 }
 
 fn keys(rows: &Rows, after: &[u8]) -> impl Iterator<Item = Vec<u8>> {
-    paged(Some(Key::new(after)), |after| rows.page(KeySet::Listed, after, 4)).map(|key| key.unwrap().as_bytes().to_vec())
+    paged(Some(Key::new(after)), |after| rows.page(KeySet::Listed, after, 4))
+        .map(|key| key.unwrap().as_bytes().to_vec())
 }
 
 /// Changes an entry and a block of the same name.
@@ -57,7 +58,7 @@ pub(super) fn every_reader_of_a_closed_list_fails() {
 #[test]
 fn a_closed_list_is_still_a_database_whose_sync_fails() {
     let mut blocks = Cids::on_disk(Store::default(), MemoryTable::new()).unwrap();
-    blocks.0.copies.write().rows_mut().close();
+    blocks.0.tracker.write().rows_mut().close();
     assert!(blocks.database().unwrap().sync().is_err());
 }
 
@@ -93,16 +94,16 @@ pub(super) fn draining_queues_reads_a_few_rows_for_each_key() {
 
 #[test]
 pub(super) fn scans_are_those_of_a_plain_map_whatever_was_removed() {
-    let mut chance = StdRng::seed_from_u64(1);
+    let mut rng = StdRng::seed_from_u64(1);
     let mut rows = Rows::open(Arc::new(MemoryTable::new()), 0).unwrap();
     let mut plain = BTreeSet::new();
     for step in 0..4_000 {
         // Such keys are often direct neighbours.
-        let key = Vec::from_iter((0..chance.random_range(1..5)).map(|_| chance.random_range(0..3_u8)));
-        let is_present = chance.random_bool(if step % 400 < 100 { 0.9 } else { 0.2 });
+        let key = Vec::from_iter((0..rng.random_range(1..5)).map(|_| rng.random_range(0..3_u8)));
+        let is_present = rng.random_bool(if step % 400 < 100 { 0.9 } else { 0.2 });
         change(&mut rows, &key, is_present);
         assert!(if is_present { plain.replace(key.clone()) } else { plain.take(&key) }.is_none_or(|old| old == key));
-        let first = &key[..chance.random_range(0..=key.len())];
+        let first = &key[..rng.random_range(0..=key.len())];
         let expected = || plain.range(first.to_vec()..).cloned();
         assert!(entries(&rows, first).map(|(key, _)| key).eq(expected()));
         assert!(keys(&rows, first).eq(expected().filter(|key| key != first)));

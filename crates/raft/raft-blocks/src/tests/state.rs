@@ -105,9 +105,9 @@ fn commands_and_snapshots_keep_their_bytes_and_are_verified() {
     let golden = [&[2, 0, 0, 0, 1, 1, 35, 0, 0, 0][..], &name, &[38, 0, 0, 0, 0], &name, &[1, b'7']].concat();
     assert_eq!(bytes(with([7]).0.snapshot()), golden);
     assert_eq!(bytes(Snapshot::of_items([Delete(hash(7))])), [&[36, 0, 0, 0, 1][..], &name].concat());
-    for place in [4, 20, golden.len() - 1] {
+    for index in [4, 20, golden.len() - 1] {
         let mut wrong = golden.clone();
-        wrong[place] ^= 2;
+        wrong[index] ^= 2;
         assert!(restore(&mut with([]).0, &wrong).is_err());
     }
 }

@@ -101,16 +101,16 @@ impl Store {
         self.0.lock().failing = method;
     }
 
-    pub(super) fn cut_power(&self, mut fate: impl FnMut() -> WriteOutcome) {
-        self.evict_cache(&mut fate);
+    pub(super) fn cut_power(&self, mut outcome: impl FnMut() -> WriteOutcome) {
+        self.evict_cache(&mut outcome);
         let unflushed = core::mem::take(&mut self.0.lock().unflushed);
-        self.undo(unflushed, fate);
+        self.undo(unflushed, outcome);
     }
 
     /// Shows what the disk has of the writes of a failed sync.
-    pub(super) fn evict_cache(&self, fate: impl FnMut() -> WriteOutcome) {
+    pub(super) fn evict_cache(&self, outcome: impl FnMut() -> WriteOutcome) {
         let only_cached = core::mem::take(&mut self.0.lock().only_cached);
-        self.undo(only_cached, fate);
+        self.undo(only_cached, outcome);
     }
 
     /// Whether a reboot would reveal a failed sync.
@@ -124,11 +124,11 @@ impl Store {
         Self(Arc::new(Mutex::new(Content { replaces_copies, is_by_multihash, keeps_label, ..Content::default() })))
     }
 
-    fn undo(&self, writes: BTreeMap<Cid, Option<Bytes>>, mut fate: impl FnMut() -> WriteOutcome) {
+    fn undo(&self, writes: BTreeMap<Cid, Option<Bytes>>, mut outcome: impl FnMut() -> WriteOutcome) {
         let blocks = &mut self.0.lock().blocks;
         for (cid, flushed) in writes {
             let written = blocks.remove(&cid);
-            let left = match fate() {
+            let left = match outcome() {
                 WriteOutcome::Kept => written,
                 WriteOutcome::Lost => flushed,
                 WriteOutcome::Torn => written.map(|bytes| bytes.slice(..bytes.len() / 2)),

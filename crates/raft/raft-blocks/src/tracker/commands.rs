@@ -3,13 +3,13 @@
 use std::io;
 
 use crate::backend::{Backend, BlockEffect};
-use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 use crate::holds::{Holder, Holds};
 use crate::key::Key;
 use crate::list::ListRules;
 use crate::list::holders::ReleaseOutcome;
 use crate::recent_deletes::RecentDeletes;
 use crate::rows::KeySet;
+use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
 impl<B: Backend> BlockTracker<B> {
     /// Applies a command of `BlockNode` whose block is verified. Returns whether it added or released that caller's hold.
@@ -44,7 +44,7 @@ impl<B: Backend> BlockTracker<B> {
     fn put(&mut self, holder: Holder, key: &Key, block: B::Block) -> io::Result<bool> {
         let (listed, is_new_hold) = self.list_for(holder, key)?;
         if !self.ownership.is_joining() {
-            self.hold(listed.as_ref().unwrap_or(key), block)?;
+            self.add_pending(listed.as_ref().unwrap_or(key), block)?;
         } else if listed.is_none() {
             // This member has no vote yet. It stores nothing, so the deletes of the group's past find no file of its own.
             self.add_missing(key)?;
@@ -129,8 +129,8 @@ impl<B: Backend> BlockTracker<B> {
         self.list.toggle(key, false)?;
         let was_missing = self.clear_missing(key)?;
         // A held block may be about to replace a file that other CIDs share.
-        if self.held.get(key).is_some() && !self.list.needs_multihash(key)? {
-            self.held.remove(key);
+        if self.pending_writes.get(key).is_some() && !self.list.needs_multihash(key)? {
+            self.pending_writes.remove(key);
         }
         // A joining member may have brought such a file along, to adopt it.
         if was_missing && self.ownership.is_joining() {
@@ -186,12 +186,12 @@ impl<B: Backend> BlockTracker<B> {
     /// A put counts as durable once a majority has it in the log, so no member may give such a copy up for a list.
     pub(crate) fn restore_block(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
         match self.list.find_own(key)? {
-            Some(listed) => self.hold(&listed, block),
+            Some(listed) => self.add_pending(&listed, block),
             None if self.ownership.is_joining() => Ok(()),
             None => {
                 // An earlier process may have stored it, and a power cut may then have torn the file of another CID.
                 if let Some(alias) = self.list.first_alias(KeySet::Listed, key)? {
-                    self.hold(&alias, block)?;
+                    self.add_pending(&alias, block)?;
                 }
                 // The put may be uncommitted, and the file may be older than the put.
                 if self.ownership.record.protects_untracked() {

@@ -5,10 +5,10 @@ use core::time::Duration;
 use tokio::time::Instant;
 
 use crate::backend::Backend;
-use crate::tracker::queue::RepairQueue;
-use crate::tracker::state::schedule::{BACKOFF_MIN, JOBS, StoreJob, JobSchedule};
-use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 use crate::rows::KeySet;
+use crate::tracker::queue::RepairQueue;
+use crate::tracker::state::schedule::{BACKOFF_MIN, JOBS, JobSchedule, StoreJob};
+use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
 impl<B: Backend> BlockTracker<B> {
     /// A task begins or ends to ask for jobs. Its end also ends the wait of all reads.
@@ -70,7 +70,7 @@ impl<B: Backend> BlockTracker<B> {
 
     fn is_due(&self, job: StoreJob) -> bool {
         match job {
-            StoreJob::Store => 0 < self.held.count() && self.may_store(),
+            StoreJob::Store => 0 < self.pending_writes.count() && self.may_store(),
             StoreJob::Remove => self.is_removal_due(),
             StoreJob::Flush => self.is_flush_due() || 0 < self.unflushed.repairs && self.queue.batches() == 0,
             StoreJob::Save => self.is_save_due(),

@@ -8,11 +8,11 @@ use std::io;
 use blockraft_raft::Attachment;
 
 use crate::backend::Backend;
-use crate::tracker::state::pending_writes::HELD_BYTES_MAX;
-use crate::tracker::state::ownership::{OwnershipRecord, OwnershipVerdict};
-use crate::tracker::state::{BlockTracker, StartupPhase};
 use crate::key::Key;
 use crate::rows::KeySet;
+use crate::tracker::state::ownership::{OwnershipRecord, OwnershipVerdict};
+use crate::tracker::state::pending_writes::PENDING_BYTES_MAX;
+use crate::tracker::state::{BlockTracker, StartupPhase};
 
 impl<B: Backend> BlockTracker<B> {
     /// Ties the copies to a member with `record`, whose store has `label`.
@@ -20,7 +20,7 @@ impl<B: Backend> BlockTracker<B> {
         self.has_saved_lists = self.is_durable && !member.saves_blocks;
         // The log may grow to twice its setting.
         let logged_bytes_max = usize::try_from(member.max_log_bytes.saturating_mul(4)).unwrap_or(usize::MAX);
-        self.held.bytes_max = HELD_BYTES_MAX.max(logged_bytes_max);
+        self.pending_writes.bytes_max = PENDING_BYTES_MAX.max(logged_bytes_max);
         self.ownership.verdict = match record.label.as_deref() {
             _ if !self.has_saved_lists => OwnershipVerdict::Recognised,
             Some(expected) if label == Some(expected) => OwnershipVerdict::Recognised,
@@ -62,15 +62,18 @@ impl<B: Backend> BlockTracker<B> {
 
     /// A store that should have no block says something only once the member knows all blocks that it lists.
     pub(super) fn is_identification_due(&self) -> bool {
-        let without_file = self.list.rows.count(KeySet::Missing) + self.held.count();
+        let without_file = self.list.rows.count(KeySet::Missing) + self.pending_writes.count();
         self.ownership.is_undecided() && (self.has_caught_up() || without_file < self.list.count())
     }
 
     /// The store has lost its label, or has none of the blocks that it should have.
     pub(crate) fn found_replaced(&mut self) {
         self.ownership.verdict = OwnershipVerdict::Unrecognised;
-        self.stage =
-            if self.has_caught_up() { StartupPhase::Checking { after: None } } else { StartupPhase::Replaying { needs_check: true } };
+        self.stage = if self.has_caught_up() {
+            StartupPhase::Checking { after: None }
+        } else {
+            StartupPhase::Replaying { needs_check: true }
+        };
         self.begin_inquiry();
     }
 
@@ -92,6 +95,6 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Whether the store should have the listed block `key`.
     pub(crate) fn expects_file(&self, key: &Key) -> io::Result<bool> {
-        Ok(self.held.get(key).is_none() && !self.list.rows.contains(KeySet::Missing, key)?)
+        Ok(self.pending_writes.get(key).is_none() && !self.list.rows.contains(KeySet::Missing, key)?)
     }
 }

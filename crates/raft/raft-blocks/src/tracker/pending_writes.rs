@@ -3,8 +3,8 @@
 use std::io;
 
 use crate::backend::{Backend, PAGE_KEYS};
-use crate::tracker::state::BlockTracker;
 use crate::key::Key;
+use crate::tracker::state::BlockTracker;
 
 /// Blocks for one write of the store.
 pub(crate) struct StoreBatch<Block> {
@@ -14,58 +14,62 @@ pub(crate) struct StoreBatch<Block> {
 
 impl<B: Backend> BlockTracker<B> {
     /// Takes a verified block under its listed key.
-    pub(crate) fn hold(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
+    pub(crate) fn add_pending(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
         let bytes = B::bytes(&block).len() + ENTRY_BYTES;
-        self.held.insert(key, B::with_key(block, key)?, bytes);
+        self.pending_writes.insert(key, B::with_key(block, key)?, bytes);
         self.clear_missing(key).map(drop)
     }
 
-    pub(crate) fn held_block(&self, key: &Key) -> Option<B::Block> {
-        self.held.get(key).cloned()
+    pub(crate) fn pending_block(&self, key: &Key) -> Option<B::Block> {
+        self.pending_writes.get(key).cloned()
     }
 
     /// Tells the blocks that are held now from later ones.
-    pub(crate) const fn held_mark(&self) -> u64 {
-        self.held.next_number
+    pub(crate) const fn pending_mark(&self) -> u64 {
+        self.pending_writes.next_number
     }
 
     /// The blocks from before `mark` that are still held.
-    pub(crate) fn held_before(&self, mark: u64) -> Vec<B::Block> {
-        self.held.before(mark).map(|(_, block)| block.clone()).collect()
+    pub(crate) fn pending_before(&self, mark: u64) -> Vec<B::Block> {
+        self.pending_writes.before(mark).map(|(_, block)| block.clone()).collect()
     }
 
     /// Whether the caller of `apply` has to store or delete anything. It does if no task will, or if the store is volatile.
     pub(crate) fn writes_at_once(&self) -> bool {
-        (!self.has_saved_lists || self.schedule.is_none()) && (0 < self.held.count() || self.is_removal_due())
+        (!self.has_saved_lists || self.schedule.is_none()) && (0 < self.pending_writes.count() || self.is_removal_due())
     }
 
     /// Whether commands must wait for the store. They don't if it refuses blocks, since they may be the deletes that make space.
     pub(crate) fn has_backlog(&self) -> bool {
-        let is_long = BACKLOG_BYTES_MAX < self.held.bytes || BACKLOG_BLOCKS_MAX < self.held.blocks.len();
-        is_long && self.may_store() && !self.held.is_refused()
+        let is_long =
+            BACKLOG_BYTES_MAX < self.pending_writes.bytes || BACKLOG_BLOCKS_MAX < self.pending_writes.blocks.len();
+        is_long && self.may_store() && !self.pending_writes.is_refused()
     }
 
     /// Fails if the member holds more than it may. Only a member whose full store doesn't stop puts gets there.
-    pub(crate) fn check_held_limit(&self) -> io::Result<()> {
-        if self.held.bytes <= self.held.bytes_max {
+    pub(crate) fn check_pending_limit(&self) -> io::Result<()> {
+        if self.pending_writes.bytes <= self.pending_writes.bytes_max {
             return Ok(());
         }
         let cause = self.store_error().map(|error| format!(": {error}")).unwrap_or_default();
-        let text = format!("the block store is full, and {} bytes of blocks wait for space{cause}", self.held.bytes);
+        let text =
+            format!("the block store is full, and {} bytes of blocks wait for space{cause}", self.pending_writes.bytes);
         Err(io::Error::new(io::ErrorKind::StorageFull, text))
     }
 
     /// A volume may yet be mounted over an unrecognised store. Unless a peer stores the blocks too, that would hide them.
     pub(super) fn may_store(&self) -> bool {
         let is_also_elsewhere = self.ownership.is_unrecognised() && self.ownership.has_recognised_peer;
-        self.ownership.is_recognised() || is_also_elsewhere || self.held.bytes_max / 2 < self.held.bytes
+        self.ownership.is_recognised()
+            || is_also_elsewhere
+            || self.pending_writes.bytes_max / 2 < self.pending_writes.bytes
     }
 
     /// The oldest blocks from before `mark`, for the store.
     pub(crate) fn next_batch(&self, mark: u64) -> Option<StoreBatch<B::Block>> {
         let mut batch = StoreBatch { keys: Vec::new(), blocks: Vec::new() };
         let mut bytes = 0;
-        for (key, block) in self.held.before(mark).take(self.held.batch_blocks) {
+        for (key, block) in self.pending_writes.before(mark).take(self.pending_writes.batch_blocks) {
             if BATCH_BYTES <= bytes {
                 break;
             }
@@ -78,19 +82,19 @@ impl<B: Backend> BlockTracker<B> {
 
     /// The store has taken a batch. Returns whether that ends a time in which it refused blocks.
     pub(crate) fn stored(&mut self, batch: &StoreBatch<B::Block>) -> bool {
-        let was_refused = self.held.is_refused();
-        self.held.batch_blocks = PAGE_KEYS.min(2 * self.held.batch_blocks);
-        batch.keys.iter().for_each(|key| self.held.remove(key));
+        let was_refused = self.pending_writes.is_refused();
+        self.pending_writes.batch_blocks = PAGE_KEYS.min(2 * self.pending_writes.batch_blocks);
+        batch.keys.iter().for_each(|key| self.pending_writes.remove(key));
         self.count_unflushed(&batch.blocks);
         self.progress += u64::from(was_refused);
-        was_refused && !self.held.is_refused()
+        was_refused && !self.pending_writes.is_refused()
     }
 
     /// The store had no space for a batch. Returns whether that is news.
     pub(crate) fn refused(&mut self, batch: &StoreBatch<B::Block>, error: &io::Error) -> bool {
-        let Some(key) = batch.keys.iter().find(|key| self.held.get(key).is_some()) else { return false };
-        let is_news = !self.held.is_refused();
-        self.held.batch_blocks = 1;
+        let Some(key) = batch.keys.iter().find(|key| self.pending_writes.get(key).is_some()) else { return false };
+        let is_news = !self.pending_writes.is_refused();
+        self.pending_writes.batch_blocks = 1;
         self.record_error(key, error, false);
         is_news
     }

@@ -8,7 +8,7 @@ use std::io;
 use bytes::Bytes;
 
 use crate::key::Key;
-use crate::rows::{Rows, KeySet};
+use crate::rows::{KeySet, Rows};
 
 /// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it, can't
 /// read it back, or doesn't answer.

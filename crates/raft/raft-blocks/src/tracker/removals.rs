@@ -6,11 +6,11 @@
 use std::io;
 
 use crate::backend::{Backend, PAGE_KEYS};
+use crate::key::Key;
+use crate::rows::KeySet;
 use crate::tracker::state::removals::{BoundedMultihashSet, RemovalScan, multihash_of};
 use crate::tracker::state::schedule::StoreJob;
 use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
-use crate::key::Key;
-use crate::rows::KeySet;
 
 impl<B: Backend> BlockTracker<B> {
     /// Whether a saved state may list a block that has been deleted since.
@@ -68,7 +68,7 @@ impl<B: Backend> BlockTracker<B> {
             if self.list.has(&key)? {
                 self.list.rows.set(KeySet::Deleted, &key, false)?;
             } else if self.is_unneeded(&key)? {
-                self.held.remove(&key);
+                self.pending_writes.remove(&key);
                 keys.push(key);
             }
         }
@@ -106,7 +106,7 @@ impl<B: Backend> BlockTracker<B> {
     pub(crate) fn removed(&mut self, keys: &[Key]) -> io::Result<()> {
         self.removals.events += 1;
         // A block that was put again meanwhile is held, and may get a new file. A volume that isn't mounted still has its file.
-        for key in keys.iter().filter(|key| self.held.get(key).is_none() && self.ownership.is_recognised()) {
+        for key in keys.iter().filter(|key| self.pending_writes.get(key).is_none() && self.ownership.is_recognised()) {
             let had_row = self.list.rows.set(KeySet::Deleted, key, false)?;
             self.removals.has_stale_rows |= had_row && self.has_saved_lists;
         }

@@ -3,10 +3,10 @@
 use std::io;
 
 use crate::backend::{Backend, PAGE_KEYS};
-use crate::tracker::queue::RepairWaiter;
-use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 use crate::key::Key;
 use crate::rows::{KeyPage, KeySet};
+use crate::tracker::queue::RepairWaiter;
+use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
 /// What a member can say about a block that it can't supply. A group's verdict is the least of its members'.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,7 +52,7 @@ impl<B: Backend> BlockTracker<B> {
 
     /// As [`set_missing`](Self::set_missing), for a key that is listed.
     pub(super) fn add_missing(&mut self, key: &Key) -> io::Result<()> {
-        if self.held.get(key).is_none() && self.list.rows.set(KeySet::Missing, key, true)? {
+        if self.pending_writes.get(key).is_none() && self.list.rows.set(KeySet::Missing, key, true)? {
             self.queue.add(key);
         }
         Ok(())
@@ -99,7 +99,8 @@ impl<B: Backend> BlockTracker<B> {
     }
 
     pub(crate) fn read_mark(&self) -> ReadEpoch {
-        let is_settled = self.has_caught_up() && self.install == RestorePhase::Finished && !self.ownership.is_undecided();
+        let is_settled =
+            self.has_caught_up() && self.install == RestorePhase::Finished && !self.ownership.is_undecided();
         ReadEpoch { settled: is_settled.then_some(self.restores), removal_events: self.removals.events }
     }
 

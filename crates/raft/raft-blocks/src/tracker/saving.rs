@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use std::io;
 
 use crate::backend::{Backend, block_of};
-use crate::tracker::state::{BlockTracker, UnflushedWrites};
 use crate::key::Key;
 use crate::rows::SealedRows;
 use crate::rows::map::RowRange;
+use crate::tracker::state::{BlockTracker, UnflushedWrites};
 
 /// A flush that has begun.
 pub(crate) struct StartedFlush {
@@ -22,12 +22,12 @@ pub(crate) struct StartedFlush {
 }
 
 impl<B: Backend> BlockTracker<B> {
-    pub(super) fn load_held(&mut self) -> io::Result<()> {
-        for (key, bytes) in self.list.rows.all_pairs(RowRange::Held)? {
+    pub(super) fn load_pending(&mut self) -> io::Result<()> {
+        for (key, bytes) in self.list.rows.all_pairs(RowRange::PendingWrites)? {
             let key = Key::new(&key);
             // After damage, the block is one that the store lacks, which the check after the start finds.
             if let Ok(block) = block_of::<B>(&key, bytes.into()) {
-                self.hold(&key, block)?;
+                self.add_pending(&key, block)?;
             }
             self.unflushed.in_table.insert(key);
         }
@@ -42,7 +42,7 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Makes the present state the next one that the table gets.
     pub(crate) fn seal(&mut self) -> io::Result<()> {
-        self.unflushed.sealed_mark = self.held_mark();
+        self.unflushed.sealed_mark = self.pending_mark();
         self.list.seal()
     }
 
@@ -80,12 +80,16 @@ impl<B: Backend> BlockTracker<B> {
         self.unflushed.blocks = 0;
         let mut rows = self.list.rows.sealed_rows();
         if let Some(rows) = &mut rows {
-            let held = BTreeSet::from_iter(self.held.before(self.unflushed.sealed_mark).map(|(key, _)| key.clone()));
-            for key in held.symmetric_difference(&self.unflushed.in_table) {
-                rows.set_held(key, self.held.get(key).filter(|_| held.contains(key)).map(B::bytes).cloned());
+            let pending =
+                BTreeSet::from_iter(self.pending_writes.before(self.unflushed.sealed_mark).map(|(key, _)| key.clone()));
+            for key in pending.symmetric_difference(&self.unflushed.in_table) {
+                rows.set_pending(
+                    key,
+                    self.pending_writes.get(key).filter(|_| pending.contains(key)).map(B::bytes).cloned(),
+                );
             }
-            rows.is_extended |= !held.is_empty();
-            self.unflushed.in_table = held;
+            rows.is_extended |= !pending.is_empty();
+            self.unflushed.in_table = pending;
         }
         StartedFlush { repairs: self.unflushed.repairs, rows }
     }

@@ -1,7 +1,7 @@
 //! The data of the state machine. Only the modules beside this one change it.
 
-pub(super) mod pending_writes;
 pub(super) mod ownership;
+pub(super) mod pending_writes;
 pub(super) mod removals;
 pub(super) mod schedule;
 
@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 use std::io;
 
 use crate::backend::Backend;
-use crate::tracker::queue::RepairQueue;
-use crate::tracker::state::pending_writes::PendingWrites;
-use crate::tracker::state::ownership::StoreOwnership;
-use crate::tracker::state::removals::Removals;
-use crate::tracker::state::schedule::JobSchedule;
 use crate::key::Key;
 use crate::list::BlockList;
+use crate::tracker::queue::RepairQueue;
+use crate::tracker::state::ownership::StoreOwnership;
+use crate::tracker::state::pending_writes::PendingWrites;
+use crate::tracker::state::removals::Removals;
+use crate::tracker::state::schedule::JobSchedule;
 
 pub(crate) struct BlockTracker<B: Backend> {
     pub(super) list: BlockList,
@@ -26,7 +26,7 @@ pub(crate) struct BlockTracker<B: Backend> {
     pub(super) stage: StartupPhase,
     pub(super) install: RestorePhase,
     pub(super) ownership: StoreOwnership,
-    pub(super) held: PendingWrites<B::Block>,
+    pub(super) pending_writes: PendingWrites<B::Block>,
     pub(super) unflushed: UnflushedWrites,
     pub(super) removals: Removals,
     pub(super) queue: RepairQueue,
@@ -86,7 +86,7 @@ pub(super) struct UnflushedWrites {
     pub(super) blocks: usize,
     /// The copies that no log entry protects. They count as missing until a flush has ended.
     pub(super) repairs: u64,
-    /// The `held_mark` of the newest sealed state.
+    /// The `pending_mark` of the newest sealed state.
     pub(super) sealed_mark: u64,
     /// The held blocks that the table has, or gets from the running flush.
     pub(super) in_table: BTreeSet<Key>,

@@ -141,22 +141,22 @@ const SPREAD_MIN: f64 = 1.0 / 8.0;
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use super::{ApplySample, Duration, Instant, LogIndex, ApplyCostEstimator};
+    use super::{ApplyCostEstimator, ApplySample, Duration, Instant, LogIndex};
 
     /// Records applies that follow each other, each with its commands and milliseconds.
-    fn meter(applies: &[(usize, u64)]) -> (ApplyCostEstimator, Instant) {
-        let (mut meter, mut now) = (ApplyCostEstimator::new(Duration::from_secs(5)), Instant::now());
+    fn estimator(applies: &[(usize, u64)]) -> (ApplyCostEstimator, Instant) {
+        let (mut estimator, mut now) = (ApplyCostEstimator::new(Duration::from_secs(5)), Instant::now());
         for &(commands, milliseconds) in applies {
             let time = Duration::from_millis(milliseconds);
             now += time;
-            meter.record(ApplySample { time, commands, own_commands: commands, last: LogIndex(1) }, now);
+            estimator.record(ApplySample { time, commands, own_commands: commands, last: LogIndex(1) }, now);
         }
-        (meter, now)
+        (estimator, now)
     }
 
     #[test]
     pub(crate) fn only_applies_of_different_sizes_reveal_a_fixed_cost() {
-        let fixed = |applies| meter(applies).0.cost().unwrap().fixed.as_secs_f64();
+        let fixed = |applies| estimator(applies).0.cost().unwrap().fixed.as_secs_f64();
         assert!(fixed(&[(50, 500); 9]) < 1e-6);
         assert!(fixed(&[(50, 500), (100, 1_000), (50, 500)]) < 1e-6);
         assert!((fixed(&[(50, 450), (100, 500), (50, 450)]) - 0.4).abs() < 1e-6);
@@ -164,16 +164,16 @@ pub(crate) mod tests {
 
     #[test]
     pub(crate) fn one_slow_apply_counts_little_and_a_second_in_full() {
-        let per_command = |applies| meter(applies).0.cost().unwrap().per_command.as_millis();
+        let per_command = |applies| estimator(applies).0.cost().unwrap().per_command.as_millis();
         assert!(per_command(&[(1, 10), (1, 10), (1, 5_000)]) <= 20);
         assert!(2_000 < per_command(&[(1, 10), (1, 10), (1, 5_000), (1, 5_000)]));
     }
 
     #[test]
     pub(crate) fn measurements_expire() {
-        let (meter, now) = meter(&[(100, 1_000); 9]);
+        let (estimator, now) = estimator(&[(100, 1_000); 9]);
         let (cost, later) = (Duration::from_millis(10), now + Duration::from_secs(60));
-        assert!(0.9 < meter.own_share(0.2, cost, now) && 100.0 < meter.recent_commands(now));
-        assert!(meter.own_share(0.2, cost, later) < 0.21 && meter.recent_commands(later) < 1.0);
+        assert!(0.9 < estimator.own_share(0.2, cost, now) && 100.0 < estimator.recent_commands(now));
+        assert!(estimator.own_share(0.2, cost, later) < 0.21 && estimator.recent_commands(later) < 1.0);
     }
 }

@@ -6,7 +6,7 @@ use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
 use tokio::time::Instant;
 
 use crate::admission::backlog::{BacklogReport, BacklogSample};
-use crate::admission::cost::{ApplySample, ApplyCost};
+use crate::admission::cost::{ApplyCost, ApplySample};
 use crate::admission::{Admission, PendingCommands};
 
 #[test]
@@ -54,7 +54,7 @@ pub(crate) fn only_a_distant_member_starts_a_third_batch() {
         let began = Instant::now();
         let mut admission = Admission::new(TIMEOUT);
         admission.applied(apply(10, 1), began);
-        (0..3).for_each(|_| admission.answered(began, began + latency));
+        (0..3).for_each(|_| admission.on_response(began, began + latency));
         admission.window(PendingCommands { batches: 2, sent: 2, bytes: 0, queued: 1 }, began + latency).admits(1)
     };
     assert!(admits_third(TIMEOUT / 4));
@@ -88,7 +88,7 @@ fn time_needed_after_slow_batch(own_commands: usize) -> Duration {
     for milliseconds in [200, 200, 400] {
         let began = now;
         now += Duration::from_millis(milliseconds);
-        admission.answered(began, now);
+        admission.on_response(began, now);
     }
     admission.time_needed(&admission.window(IDLE, now), now)
 }
@@ -137,7 +137,8 @@ pub(crate) fn a_long_batch_delays_the_next_until_a_sample() {
         admission.applied(apply(900, 0), now);
         admission.began(&admission.window(IDLE, now), commands, now);
         assert_eq!(admission.window(IDLE, now).admits(1), is_admitted, "{commands}");
-        admission.sample(BacklogSample { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
+        admission
+            .sample(BacklogSample { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
         assert!(admission.window(IDLE, now).admits(1));
     }
 }

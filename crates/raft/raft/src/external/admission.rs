@@ -44,10 +44,10 @@ impl<A: App> RunningMember<A> {
     fn check_stores(&self, own: &StoreReport) -> Result<(), Error> {
         check_store(self.driver.node(), own)?;
         let table = self.health.table.lock();
-        let is_any_in_trouble = table.blocks.values().any(|(_, health)| health.is_full)
+        let is_any_unhealthy = table.blocks.values().any(|(_, health)| health.is_full)
             || table.store_conditions.values().any(|(_, condition)| !condition.is_recognised);
         drop(table);
-        if !is_any_in_trouble {
+        if !is_any_unhealthy {
             return Ok(());
         }
         for peer in self.peers().iter().filter(|peer| peer.is_voter && peer.connected) {

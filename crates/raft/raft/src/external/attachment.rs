@@ -20,7 +20,7 @@ pub struct Attachment {
     /// The member's id.
     pub member: NodeId,
     /// Whether the member was one of those that bootstrapped the group. Otherwise it joined later.
-    pub is_founder: bool,
+    pub is_initial_member: bool,
     /// Whether the program has called [`take_over_store`](crate::Builder::take_over_store).
     pub takes_over_store: bool,
     /// What the store has last [saved](StoreRecord::save). It is empty in a new directory, and `None` in one of blockraft 0.6

@@ -48,7 +48,7 @@ pub(crate) fn attach<A: App>(
     store.attach(Attachment {
         group: group_name(genesis)?,
         member: identity.node,
-        is_founder: genesis.incarnation(identity.node).is_some(),
+        is_initial_member: genesis.incarnation(identity.node).is_some(),
         takes_over_store,
         saved_record: read_record(files.as_ref())?,
         record: StoreRecord::new(files),

@@ -30,7 +30,7 @@ pub struct Peers {
     next_token: AtomicU64,
     responses: Arc<PendingResponses>,
     /// A peer serves one request of this member at a time.
-    turns: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
+    peer_locks: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 /// The open request to each peer, with its token.
@@ -57,8 +57,13 @@ impl PendingResponses {
 
 impl Peers {
     /// The tokens of the requests follow the random number `token`.
-    pub(crate) fn new(group: Arc<dyn ErasedMember>, files: Arc<dyn FileStore>, token: u64, responses: Arc<PendingResponses>) -> Self {
-        Self { group, files, next_token: token.into(), responses, turns: Mutex::default() }
+    pub(crate) fn new(
+        group: Arc<dyn ErasedMember>,
+        files: Arc<dyn FileStore>,
+        token: u64,
+        responses: Arc<PendingResponses>,
+    ) -> Self {
+        Self { group, files, next_token: token.into(), responses, peer_locks: Mutex::default() }
     }
 
     /// All other members, connected or not.
@@ -108,12 +113,12 @@ impl Peers {
 
     /// The response of `peer`; `None` if it disconnects, or is silent for the request timeout.
     pub async fn ask(&self, peer: NodeId, request: Vec<u8>) -> Option<Bytes> {
-        let turn = {
-            let mut turns = self.turns.lock();
-            turns.retain(|_, turn| 1 < Arc::strong_count(turn));
-            Arc::clone(turns.entry(peer).or_default())
+        let peer_lock = {
+            let mut peer_locks = self.peer_locks.lock();
+            peer_locks.retain(|_, peer_lock| 1 < Arc::strong_count(peer_lock));
+            Arc::clone(peer_locks.entry(peer).or_default())
         };
-        let _turn = turn.lock().await;
+        let _peer_guard = peer_lock.lock().await;
         let token = self.next_token.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
         let mut responses = self.responses.expect(peer, token);
         let (message, mut heard) = (Message::Repair { token, request }, Instant::now());

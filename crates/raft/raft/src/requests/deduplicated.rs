@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use crate::app::{App, BackgroundSync, Database, RequestTable, incomplete_batch};
 use crate::external::data::ExternalData;
 use crate::external::store::Repairer;
-use crate::requests::history::{RequestHistory, Record};
+use crate::requests::history::{Record, RequestHistory};
 use crate::requests::request::{Key, Request, RequestError};
 use crate::schema::notes::note_bytes;
 use crate::schema::types::StoredType;
@@ -153,7 +153,7 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         let (first, records, inner) = (self.history.first, self.history.records.clone(), self.app.fingerprint());
         Snapshot::of_bytes(move |out| {
             write_item(out, &(first, records.len()))?;
-            records.iter().enumerate().try_for_each(|(place, record)| write_item(out, &(place, record.request())))?;
+            records.iter().enumerate().try_for_each(|(index, record)| write_item(out, &(index, record.request())))?;
             inner.write_to(out)
         })
     }

@@ -74,8 +74,8 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
     pub(super) fn stays_new(&self, key: &Key, pushes: usize) -> bool {
         let length = self.records.len() + pushes;
         let evictions = length.saturating_sub(MIN).min(pushes * EVICTIONS_MAX) as u64;
-        let has_room = pushes == 0 || length < MAX;
-        has_room && matches!(self.find(key), Ok(None)) && key.mark.is_none_or(|mark| self.first + evictions <= mark)
+        let has_capacity = pushes == 0 || length < MAX;
+        has_capacity && matches!(self.find(key), Ok(None)) && key.mark.is_none_or(|mark| self.first + evictions <= mark)
     }
 
     /// Records an executed request, and reports the number of each record that this adds, changes or evicts.

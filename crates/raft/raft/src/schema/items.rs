@@ -75,7 +75,12 @@ impl Schema {
     }
 
     /// Replaces the member's snapshot, after recording its types.
-    pub(crate) fn write_snapshot(&self, files: &dyn FileStore, header: &AppliedState, snapshot: Snapshot) -> io::Result<u64> {
+    pub(crate) fn write_snapshot(
+        &self,
+        files: &dyn FileStore,
+        header: &AppliedState,
+        snapshot: Snapshot,
+    ) -> io::Result<u64> {
         let (body, items) = self.observe(snapshot);
         checked_file::write_with(files, SNAPSHOT, header, body, |name| record(files, items().of_file(files, name)?))
     }

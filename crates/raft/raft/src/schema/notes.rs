@@ -9,7 +9,7 @@ use std::io;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::schema::types::{TypeChange, StoredType, unless_accepted};
+use crate::schema::types::{StoredType, TypeChange, unless_accepted};
 
 /// The types of the items in one snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

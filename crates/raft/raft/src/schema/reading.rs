@@ -1,6 +1,6 @@
 //! Finds out from the shape of another program's command type whether that program can decode a command.
 
-use crate::schema::shape::{ShapeKind, Shape};
+use crate::schema::shape::{Shape, ShapeKind};
 
 impl Shape {
     /// Whether this type has everything that values of the type `own` may contain, as far as both could be traced.
@@ -74,7 +74,12 @@ struct ShapeScope<'a, 'b> {
 }
 
 impl<'a> ShapeReader<'a> {
-    fn read(&mut self, shape: &'a Shape, outer: Option<&ShapeScope<'a, '_>>, depth_left: u16) -> Result<(), ReadStop<'a>> {
+    fn read(
+        &mut self,
+        shape: &'a Shape,
+        outer: Option<&ShapeScope<'a, '_>>,
+        depth_left: u16,
+    ) -> Result<(), ReadStop<'a>> {
         let depth_left = depth_left.checked_sub(1).ok_or(ReadStop::Unclear)?;
         let scope = ShapeScope { shape, outer };
         match shape.kind {

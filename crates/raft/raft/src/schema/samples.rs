@@ -77,7 +77,10 @@ const ANY: SampleValue = SampleValue { text: "1", bytes: &[1; 16] };
 
 /// Types with a hand-written `Deserialize` that are common in commands.
 const KNOWN_TYPES: [(&str, SampleValue); 11] = [
-    ("blockraft_blocks::multihash::Multihash", SampleValue { bytes: b"\x12\x20an arbitrary digest of 32 bytes.", ..ANY }),
+    (
+        "blockraft_blocks::multihash::Multihash",
+        SampleValue { bytes: b"\x12\x20an arbitrary digest of 32 bytes.", ..ANY },
+    ),
     ("blockraft_raft_blocks::key::Key", ANY),
     ("blockraft_raft_blocks::snapshot::entries::Buffer", ANY),
     ("bytes::bytes::Bytes", ANY),

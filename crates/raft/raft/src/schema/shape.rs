@@ -61,7 +61,9 @@ impl Shape {
                 refuse_moves("field", &old.positions(), &self.positions(), path)?;
                 self.succeed_parts(old, path)
             }
-            (ShapeKind::Fields, ShapeKind::Fields) if self.extends(old) || old.extends(self) => self.succeed_parts(old, path),
+            (ShapeKind::Fields, ShapeKind::Fields) if self.extends(old) || old.extends(self) => {
+                self.succeed_parts(old, path)
+            }
             (ShapeKind::Fields, _) | (_, ShapeKind::Fields) => self.succeed_regrouped(old, path),
             (before, now) if before == now => self.succeed_parts(old, path),
             (before, now) => Err(format!("{} has become {}{}", before.phrase(), now.phrase(), at(path))),

@@ -18,7 +18,7 @@ use serde::de::{
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::schema::samples::{SampleValue, SampledType, is_standard, takes_samples};
-use crate::schema::shape::{ShapeKind, Shape};
+use crate::schema::shape::{Shape, ShapeKind};
 
 pub(super) fn shape_of<T: DeserializeOwned>() -> Shape {
     let deserialize = |probe: ProbeDeserializer<'_>| drop(T::deserialize(probe));
@@ -58,7 +58,13 @@ impl ShapeTracer {
     fn run(&self) -> Option<TraceResult> {
         SAMPLE_VARIANTS.into_iter().find_map(|variant| {
             let found = Cell::new(None);
-            let probe = ProbeDeserializer { path: Some(&self.path), found: &found, sampled: SampledType::Other(""), variant, depth: 0 };
+            let probe = ProbeDeserializer {
+                path: Some(&self.path),
+                found: &found,
+                sampled: SampledType::Other(""),
+                variant,
+                depth: 0,
+            };
             let _unknown_after_a_panic = catch_unwind(AssertUnwindSafe(|| (self.deserialize)(probe)));
             found.get()
         })
@@ -105,7 +111,9 @@ impl ShapeTracer {
 
     /// The type of a tuple field serves as its name. A standard type says nothing about the meaning, nor does serde's wrapper.
     fn type_at(&mut self, position: usize) -> Option<&'static str> {
-        let TraceResult::Type(name) = self.below(PathStep::TypeAt(position), |tracer| tracer.run())? else { return None };
+        let TraceResult::Type(name) = self.below(PathStep::TypeAt(position), |tracer| tracer.run())? else {
+            return None;
+        };
         (!is_standard(name) && !name.contains("::__DeserializeWith")).then_some(name)
     }
 
@@ -283,7 +291,11 @@ impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
     ) -> Result<V::Value, Error> {
         let (step, probe) = self.enter::<V>(TraceResult::Named(ShapeKind::Fields, type_name::<V>(), names))?;
         let parts = PartsAccess::new::<V>(step, probe, names.len());
-        if matches!(step, None | Some(PathStep::Position(_))) { visitor.visit_seq(parts) } else { visitor.visit_map(parts) }
+        if matches!(step, None | Some(PathStep::Position(_))) {
+            visitor.visit_seq(parts)
+        } else {
+            visitor.visit_map(parts)
+        }
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -328,7 +340,8 @@ impl<'de> SeqAccess<'de> for PartsAccess<'_> {
         if self.count <= self.taken {
             return Ok(None);
         }
-        if matches!(self.step, Some(PathStep::Position(position) | PathStep::TypeAt(position)) if position == self.taken) {
+        if matches!(self.step, Some(PathStep::Position(position) | PathStep::TypeAt(position)) if position == self.taken)
+        {
             return self.follow(seed);
         }
         if !self.takes_samples {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::schema::shape::{ShapeKind, Shape};
+use crate::schema::shape::{Shape, ShapeKind};
 use crate::schema::trace::shape_of;
 
 /// The description of a type whose values are stored.

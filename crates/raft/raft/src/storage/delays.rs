@@ -53,7 +53,9 @@ impl WorkCounter {
             ApplyJob::Apply(ApplyRange { entries: Some(entries), .. }) => {
                 StorageWork::Apply(entries.iter().map(|entry| self.new_commands(entry)).sum())
             }
-            ApplyJob::Apply(ApplyRange { first, last, .. }) => StorageWork::Apply(last.index.next().since(*first) as usize),
+            ApplyJob::Apply(ApplyRange { first, last, .. }) => {
+                StorageWork::Apply(last.index.next().since(*first) as usize)
+            }
             ApplyJob::Install => StorageWork::Restore,
             _ => StorageWork::Flush,
         }

@@ -23,7 +23,7 @@ impl StorageDirectory {
     /// Creates the directory if necessary, locks it, and removes temporary files.
     pub(crate) fn open(path: &Path, in_use: oneshot::Sender<()>) -> io::Result<Self> {
         let path = path::absolute(path)?;
-        let missing = path.ancestors().take_while(|folder| matches!(folder.try_exists(), Ok(false))).count();
+        let missing = path.ancestors().take_while(|dir| matches!(dir.try_exists(), Ok(false))).count();
         fs::create_dir_all(&path)?;
         path.ancestors().skip(1).take(missing).try_for_each(sync_directory)?;
         let lock = open_lock_file(&path.join(LOCK))?;

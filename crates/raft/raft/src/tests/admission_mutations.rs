@@ -21,7 +21,7 @@ const CAUGHT_BY: &[(&str, fn())] = &[
     ("WindowKeptForIdleMembers", service::a_distant_writer_can_use_the_whole_capacity),
     ("SlowMajorityIgnored", service::a_slower_majority_sets_the_pace),
     ("SilentVoterHoldsWindow", admission::tests::only_a_majority_that_keeps_reporting_holds_the_window),
-    ("SlowMemberSends", service::a_slow_member_refuses_the_calls_that_it_would_answer_too_late),
+    ("SlowMemberSends", service::a_slow_member_refuses_the_calls_that_it_would_serve_too_late),
     ("BacklogIgnoresSlowness", admission::tests::a_slower_member_stops_sending_at_a_younger_backlog),
     ("CommitsAppliedOneByOne", service::a_slower_member_shares_its_fixed_cost_among_commits),
     ("WholeBacklogJoined", admission::tests::joined_commits_take_a_quarter_of_the_timeout),

@@ -3,7 +3,7 @@
 use std::panic::catch_unwind;
 
 use crate::log_limit;
-use crate::tests::{overload, app_faults};
+use crate::tests::{app_faults, overload};
 
 const CAUGHT_BY: &[(&str, fn())] = &[
     ("SlowLeaderStays", app_faults::a_leader_that_applies_nothing_hands_over_to_a_voter_that_does),
@@ -25,7 +25,7 @@ const CAUGHT_BY: &[(&str, fn())] = &[
     ("LogSizeForgotten", app_faults::a_restart_remembers_the_size_of_the_log),
     ("NoLogSpaceForTransfer", app_faults::a_large_state_catches_up_although_more_than_the_limit_is_written_meanwhile),
     ("TransferHoldsFullLog", app_faults::a_transfer_that_never_ends_is_given_up_before_writes_wait),
-    ("AbandonedBatchFreesItsPlace", overload::a_batch_keeps_its_place_until_its_fate_is_known),
+    ("AbandonedBatchFreesItsPlace", overload::a_batch_keeps_its_slot_until_its_outcome_is_known),
 ];
 
 #[test]

@@ -19,7 +19,7 @@ use crate::schema::{Schema, TypeCheck};
 use crate::storage::checked_file::{CHECKSUM_BYTES, WRITE_BYTES};
 use crate::storage::files::{RECEIVED, TEMPORARY};
 use crate::storage::volume::keep_reserve;
-use crate::tests::group::{PATIENCE, assert_error, soon};
+use crate::tests::group::{TEST_TIMEOUT, assert_error, soon};
 use crate::{App, Builder, MemoryStorage, Network, RaftConfig, RaftNode, Snapshot, SnapshotReader};
 
 /// An application whose next snapshot a test supplies.
@@ -42,7 +42,7 @@ impl App for Scripted {
 }
 
 fn builder(app: &Scripted) -> Builder<Scripted> {
-    let config = RaftConfig::default().with_request_timeout(PATIENCE);
+    let config = RaftConfig::default().with_request_timeout(TEST_TIMEOUT);
     RaftNode::builder(NodeId(1), app.clone()).members("1=a:1").config(config).transport(Network::new()).bootstrap()
 }
 

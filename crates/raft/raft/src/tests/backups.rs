@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::error::ErrorKind;
 use crate::storage::identity::Identity;
-use crate::tests::group::{Group, PATIENCE, assert_error};
+use crate::tests::group::{Group, TEST_TIMEOUT, assert_error};
 use crate::tests::list::Command;
 use crate::{App, MemoryStorage, Network, RaftNode, Snapshot, SnapshotReader};
 
@@ -249,7 +249,7 @@ async fn a_member_on_disk_restores_a_backup_and_writes_two_at_once() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("backup");
     let mut group = Group::planned(1);
-    group.config.request_timeout = PATIENCE;
+    group.config.request_timeout = TEST_TIMEOUT;
     let mut group = group.started().await;
     let restored = group[1].backup(&path).await.unwrap();
     group.wipe(1).await;

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::app::App;
 use crate::applied_protocol::applied_protocol;
-use crate::batch::{self, BatchId, BatchHeader};
+use crate::batch::{self, BatchHeader, BatchId};
 use crate::node::RaftNode;
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::memory::MemoryStorage;

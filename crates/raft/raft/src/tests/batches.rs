@@ -94,7 +94,7 @@ fn new_requests_are_passed_on_together_up_to_a_repeat() {
 
 #[test]
 fn requests_have_the_same_outcome_in_any_batches_as_one_by_one() {
-    let (mut chance, mut refusals) = (StdRng::seed_from_u64(0), BTreeSet::new());
+    let (mut rng, mut refusals) = (StdRng::seed_from_u64(0), BTreeSet::new());
     let [mut batched, mut reference] = [(); 2].map(|()| Deduplicated::new(Journal::new()));
     // The first half of the run has a nearly empty history, and the second half begins just before the first eviction.
     for mark in [0, HISTORY_MAX - 20] {
@@ -105,9 +105,8 @@ fn requests_have_the_same_outcome_in_any_batches_as_one_by_one() {
         }
         for _ in 0..rounds::<u32>(300, 5_000) {
             let (mut batch, mut replies, mut indexes) = (Vec::new(), Vec::new(), Vec::new());
-            for index in (0..chance.random_range(1..16)).map(LogIndex) {
-                let (request, before) =
-                    (random_request(&mut chance, reference.request_mark()), reference.indexes.len());
+            for index in (0..rng.random_range(1..16)).map(LogIndex) {
+                let (request, before) = (random_request(&mut rng, reference.request_mark()), reference.indexes.len());
                 replies.push(reference.apply(request.clone()));
                 indexes.extend((before < reference.indexes.len()).then_some(index));
                 batch.push((index, request));
@@ -144,13 +143,13 @@ fn each_injected_bug_of_batches_is_caught() {
 }
 
 /// An id and a mark near one end of a history whose next number is `next`. Most ids equal their number.
-fn random_request(chance: &mut StdRng, next: u64) -> Request<u8> {
+fn random_request(rng: &mut StdRng, next: u64) -> Request<u8> {
     let [id, mark] = [(); 2].map(|()| {
-        let end = if chance.random() { next } else { next.saturating_sub(HISTORY_MAX) };
-        end.saturating_add_signed(chance.random_range(-2..=2))
+        let end = if rng.random() { next } else { next.saturating_sub(HISTORY_MAX) };
+        end.saturating_add_signed(rng.random_range(-2..=2))
     });
-    let (id, command) = (if chance.random_ratio(1, 3) { next } else { id }, u8::from(chance.random_ratio(1, 5)));
-    match chance.random_range(0..10) {
+    let (id, command) = (if rng.random_ratio(1, 3) { next } else { id }, u8::from(rng.random_ratio(1, 5)));
+    match rng.random_range(0..10) {
         0 => command.into(),
         1 => Request::new("", command),
         2..5 => Request::new(id.to_le_bytes(), command),

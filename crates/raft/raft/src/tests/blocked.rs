@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use crate::node::RaftNode;
 use crate::storage::identity::GROUP;
-use crate::tests::group::{Group, PATIENCE, soon};
+use crate::tests::group::{Group, TEST_TIMEOUT, soon};
 use crate::tests::list::{Command, List};
 
 #[tokio::test(start_paused = true)]
@@ -49,7 +49,7 @@ async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_lea
     let start = async |id: u64| {
         let builder = RaftNode::builder(NodeId(id), List::on(&Arc::default())).transport(network.clone());
         let builder = (1..=id.max(2)).fold(builder, |builder, id| builder.members(format!("{id}=host:{id}")));
-        let builder = builder.config(RaftConfig::default().with_request_timeout(PATIENCE));
+        let builder = builder.config(RaftConfig::default().with_request_timeout(TEST_TIMEOUT));
         builder
             .on_disk(directories[usize::try_from(id - 1).unwrap()].path(), |_| Ok(MemoryDisk::new().open()))
             .start()
@@ -62,7 +62,7 @@ async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_lea
     let ((reading, is_reading), (release, released)) = (oneshot::channel(), mpsc::channel());
     let read = blocked.read_blocking(move |_| {
         reading.send(()).unwrap();
-        released.recv_timeout(PATIENCE)
+        released.recv_timeout(TEST_TIMEOUT)
     });
     let operate = async {
         is_reading.await.unwrap();

@@ -43,7 +43,7 @@ async fn no_group_is_bootstrapped_with_a_member_that_forbids_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_forbids_a_bootstrap_is_no_founder_even_while_it_keeps_waiting() {
+async fn a_member_that_forbids_a_bootstrap_is_no_initial_member_even_while_it_keeps_waiting() {
     let mut group = Group::planned(3);
     // Member 3 can't rule out that member 2 has a group, so it keeps answering member 1.
     group.network.disconnect(NodeId(2), NodeId(3));
@@ -85,7 +85,7 @@ async fn a_failed_restore_is_followed_by_no_empty_group() {
 fn each_injected_bug_of_a_bootstrap_is_noticed() {
     for (bug, test) in [
         ("ForbiddenBootstrapOfSeveral", no_group_is_bootstrapped_with_a_member_that_forbids_it as fn()),
-        ("VetoHiddenFromPeers", a_member_that_forbids_a_bootstrap_is_no_founder_even_while_it_keeps_waiting),
+        ("VetoHiddenFromPeers", a_member_that_forbids_a_bootstrap_is_no_initial_member_even_while_it_keeps_waiting),
         ("FailedRestoreForgotten", a_failed_restore_is_followed_by_no_empty_group),
     ] {
         crate::mutations::choose(Some(bug));

@@ -75,7 +75,7 @@ async fn a_command_that_cannot_be_decoded_never_reaches_the_log() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lost_and_doubled_forwards_and_answers_take_effect_once() {
+async fn lost_and_doubled_forwards_and_responses_take_effect_once() {
     let group = Group::of(3).await;
     let [_, follower, _] = group.roles();
     let losses: [fn(&NodeMessage) -> bool; 3] = [
@@ -169,7 +169,7 @@ async fn a_shutdown_does_not_wait_for_a_silent_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_isolated_leader_answers_only_stale_reads() {
+async fn an_isolated_leader_serves_only_stale_reads() {
     let group = Group::of(3).await;
     let [leader, ..] = group.roles();
     group.isolate(leader);

@@ -7,7 +7,7 @@ use blockraft_log_file::FileLog;
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::storage::delays::StorageWork;
-use crate::tests::group::{Group, PATIENCE, pass, until};
+use crate::tests::group::{Group, TEST_TIMEOUT, pass, until};
 use crate::tests::list::Command;
 
 /// With databases, each restore is a snapshot from another member. No log is compacted for its size.
@@ -173,7 +173,7 @@ async fn a_member_starts_again_after_a_bit_has_flipped_in_its_log_file() {
         group.nodes.insert(id, builder.start().await.unwrap());
     };
     let mut group = planned();
-    group.config = group.config.with_request_timeout(PATIENCE);
+    group.config = group.config.with_request_timeout(TEST_TIMEOUT);
     for id in 1..=3 {
         start(&mut group, id).await;
     }

@@ -13,23 +13,23 @@ use crate::applied::AppliedState;
 use crate::error::{Error, ErrorKind};
 use crate::state::{AppReplica, AppState};
 use crate::storage::identity::GROUP;
-use crate::tests::group::{Group, PATIENCE, assert_error, pass, soon, until};
+use crate::tests::group::{Group, TEST_TIMEOUT, assert_error, pass, soon, until};
 use crate::tests::list::{Command, List};
 
 struct Disk {
-    folder: TempDir,
+    dir: TempDir,
     log: MemoryDisk,
 }
 
 impl Disk {
     fn new() -> Self {
-        Self { folder: TempDir::new().unwrap(), log: MemoryDisk::new() }
+        Self { dir: TempDir::new().unwrap(), log: MemoryDisk::new() }
     }
 
     async fn start(&self, group: &mut Group, id: u64) -> Result<(), Error> {
-        group.config.request_timeout = PATIENCE;
+        group.config.request_timeout = TEST_TIMEOUT;
         let log = self.log.clone();
-        let builder = group.builder(id).on_disk(self.folder.path().join("new/data"), move |_| Ok(log.open()));
+        let builder = group.builder(id).on_disk(self.dir.path().join("new/data"), move |_| Ok(log.open()));
         group.nodes.insert(id, builder.start().await?);
         Ok(())
     }
@@ -49,7 +49,7 @@ async fn members_on_disk_send_a_snapshot_and_start_again_at_once() {
     })
     .await;
     group[1].add_member(NodeId(2), "host:2").await.unwrap();
-    let data = disks[0].1.folder.path().join("new/../new/data");
+    let data = disks[0].1.dir.path().join("new/../new/data");
     for name in fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).chain(["log".into()]) {
         assert_error(&group[1].backup(data.join(name)).await.unwrap_err(), ErrorKind::Invalid, "outside its directory");
     }
@@ -90,14 +90,14 @@ async fn a_snapshot_that_nobody_needs_is_cancelled_and_leaves_no_file() {
         until(|| host.lock().endless_snapshots == Some(count)).await;
         group.shut_down(3).await;
     }
-    let file = disk.folder.path().join("new/data/for-2.raft-tmp");
+    let file = disk.dir.path().join("new/data/for-2.raft-tmp");
     fs::write(&file, "a finished snapshot").unwrap();
     soon(group.shut_down(1)).await;
     assert!(!file.exists());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wiped_founder_that_lists_only_itself_waits_for_its_former_peers() {
+async fn a_wiped_initial_member_that_lists_only_itself_waits_for_its_former_peers() {
     let mut group = Group::of(1).await;
     group.add(1, 2).await;
     group.add(1, 3).await;
@@ -116,7 +116,7 @@ async fn a_directory_is_locked_until_a_panic_and_loses_only_temporary_files() {
     let (mut group, disk) = (Group::planned(1), Disk::new());
     disk.start(&mut group, 1).await.unwrap();
     group.write(1, 1).await;
-    let files = ["for-2.raft-tmp", "notes.tmp"].map(|name| disk.folder.path().join("new/data").join(name));
+    let files = ["for-2.raft-tmp", "notes.tmp"].map(|name| disk.dir.path().join("new/data").join(name));
     files.iter().for_each(|file| fs::write(file, "text").unwrap());
     assert_error(&disk.start(&mut group, 1).await.unwrap_err(), ErrorKind::Failed, "a running member");
     assert!(files[0].exists());
@@ -158,7 +158,7 @@ fn a_read_that_nobody_polls_does_not_stop_the_apply_thread() {
         state.change(|_| Ok(())).unwrap();
         done.send((during, is_ready())).unwrap();
     });
-    assert_eq!(ended.recv_timeout(PATIENCE), Ok((false, true)));
+    assert_eq!(ended.recv_timeout(TEST_TIMEOUT), Ok((false, true)));
 }
 
 #[tokio::test]

@@ -11,12 +11,12 @@ use crate::admission::backlog::BacklogReport;
 use crate::admission::cost::ApplyCost;
 use crate::app::App;
 use crate::applied::AppliedState;
-use crate::batch::{self, BatchId, BatchHeader};
+use crate::batch::{self, BatchHeader, BatchId};
 use crate::digest::{Digest, DigestProgress};
 use crate::error::ErrorKind;
 use crate::external::report::StoreCondition;
 use crate::machine::load;
-use crate::message::{InquiryResponse, TransferFailure, ChunkRequest, Message, StatusMessage};
+use crate::message::{ChunkRequest, InquiryResponse, Message, StatusMessage, TransferFailure};
 use crate::node::RaftNode;
 use crate::schema::items::SNAPSHOT_TYPES;
 use crate::schema::{Schema, TYPES, TypeCheck};
@@ -42,7 +42,7 @@ fn all_formats_have_their_golden_bytes() {
     let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
     schema.write_snapshot(files.as_ref(), &applied, Snapshot::of_items([1_u64, 300])).unwrap();
     let fetch = ChunkRequest { transfer: 5, offset: 300 };
-    let answer = |answer| Message::Answer { round: 9, answer }.encode();
+    let response = |response| Message::Answer { round: 9, answer: response }.encode();
     let failures = vec![TransferFailure { receiver: node, number: 6, text: "full".to_owned() }];
     let status = StatusMessage { applied: LogIndex(9), app_version: 4, group_version: 3, failures };
     let compared = |progress| Message::Compared { token: 5, progress }.encode();
@@ -67,10 +67,10 @@ fn all_formats_have_their_golden_bytes() {
         ("record", applied.to_record().unwrap().into()),
         ("batch", batch::encode(BatchHeader { id: BATCH, horizon: None }, COMMANDS.into_iter())),
         ("inquiry", Message::Inquiry { round: 9 }.encode()),
-        ("empty", answer(InquiryResponse::Empty { listed: vec![node] })),
-        ("member", answer(InquiryResponse::Member { genesis: genesis.encode() })),
-        ("stranger", answer(InquiryResponse::Stranger)),
-        ("id-used", answer(InquiryResponse::IdUsed { next: node })),
+        ("empty", response(InquiryResponse::Empty { listed: vec![node] })),
+        ("member", response(InquiryResponse::Member { genesis: genesis.encode() })),
+        ("stranger", response(InquiryResponse::Stranger)),
+        ("id-used", response(InquiryResponse::IdUsed { next: node })),
         ("fetch", Message::Fetch(fetch).encode()),
         ("chunk", Message::Chunk { fetch, total: 400 }.encode()),
         ("group-version", files.read("group-version").unwrap().into()),

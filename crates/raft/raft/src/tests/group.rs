@@ -92,8 +92,8 @@ impl Group {
         options: impl FnOnce(Builder<List>) -> Builder<List>,
     ) -> Result<(), Error> {
         self.starts += 1;
-        let (builder, chance) = (options(self.builder(id)), StdRng::seed_from_u64(self.starts));
-        let node = builder.start_with(chance, |member| drop(self.tasks.insert(id, tokio::spawn(member)))).await?;
+        let (builder, rng) = (options(self.builder(id)), StdRng::seed_from_u64(self.starts));
+        let node = builder.start_with(rng, |member| drop(self.tasks.insert(id, tokio::spawn(member)))).await?;
         self.nodes.insert(id, node);
         Ok(())
     }
@@ -191,7 +191,7 @@ async fn write_next(node: &RaftNode<List>, written: &Mutex<u64>) -> Result<(), E
 }
 
 pub(super) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    timeout(PATIENCE, future).await.expect("an end")
+    timeout(TEST_TIMEOUT, future).await.expect("an end")
 }
 
 pub(super) async fn until(holds: impl Fn() -> bool) {
@@ -214,7 +214,7 @@ pub(super) fn assert_error(error: &Error, kind: ErrorKind, words: &str) {
 }
 
 /// Only turns a hang into a failure. In real time, it is also the request timeout.
-pub(super) const PATIENCE: Duration = Duration::from_secs(200);
+pub(super) const TEST_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// So many writes make every log drop the earlier entries.
 pub(super) const MANY: u64 = 50;

@@ -7,7 +7,7 @@ use blockraft_log::{Cause, LogStore};
 use blockraft_log_file::FileLog;
 use blockraft_log_redb::RedbLog;
 
-use crate::tests::group::{Group, PATIENCE};
+use crate::tests::group::{Group, TEST_TIMEOUT};
 
 #[tokio::test]
 async fn members_migrate_from_redb_in_turn_without_installing_a_snapshot() {
@@ -16,7 +16,7 @@ async fn members_migrate_from_redb_in_turn_without_installing_a_snapshot() {
     // With a database, a restart restores nothing, so each restore is a snapshot from another member.
     let mut group = Group::planned(3).with_databases();
     // With the default limits, no log is compacted while a member is down.
-    group.config = RaftConfig::default().with_request_timeout(PATIENCE);
+    group.config = RaftConfig::default().with_request_timeout(TEST_TIMEOUT);
     for id in 1..=3 {
         start(&mut group, root, id, RedbLog::opener()).await;
     }

@@ -40,7 +40,7 @@ async fn a_wiped_majority_founds_no_second_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wiped_founder_that_lists_only_itself_harms_no_peer_and_stops_once_they_reach_it() {
+async fn a_wiped_initial_member_that_lists_only_itself_harms_no_peer_and_stops_once_they_reach_it() {
     let mut group = Group::of(1).await;
     group.add(1, 2).await;
     group.add(1, 3).await;
@@ -135,18 +135,18 @@ async fn every_damage_of_identity_and_snapshot_is_a_loss() {
     group.shut_down(1).await;
     let storage = group.storages[&1].clone();
     for name in ["identity", "snapshot"] {
-        let sound = storage.open().0.read(name).unwrap();
-        for at in 0..sound.len() {
-            let mut flipped = sound.clone();
+        let intact = storage.open().0.read(name).unwrap();
+        for at in 0..intact.len() {
+            let mut flipped = intact.clone();
             flipped[at] ^= 1;
-            for damaged in [&flipped, &sound[..at]] {
+            for damaged in [&flipped, &intact[..at]] {
                 storage.open().0.replace(name, damaged).unwrap();
                 assert_error(&group.start(1).await.unwrap_err(), ErrorKind::DataLost, &format!("`{name}` is damaged"));
             }
         }
         storage.open().0.remove(name).unwrap();
         assert_error(&group.start(1).await.unwrap_err(), ErrorKind::DataLost, "under a new id");
-        storage.open().0.replace(name, &sound).unwrap();
+        storage.open().0.replace(name, &intact).unwrap();
     }
     assert_eq!(group.host(1).lock().restores, 0);
     storage.open().0.replace("witness", b"damaged").unwrap();

@@ -24,7 +24,7 @@ async fn members_with_different_lists_wait_until_the_lists_agree() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_founder_remembers_later_members_after_compaction_and_restart() {
+async fn an_initial_member_remembers_later_members_after_compaction_and_restart() {
     for planned in [Group::planned(1), Group::planned(1).with_databases()] {
         let mut group = planned.started().await;
         group.add(1, 2).await;
@@ -110,7 +110,7 @@ async fn an_id_below_that_of_a_member_is_told_the_next_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_group_outlives_all_its_founders() {
+async fn a_group_outlives_all_its_initial_members() {
     let mut group = Group::of(1).await;
     for id in 2..=4 {
         group.listed = vec![id - 1];

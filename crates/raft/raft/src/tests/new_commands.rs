@@ -164,7 +164,7 @@ async fn a_member_that_is_down_with_the_same_program_blocks_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_older_founder_is_known_from_the_bootstrap() {
+async fn an_older_initial_member_is_known_from_the_bootstrap() {
     let site = Site::default();
     let first = site.start(1, New::default()).await;
     let second = site.start(2, New::default()).await;

@@ -66,7 +66,7 @@ pub(super) async fn the_excess_is_refused_early_and_the_rest_succeeds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_work_of_callers_that_gave_up_keeps_its_place() {
+async fn the_work_of_callers_that_gave_up_keeps_its_slot() {
     for role in [0, 1] {
         let group = group(Duration::ZERO, COST).await;
         offer(&group, &[group.roles()[role]], 10 * COST).await;
@@ -77,7 +77,7 @@ async fn the_work_of_callers_that_gave_up_keeps_its_place() {
 }
 
 #[tokio::test(start_paused = true)]
-pub(super) async fn a_batch_keeps_its_place_until_its_fate_is_known() {
+pub(super) async fn a_batch_keeps_its_slot_until_its_outcome_is_known() {
     let own = Peer { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
     let request_timeout = Duration::from_secs(10);
     let writes = WriteQueue::<()>::new(own, request_timeout);
@@ -112,8 +112,9 @@ pub(super) async fn a_burst_of_costly_commands_after_cheap_ones_causes_no_outage
         group.config = RaftConfig::default();
         for id in 1..=3 {
             let cost = Arc::clone(&cost);
-            let time =
-                move |work| if let StorageWork::Apply(count) = work { *cost.lock() * count as u32 } else { Duration::ZERO };
+            let time = move |work| {
+                if let StorageWork::Apply(count) = work { *cost.lock() * count as u32 } else { Duration::ZERO }
+            };
             group.storages.entry(id).or_default().delay_work(move |work| sleep(time(work)));
         }
         let group = group.started().await;

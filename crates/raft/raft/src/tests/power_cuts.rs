@@ -22,7 +22,7 @@ async fn at_every_change(at_least: u32, case: impl AsyncFn(u32) -> (Group, u64))
 }
 
 #[tokio::test(start_paused = true)]
-async fn during_formation() {
+async fn during_bootstrap() {
     for victim in [1, 2] {
         let case = async |changes| {
             let mut group = Group::planned(3);

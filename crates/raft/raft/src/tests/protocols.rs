@@ -51,7 +51,7 @@ fn lose_statuses(group: &Group) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn founders_store_their_versions_before_they_run() {
+async fn initial_members_store_their_versions_before_they_run() {
     for lost in 1..=3 {
         let mut group = Group::planned(3);
         lose_statuses(&group);
@@ -75,7 +75,7 @@ async fn founders_store_their_versions_before_they_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_founder_of_protocol_1_holds_a_new_group_back() {
+async fn an_initial_member_of_protocol_1_holds_a_new_group_back() {
     for old in 1..=3 {
         let mut group = Group::planned(3);
         for id in 1..=3 {
@@ -182,8 +182,11 @@ fn the_formats_of_protocol_2_have_their_golden_bytes() {
     let other = Schema::new(&Program::<bool>::default(), TypeCheck::On, Vec::new());
     schema.check_peer(&other.types(), NodeId(3)).unwrap_err();
     schema.record(files.as_ref());
-    let announcement =
-        VersionAnnouncement { own: Version { app: 300, protocol: 2 }, group: Version { app: 4, protocol: 1 }, commands };
+    let announcement = VersionAnnouncement {
+        own: Version { app: 300, protocol: 2 },
+        group: Version { app: 4, protocol: 1 },
+        commands,
+    };
     let frame = Message::Inquiry { round: 9 }.encode_with(&announcement);
     let [identity, members] = ["identity", MEMBER_TYPES].map(|name| bytes::Bytes::from(files.read(name).unwrap()));
     assert_eq!([&frame, &identity, &members].map(|bytes| format!("{bytes:x}")), GOLDEN);
@@ -195,11 +198,16 @@ fn the_formats_of_protocol_2_have_their_golden_bytes() {
 fn mutated_announcements_round_trip() {
     let version = Version { app: 300, protocol: 2 };
     let commands = Schema::new(&List::default(), TypeCheck::On, Vec::new()).command_shapes();
-    blockraft_test_inputs::check_parser(&[VersionAnnouncement { own: version, group: version, commands }.encode()], |body| {
-        let Some(read) = VersionAnnouncement::decode(body).filter(|read| read.own.announces()) else { return false };
-        assert_eq!(VersionAnnouncement::decode(&read.encode()), Some(read));
-        true
-    });
+    blockraft_test_inputs::check_parser(
+        &[VersionAnnouncement { own: version, group: version, commands }.encode()],
+        |body| {
+            let Some(read) = VersionAnnouncement::decode(body).filter(|read| read.own.announces()) else {
+                return false;
+            };
+            assert_eq!(VersionAnnouncement::decode(&read.encode()), Some(read));
+            true
+        },
+    );
 }
 
 #[cfg(mutations)]
@@ -207,8 +215,8 @@ fn mutated_announcements_round_trip() {
 fn each_mutation_of_the_versions_is_caught() {
     let downgraded = a_member_that_is_downgraded_before_it_has_stored_the_protocol_gets_no_snapshot_and_stops;
     for (mutation, test) in [
-        ("FoundersForgetVersions", founders_store_their_versions_before_they_run as fn()),
-        ("SilentFounderCountsAsNew", a_founder_of_protocol_1_holds_a_new_group_back),
+        ("FoundersForgetVersions", initial_members_store_their_versions_before_they_run as fn()),
+        ("SilentFounderCountsAsNew", an_initial_member_of_protocol_1_holds_a_new_group_back),
         ("SilentMemberCountsAsNew", the_protocol_rises_with_the_last_learner_and_then_stays),
         ("ProtocolNotStored", the_protocol_rises_with_the_last_learner_and_then_stays),
         ("OldProtocolAdded", a_newcomer_of_protocol_1_is_not_added),

@@ -21,10 +21,10 @@ fn generated_workloads_get_their_service() {
     let mut exemptions = BTreeMap::<_, u32>::new();
     let mut needed = BTreeMap::<_, u32>::new();
     for seed in seeds(0..rounds(8, 200)) {
-        let mut chance = StdRng::seed_from_u64(seed);
-        let workload = Workload::draw(&mut chance);
+        let mut rng = StdRng::seed_from_u64(seed);
+        let workload = Workload::draw(&mut rng);
         println!("{}\n{workload:.4?}", replay_hint(seed));
-        let verdict = check(&workload, &run(&workload, &mut chance));
+        let verdict = check(&workload, &run(&workload, &mut rng));
         verdict.exemptions.iter().for_each(|exemption| *exemptions.entry(*exemption).or_default() += 1);
         verdict.needed.iter().for_each(|exemption| *needed.entry(*exemption).or_default() += 1);
         if !verdict.violations.is_empty() {
@@ -42,7 +42,7 @@ pub(super) fn a_slower_majority_sets_the_pace() {
 }
 
 #[test]
-pub(super) fn a_slow_member_refuses_the_calls_that_it_would_answer_too_late() {
+pub(super) fn a_slow_member_refuses_the_calls_that_it_would_serve_too_late() {
     assert_served(&plain(&[(0.004, 0.3), (0.004, 0.3), (0.005, 0.4)]));
 }
 
@@ -154,7 +154,7 @@ fn the_checker_notices_each_violation() {
     };
     fn fail(record: &mut Record, kind: ErrorKind, is_chosen: fn(usize, usize) -> bool) {
         let calls = record.periods[1].calls.iter_mut().enumerate();
-        calls.filter(|(place, call)| is_chosen(*place, call.member)).for_each(|(_, call)| call.result = Err(kind));
+        calls.filter(|(index, call)| is_chosen(*index, call.member)).for_each(|(_, call)| call.result = Err(kind));
     }
     assert_eq!(found(|_| {}), []);
     assert_eq!(

@@ -254,9 +254,9 @@ impl Hooks for Paced {
         let Some(frame) = self.join_parts(to, frame) else { return Ok(()) };
         let (queue, capacity) = &self.queues[&to];
         let cost = if self.kind == Queue::CountingFrames { (8 << 20) / 64 } else { frame.len() as u32 };
-        let place = Arc::clone(capacity).try_acquire_many_owned(cost);
-        let place = place.map_err(|_| SendError::QueueFull { peer: to })?;
-        queue.send((Instant::now(), frame, place)).map_err(|_| SendError::Closed)
+        let permit = Arc::clone(capacity).try_acquire_many_owned(cost);
+        let permit = permit.map_err(|_| SendError::QueueFull { peer: to })?;
+        queue.send((Instant::now(), frame, permit)).map_err(|_| SendError::Closed)
     }
 }
 

@@ -22,7 +22,7 @@ use crate::node::RaftNode;
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::state::{AppReplica, AppState};
 use crate::storage::memory::MemoryStorage;
-use crate::tests::group::{MANY, PATIENCE, assert_error, pass, soon, until};
+use crate::tests::group::{MANY, TEST_TIMEOUT, assert_error, pass, soon, until};
 
 struct Sum(u64, Arc<Mutex<Snapshots>>);
 
@@ -102,13 +102,13 @@ async fn a_panic_in_apply_is_reported_with_its_entry_and_message() {
 #[tokio::test]
 async fn a_blocking_read_leaves_the_runtime_free_and_is_named_when_commands_time_out() {
     let directory = TempDir::new().unwrap();
-    let builder = builder(&Arc::default()).config(RaftConfig::default().with_request_timeout(PATIENCE));
+    let builder = builder(&Arc::default()).config(RaftConfig::default().with_request_timeout(TEST_TIMEOUT));
     let node = builder.on_disk(directory.path(), |_| Ok(MemoryDisk::new().open())).start().await.unwrap();
     soon(node.wait_for(|_| Some(()))).await.unwrap();
     let ((reading, is_reading), (release, released)) = (oneshot::channel(), mpsc::channel());
     let read = node.read_blocking(move |sum| {
         reading.send(()).unwrap();
-        released.recv_timeout(PATIENCE).map(|()| sum.0)
+        released.recv_timeout(TEST_TIMEOUT).map(|()| sum.0)
     });
     let write = async {
         is_reading.await.unwrap();
@@ -116,7 +116,7 @@ async fn a_blocking_read_leaves_the_runtime_free_and_is_named_when_commands_time
             until(|| node.if_running().unwrap().state.busy_for().is_some()).await;
             until(|| node.if_running().unwrap().state.waits_for_reader.load(Ordering::Relaxed)).await;
             time::pause();
-            time::advance(PATIENCE).await;
+            time::advance(TEST_TIMEOUT).await;
             time::resume();
         };
         let (appended, ()) = tokio::join!(node.append_entry(7), expire);
@@ -149,7 +149,7 @@ fn blocking_readers_get_a_turn_between_changes() {
         // Dropped at the end of this closure, which stops the writer.
         let changes = changes;
         let read_during_a_change = |_| {
-            let next = changes.recv_timeout(PATIENCE).expect("the reads took all changes");
+            let next = changes.recv_timeout(TEST_TIMEOUT).expect("the reads took all changes");
             let running = changes.try_iter().last().unwrap_or(next);
             let mut seen = 0;
             let look = |sum: &Sum| {

@@ -178,12 +178,12 @@ async fn a_change_survives_a_restart_of_all_members_in_the_joint_configuration()
 
 #[cfg(mutations)]
 #[test]
-fn each_mistake_that_undoes_a_concurrent_change_is_noticed() {
-    for (mistake, test) in [
+fn each_mutation_that_undoes_a_concurrent_change_is_noticed() {
+    for (mutation, test) in [
         ("ConflictIgnored", of_two_concurrent_sets_one_is_a_conflict_and_concurrent_demotions_add_up as fn()),
         ("OvertakenChangeRepeated", a_caller_that_missed_its_own_change_does_not_undo_the_next_one),
     ] {
-        blockraft_peers::mutations::choose(Some(mistake));
-        assert!(std::panic::catch_unwind(test).is_err(), "{mistake}");
+        blockraft_peers::mutations::choose(Some(mutation));
+        assert!(std::panic::catch_unwind(test).is_err(), "{mutation}");
     }
 }

@@ -49,7 +49,7 @@ impl<A: App> SnapshotExport<A> {
         let name = self.name();
         let served = served.and(with_files(&self.files, move |files| files.remove(&name)).await);
         if served.is_err() {
-            *running.transfers.export_trouble.lock() = Some(Instant::now());
+            *running.transfers.export_failure.lock() = Some(Instant::now());
         }
         let is_outrun = progress.is_outrun.load(Ordering::Relaxed);
         if let Some(error) = served.err().or_else(|| is_outrun.then(|| io::Error::other(OUTRUN))) {
@@ -66,7 +66,7 @@ impl<A: App> SnapshotExport<A> {
             return Ok(());
         }
         let Some((index, total, types)) = self.write(first, progress).await? else { return Ok(()) };
-        *self.running.transfers.export_trouble.lock() = None;
+        *self.running.transfers.export_failure.lock() = None;
         self.running.health.transfer_succeeded(self.peer);
         info!(peer = self.peer.0, index = index.0, bytes = total, "sending_snapshot");
         let (mut matched, mut goal, mut heard) = (index.previous(), None, Instant::now());
@@ -199,7 +199,7 @@ async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &
         if grown.0 < bytes {
             grown = (bytes, Instant::now());
         } else if !progress.is_written.load(Ordering::Relaxed) && SILENCE_MAX <= grown.1.elapsed() {
-            *transfers.export_trouble.lock() = Some(Instant::now());
+            *transfers.export_failure.lock() = Some(Instant::now());
         }
     }
 }

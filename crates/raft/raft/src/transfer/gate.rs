@@ -22,20 +22,20 @@ pub(crate) struct TransferState {
     /// The leader's offer, until the end of the import.
     pub(crate) offer: watch::Sender<Option<SnapshotOffer>>,
     /// Notified when the received snapshot is installed or not needed.
-    pub(crate) judged: Notify,
+    pub(crate) offer_decided: Notify,
     /// By receiver: the entry after which the log must stay.
     pub(crate) holds: Mutex<BTreeMap<NodeId, LogIndex>>,
     /// The last entry of the newest snapshot that a caller asked for.
     pub(crate) compaction_wanted: Mutex<Option<LogIndex>>,
     pub(crate) log_limit: Arc<LogLimit>,
     /// When a snapshot for another member last failed or stalled here, unless one has succeeded since.
-    pub(crate) export_trouble: Mutex<Option<Instant>>,
+    pub(crate) export_failure: Mutex<Option<Instant>>,
 }
 
 impl TransferState {
     pub(crate) fn new(log_limit: Arc<LogLimit>) -> Self {
-        let (offer, judged, holds, compaction_wanted, export_trouble) = Default::default();
-        Self { offer, judged, holds, compaction_wanted, log_limit, export_trouble }
+        let (offer, offer_decided, holds, compaction_wanted, export_failure) = Default::default();
+        Self { offer, offer_decided, holds, compaction_wanted, log_limit, export_failure }
     }
 }
 
@@ -67,12 +67,12 @@ impl AppendGate for TransferGate {
             LogEvent::Compacted { through } => _ = self.0.compaction_wanted.lock().take_if(|wanted| *wanted <= through),
             LogEvent::SnapshotInstalled(_) => {
                 *self.0.compaction_wanted.lock() = None;
-                self.0.judged.notify_one();
+                self.0.offer_decided.notify_one();
             }
             LogEvent::Unreadable(index) => self.0.log_limit.note_unreadable(index),
-            LogEvent::SnapshotUnneeded(_) => self.0.judged.notify_one(),
+            LogEvent::SnapshotUnneeded(_) => self.0.offer_decided.notify_one(),
             // A new leader tries for itself.
-            LogEvent::Leader { leader, .. } if leader == Some(self.1) => *self.0.export_trouble.lock() = None,
+            LogEvent::Leader { leader, .. } if leader == Some(self.1) => *self.0.export_failure.lock() = None,
             _ => {}
         }
     }
@@ -98,9 +98,9 @@ impl AppendGate for TransferGate {
     }
 
     fn is_obstructed(&self) -> bool {
-        self.0.export_trouble.lock().is_some_and(|at| at.elapsed() < TROUBLE_AGE_MAX)
+        self.0.export_failure.lock().is_some_and(|at| at.elapsed() < FAILURE_AGE_MAX)
     }
 }
 
 /// A member that couldn't write a snapshot isn't asked to lead for so long. So if none can, leadership soon stays.
-const TROUBLE_AGE_MAX: Duration = Duration::from_secs(300);
+const FAILURE_AGE_MAX: Duration = Duration::from_secs(300);

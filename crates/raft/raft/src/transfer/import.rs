@@ -118,7 +118,7 @@ impl<A: App> SnapshotImport<A> {
                 return None;
             }
             self.request(source, wanted);
-            let answer = async {
+            let response = async {
                 loop {
                     let SnapshotChunk { from, fetch, total, body } = self.chunks.recv().await?;
                     if (from, fetch) == (source, wanted) {
@@ -126,8 +126,8 @@ impl<A: App> SnapshotImport<A> {
                     }
                 }
             };
-            match timeout(REPEAT_INTERVAL, answer).await {
-                Ok(answer) => return answer,
+            match timeout(REPEAT_INTERVAL, response).await {
+                Ok(response) => return response,
                 Err(_) => silences += 1,
             }
         }
@@ -143,7 +143,7 @@ impl<A: App> SnapshotImport<A> {
     async fn install(&self, AppliedState { position, chain, membership, membership_index, .. }: AppliedState) {
         let snapshot = Snapshot { point: LogPoint { position, chain }, membership, membership_index };
         if self.running.driver.gate(Box::new(snapshot)).is_ok() {
-            self.running.transfers.judged.notified().await;
+            self.running.transfers.offer_decided.notified().await;
         }
     }
 }

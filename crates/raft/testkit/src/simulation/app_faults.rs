@@ -8,17 +8,17 @@ use blockraft_raft::{Error, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::addresses::placeholder;
+use crate::simulation::checked_app::{AppFault, SimulatedNode};
 use crate::simulation::clients::{read, write, write_padded};
-use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::failure::{Invariant, Violation};
 use crate::simulation::maintenance::transfer;
-use crate::simulation::checked_app::{SimulatedNode, AppFault};
 use crate::simulation::run_state::RunState;
 
 impl AppFault {
-    fn draw(world: &RunState) -> Self {
+    fn draw(run_state: &RunState) -> Self {
         let all =
             [Self::SlowApply, Self::HangingApply, Self::HangingSnapshot, Self::HangingRestore, Self::FailingSnapshot];
-        all[world.draw(0..5) as usize]
+        all[run_state.draw(0..5) as usize]
     }
 
     const fn blocks(self, work: StorageWork) -> bool {
@@ -32,88 +32,90 @@ impl AppFault {
 }
 
 /// Waits for as long as `work` takes at the member `id`.
-pub(crate) async fn delay(world: Weak<RunState>, id: NodeId, work: StorageWork) {
-    let Some(world) = world.upgrade() else { return };
-    let (began, strain) = (Instant::now(), || world.judge.strains.lock().get(&id).copied());
-    let slow_time = if let StorageWork::Apply(commands) = work { SLOW_COMMAND * commands as u32 } else { Duration::ZERO };
-    if world.one_in(4) {
-        world.wait(1..4).await;
+pub(crate) async fn delay(run_state: Weak<RunState>, id: NodeId, work: StorageWork) {
+    let Some(run_state) = run_state.upgrade() else { return };
+    let (began, app_fault) = (Instant::now(), || run_state.checker.app_faults.lock().get(&id).copied());
+    let slow_time =
+        if let StorageWork::Apply(commands) = work { SLOW_COMMAND * commands as u32 } else { Duration::ZERO };
+    if run_state.one_in(4) {
+        run_state.wait(1..4).await;
     }
-    while strain().is_some_and(|now| now.blocks(work) || now == AppFault::SlowApply && began.elapsed() < slow_time) {
+    while app_fault().is_some_and(|now| now.blocks(work) || now == AppFault::SlowApply && began.elapsed() < slow_time) {
         sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Strains `victim` for a moment, among the other faults.
-pub(crate) async fn strain_briefly(world: Arc<RunState>, victim: NodeId) {
-    begin(&world, victim);
-    world.outage().await;
-    world.judge.strains.lock().remove(&victim);
+pub(crate) async fn inject_brief_app_fault(run_state: Arc<RunState>, victim: NodeId) {
+    begin(&run_state, victim);
+    run_state.outage().await;
+    run_state.checker.app_faults.lock().remove(&victim);
 }
 
 /// Strains one of three or more healthy voters, under enough writes to fill the logs several times.
-pub(crate) async fn strain_one_member(world: &RunState) -> Result<(), Violation> {
-    let victim = world.pick(world.members.lock().iter().copied()).filter(|_| world.one_in(3));
-    let victim = victim.or_else(|| world.members.lock().iter().copied().find(|id| world.leads(*id)));
-    let Some((victim, patient)) = victim.and_then(|id| Some((id, world.node(id)?))) else { return Ok(()) };
-    world.report().strained_leaders += u64::from(world.leads(victim));
-    let strain = begin(world, victim);
-    let broken = |what: String| Invariant::Isolates.broken(format_args!("with {strain:?} at member {victim}, {what}"));
-    let others = Vec::from_iter(world.running.lock().iter().map(|(id, node)| (*id, node.clone())));
+pub(crate) async fn inject_app_fault(run_state: &RunState) -> Result<(), Violation> {
+    let victim = run_state.pick(run_state.members.lock().iter().copied()).filter(|_| run_state.one_in(3));
+    let victim = victim.or_else(|| run_state.members.lock().iter().copied().find(|id| run_state.leads(*id)));
+    let Some((victim, victim_node)) = victim.and_then(|id| Some((id, run_state.node(id)?))) else { return Ok(()) };
+    run_state.report().strained_leaders += u64::from(run_state.leads(victim));
+    let app_fault = begin(run_state, victim);
+    let broken =
+        |what: String| Invariant::Isolates.broken(format_args!("with {app_fault:?} at member {victim}, {what}"));
+    let others = Vec::from_iter(run_state.running.lock().iter().map(|(id, node)| (*id, node.clone())));
     let others =
-        Vec::from_iter(others.into_iter().filter(|(id, _)| *id != victim && world.members.lock().contains(id)));
-    if strain == AppFault::HangingRestore {
-        others.iter().for_each(|(id, _)| world.network.disconnect(victim, *id));
+        Vec::from_iter(others.into_iter().filter(|(id, _)| *id != victim && run_state.members.lock().contains(id)));
+    if app_fault == AppFault::HangingRestore {
+        others.iter().for_each(|(id, _)| run_state.network.disconnect(victim, *id));
     }
-    keep_writing(world, victim, &others).await.map_err(broken)?;
+    keep_writing(run_state, victim, &others).await.map_err(broken)?;
 
-    let ((_, asker), (target, _)) = (&others[0], &others[1]);
+    let ((_, requester), (target, _)) = (&others[0], &others[1]);
     let serve = async {
-        transfer(world, asker, *target).await?;
-        asker.demote_member(victim).await?;
+        transfer(run_state, requester, *target).await?;
+        requester.demote_member(victim).await?;
         for (_, node) in &others {
-            write(world, node).await?;
-            read(world, node).await?;
+            write(run_state, node).await?;
+            read(run_state, node).await?;
         }
         Ok(())
     };
     serve.await.map_err(|error: Error| broken(format!("another member fails: {error:?}")))?;
 
-    world.judge.strains.lock().remove(&victim);
+    run_state.checker.app_faults.lock().remove(&victim);
     let recovered =
-        async { patient.wait_for(|_| Some(())).await.and(asker.add_member(victim, placeholder(victim)).await) };
+        async { victim_node.wait_for(|_| Some(())).await.and(requester.add_member(victim, placeholder(victim)).await) };
     recovered.await.map_err(|error| broken(format!("it doesn't recover: {error:?}")))
 }
 
-fn begin(world: &RunState, victim: NodeId) -> AppFault {
-    let strain = AppFault::draw(world);
-    world.judge.strains.lock().insert(victim, strain);
-    world.report().strained_members += 1;
-    strain
+fn begin(run_state: &RunState, victim: NodeId) -> AppFault {
+    let app_fault = AppFault::draw(run_state);
+    run_state.checker.app_faults.lock().insert(victim, app_fault);
+    run_state.report().strained_members += 1;
+    app_fault
 }
 
 /// Writes at the `others`, and watches the length of every log.
-async fn keep_writing(world: &RunState, victim: NodeId, others: &[(NodeId, SimulatedNode)]) -> Result<(), String> {
+async fn keep_writing(run_state: &RunState, victim: NodeId, others: &[(NodeId, SimulatedNode)]) -> Result<(), String> {
     let first = others[0].1.last_entry().unwrap_or_default().index;
     let (began, mut served, mut count) = (Instant::now(), Instant::now(), 0);
     while count < WRITES || began.elapsed() < OUTAGE_MAX {
-        let node = &others[world.draw(0..others.len() as u64) as usize].1;
-        match write_padded(world, node, PADDING_BYTES).await {
+        let node = &others[run_state.draw(0..others.len() as u64) as usize].1;
+        match write_padded(run_state, node, PADDING_BYTES).await {
             Ok(()) => (served, count) = (Instant::now(), count + 1),
             Err(error) if OUTAGE_MAX < served.elapsed() => return Err(format!("writes keep failing: {error:?}")),
             Err(_) => {}
         }
         if count == WRITES * 2 / 3 {
-            others.iter().for_each(|(id, _)| world.network.reconnect(victim, *id));
+            others.iter().for_each(|(id, _)| run_state.network.reconnect(victim, *id));
         }
-        for (id, node) in world.running.lock().iter() {
+        for (id, node) in run_state.running.lock().iter() {
             let padded = node.last_entry().map_or(0, |last| last.index.since(first)).min(node.stats().log_size);
             // The rest is for entries without commands, those on their way, and the allowance for the snapshot.
-            if 2 * world.config.max_log_bytes < padded * PADDING_BYTES as u64 {
+            if 2 * run_state.config.max_log_bytes < padded * PADDING_BYTES as u64 {
                 return Err(format!("the log of member {id} has {padded} entries of {PADDING_BYTES} bytes"));
             }
         }
-        world.wait(20..100).await;
+        run_state.wait(20..100).await;
     }
     Ok(())
 }

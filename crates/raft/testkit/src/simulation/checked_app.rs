@@ -11,7 +11,7 @@ use rand::rngs::StdRng;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::failure::{Invariant, Violation};
 use crate::simulation::ledger::CommandLedger;
 use crate::simulation::model::{AppInstance, Model, Reply, write_snapshot};
 use crate::simulation::report::Report;
@@ -27,47 +27,54 @@ pub(crate) struct Checker {
     /// The state that the command generator sees.
     pub(crate) latest: Mutex<Option<AppInstance>>,
     pub(crate) snapshots: Mutex<SnapshotRecords>,
-    pub(crate) strains: Mutex<BTreeMap<NodeId, AppFault>>,
+    pub(crate) app_faults: Mutex<BTreeMap<NodeId, AppFault>>,
     pub(crate) report: Mutex<Report>,
-    pub(crate) breaches: mpsc::Sender<Violation>,
+    pub(crate) violations: mpsc::Sender<Violation>,
 }
 
 impl Checker {
     /// Ends the run.
-    pub(crate) fn fail(&self, breach: Violation) {
-        let _only_the_first_counts = self.breaches.try_send(breach);
+    pub(crate) fn fail(&self, violation: Violation) {
+        let _only_the_first_counts = self.violations.try_send(violation);
     }
 
     /// Runs `work` unless a law is broken already. An error or a panic ends the run.
     pub(crate) fn check<T>(&self, work: impl FnOnce() -> Result<T, Violation>) -> Option<T> {
-        if self.breaches.capacity() == 0 {
+        if self.violations.capacity() == 0 {
             return None;
         }
-        Invariant::NeverPanics.catching(work).map_err(|breach| self.fail(breach)).ok()
+        Invariant::NeverPanics.catching(work).map_err(|violation| self.fail(violation)).ok()
     }
 
     /// Generates a command for the newest state of any member. Returns its ticket and its version.
-    pub(crate) fn generate(&self, chance: &mut StdRng) -> Result<(usize, u32), Violation> {
+    pub(crate) fn generate(&self, rng: &mut StdRng) -> Result<(usize, u32), Violation> {
         let (mut slot, count) = (self.latest.lock(), self.replies.lock().len());
         let latest = slot.take().map_or_else(|| self.model.create(), Ok)?;
         let latest = slot.insert(latest);
         (latest.committed + 1..=count).try_for_each(|count| self.step(latest, count, Invariant::Deterministic))?;
-        let (command, version) = (self.model.command)(chance, &*latest.app)?;
+        let (command, version) = (self.model.command)(rng, &*latest.app)?;
         Ok((self.ledger.lock().submit(command), version))
     }
 
-    pub(crate) fn step(&self, replica: &mut AppInstance, count: usize, law: Invariant) -> Result<(), Violation> {
-        self.apply(replica, count..=count, law)?;
+    pub(crate) fn step(&self, replica: &mut AppInstance, count: usize, invariant: Invariant) -> Result<(), Violation> {
+        self.apply(replica, count..=count, invariant)?;
         replica.commit(count)
     }
 
-    /// Applies the commands `batch` in one call. Another reply than the first breaks `law`.
-    pub(crate) fn apply(&self, replica: &mut AppInstance, batch: RangeInclusive<usize>, law: Invariant) -> Result<(), Violation> {
+    /// Applies the commands `batch` in one call. Another reply than the first breaks `invariant`.
+    pub(crate) fn apply(
+        &self,
+        replica: &mut AppInstance,
+        batch: RangeInclusive<usize>,
+        invariant: Invariant,
+    ) -> Result<(), Violation> {
         let commands = Vec::from_iter(batch.clone().map(|count| self.ledger.lock().command(count)));
         for (count, reply) in batch.zip(replica.app.execute(&commands)?) {
             let mut replies = self.replies.lock();
             match replies.get(count - 1).map(|first| (self.model.compare_replies)(&*reply, &**first)) {
-                Some(Some(both)) => return Err(law.broken(format_args!("the replies to command {count} differ{both}"))),
+                Some(Some(both)) => {
+                    return Err(invariant.broken(format_args!("the replies to command {count} differ{both}")));
+                }
                 Some(None) => {}
                 None => replies.push(reply),
             }
@@ -128,8 +135,8 @@ pub(crate) struct PersistedState {
 
 pub(crate) struct CheckedApp {
     node: NodeId,
-    judge: Arc<Checker>,
-    remains: Arc<Mutex<PersistedState>>,
+    checker: Arc<Checker>,
+    persisted: Arc<Mutex<PersistedState>>,
     replica: AppInstance,
     twin: AppInstance,
     /// The batches that `replica` has applied since its start or its last restore.
@@ -141,14 +148,18 @@ pub(crate) struct CheckedApp {
 }
 
 impl CheckedApp {
-    pub(crate) fn new(node: NodeId, judge: Arc<Checker>, remains: Arc<Mutex<PersistedState>>) -> Result<Self, Violation> {
-        remains.lock().is_loaded = false;
-        let DatabaseContents { count, requests, .. } = remains.lock().committed.clone();
-        let (replica, twin) = (judge.replay(count)?, judge.replay(count)?);
+    pub(crate) fn new(
+        node: NodeId,
+        checker: Arc<Checker>,
+        persisted: Arc<Mutex<PersistedState>>,
+    ) -> Result<Self, Violation> {
+        persisted.lock().is_loaded = false;
+        let DatabaseContents { count, requests, .. } = persisted.lock().committed.clone();
+        let (replica, twin) = (checker.replay(count)?, checker.replay(count)?);
         Ok(Self {
             node,
-            judge,
-            remains,
+            checker,
+            persisted,
             replica,
             twin,
             batches: Vec::new(),
@@ -165,45 +176,45 @@ impl CheckedApp {
         change_twin: impl FnOnce(&mut Self) -> Result<(), Violation>,
         change_replica: impl FnOnce(&mut Self) -> Result<(), Violation>,
     ) {
-        Arc::clone(&self.judge).check(|| {
+        Arc::clone(&self.checker).check(|| {
             change_twin(self)?;
             let changed = Invariant::NeverPanics.catching(|| {
                 change_replica(self)?;
                 self.replica.commit(self.count)?;
                 self.compare(&self.replica, what)
             });
-            changed.map_err(|breach| self.diagnose(breach))
+            changed.map_err(|violation| self.diagnose(violation))
         });
-        let mut remains = self.remains.lock();
-        remains.highest_count = remains.highest_count.max(self.count);
+        let mut persisted = self.persisted.lock();
+        persisted.highest_count = persisted.highest_count.max(self.count);
     }
 
     /// Finds the cause by replays, each of which resembles the replica in one more respect than the previous one.
-    fn diagnose(&self, breach: Violation) -> Violation {
+    fn diagnose(&self, violation: Violation) -> Violation {
         let fails = |replay: &dyn Fn() -> Result<AppInstance, Violation>| {
             Invariant::NeverPanics.catching(|| self.compare(&replay()?, "")).is_err()
         };
-        let (law, situation) = if ![self.suspect, Invariant::NeverPanics].contains(&breach.law) {
-            return breach;
-        } else if (0..REPLAYS).any(|_| fails(&|| self.judge.replay(self.count))) {
+        let (invariant, situation) = if ![self.suspect, Invariant::NeverPanics].contains(&violation.invariant) {
+            return violation;
+        } else if (0..REPLAYS).any(|_| fails(&|| self.checker.replay(self.count))) {
             (Invariant::Deterministic, "")
         } else if fails(&|| self.replay_transactions(1)) {
             (Invariant::SeesOwnWrites, "with several commands in one transaction, ")
         } else if fails(&|| self.replay_transactions(usize::MAX)) {
             (Invariant::Batches, "with several commands in one batch, ")
         } else {
-            return breach;
+            return violation;
         };
-        law.broken(format_args!("{situation}{}", breach.finding))
+        invariant.broken(format_args!("{situation}{}", violation.finding))
     }
 
     /// Commits where the replica did, and passes up to `batch_max` commands at once.
     fn replay_transactions(&self, batch_max: usize) -> Result<AppInstance, Violation> {
-        let mut copy = self.judge.replay(self.batches.first().map_or(self.count, |batch| batch.start() - 1))?;
+        let mut copy = self.checker.replay(self.batches.first().map_or(self.count, |batch| batch.start() - 1))?;
         for batch in &self.batches {
             for first in batch.clone().step_by(batch_max) {
                 let last = first.saturating_add(batch_max - 1).min(*batch.end());
-                self.judge.apply(&mut copy, first..=last, self.suspect)?;
+                self.checker.apply(&mut copy, first..=last, self.suspect)?;
             }
             copy.commit(*batch.end())?;
         }
@@ -211,7 +222,7 @@ impl CheckedApp {
     }
 
     fn compare(&self, replica: &AppInstance, what: &str) -> Result<(), Violation> {
-        let Some(both) = (self.judge.model.compare_states)(&*replica.app, &*self.twin.app) else { return Ok(()) };
+        let Some(both) = (self.checker.model.compare_states)(&*replica.app, &*self.twin.app) else { return Ok(()) };
         let Self { node, count, suspect, .. } = self;
         Err(suspect.broken(format_args!(
             "after {what} {count}, member {node} differs from a copy that applied the same commands{both}"
@@ -219,17 +230,17 @@ impl CheckedApp {
     }
 
     fn fail_if_due(&self) -> io::Result<()> {
-        let is_due = self.remains.lock().fails_before.take().is_some_and(|end| Instant::now() < end);
+        let is_due = self.persisted.lock().fails_before.take().is_some_and(|end| Instant::now() < end);
         if is_due { Err(io::Error::other(INJECTED_FAILURE)) } else { Ok(()) }
     }
 
     fn count_restore(&self) {
-        let (mut report, remains) = (self.judge.report.lock(), self.remains.lock());
-        if remains.is_loaded {
+        let (mut report, persisted) = (self.checker.report.lock(), self.persisted.lock());
+        if persisted.is_loaded {
             report.installed_snapshots += 1;
         } else {
             report.starts_from_snapshots += 1;
-            report.interrupted_installations += u64::from(remains.highest_count < self.count);
+            report.interrupted_installations += u64::from(persisted.highest_count < self.count);
         }
     }
 }
@@ -241,7 +252,7 @@ impl App for CheckedApp {
     type Reply = usize;
 
     fn apply(&mut self, _: Self::Command) -> usize {
-        self.judge.fail(Invariant::Runs.broken("a member called `apply` instead of `apply_batch`"));
+        self.checker.fail(Invariant::Runs.broken("a member called `apply` instead of `apply_batch`"));
         self.count
     }
 
@@ -249,34 +260,34 @@ impl App for CheckedApp {
         self.fail_if_due()?;
         let commands = Vec::from_iter(commands);
         let batch = self.count + 1..=self.count + commands.len();
-        self.judge.report.lock().multi_command_batches += u64::from(commands.len() > 1);
+        self.checker.report.lock().multi_command_batches += u64::from(commands.len() > 1);
         self.count = *batch.end();
         self.batches.push(batch.clone());
         self.change(
             "command",
-            |Self { judge, twin, .. }| {
+            |Self { checker, twin, .. }| {
                 batch.clone().zip(commands).try_for_each(|(count, (index, (ticket, ..)))| {
-                    judge.ledger.lock().applied(ticket, count)?;
-                    judge.ledger.lock().indexed(count, index)?;
-                    judge.step(twin, count, Invariant::Deterministic)
+                    checker.ledger.lock().applied(ticket, count)?;
+                    checker.ledger.lock().indexed(count, index)?;
+                    checker.step(twin, count, Invariant::Deterministic)
                 })
             },
-            |Self { judge, replica, suspect, .. }| judge.apply(replica, batch.clone(), *suspect),
+            |Self { checker, replica, suspect, .. }| checker.apply(replica, batch.clone(), *suspect),
         );
         Ok(batch.collect())
     }
 
     fn snapshot(&self) -> Snapshot {
-        let (judge, node, count) = (Arc::clone(&self.judge), self.node, self.count);
-        let bytes = judge.check(|| write_snapshot(self.replica.app.freeze())).unwrap_or_default();
-        judge.snapshots.lock().bytes.insert(count, bytes);
+        let (checker, node, count) = (Arc::clone(&self.checker), self.node, self.count);
+        let bytes = checker.check(|| write_snapshot(self.replica.app.freeze())).unwrap_or_default();
+        checker.snapshots.lock().bytes.insert(count, bytes);
         Snapshot::of_bytes(move |out| {
-            let mut snapshots = judge.snapshots.lock();
-            if !snapshots.are_failing && judge.strains.lock().get(&node) != Some(&AppFault::FailingSnapshot) {
+            let mut snapshots = checker.snapshots.lock();
+            if !snapshots.are_failing && checker.app_faults.lock().get(&node) != Some(&AppFault::FailingSnapshot) {
                 return out.write_all(&count.to_le_bytes());
             }
             snapshots.last_failure = Some(Instant::now());
-            judge.report.lock().failed_snapshots += 1;
+            checker.report.lock().failed_snapshots += 1;
             out.flush().and(Err(io::ErrorKind::StorageFull.into()))
         })
     }
@@ -290,14 +301,14 @@ impl App for CheckedApp {
         self.batches.clear();
         self.change(
             "restoring the snapshot of command",
-            |Self { judge, twin, count, .. }| judge.replay(*count).map(|replay| *twin = replay),
-            |Self { judge, replica, count, .. }| replica.app.replace(&judge.snapshots.lock().bytes[count]),
+            |Self { checker, twin, count, .. }| checker.replay(*count).map(|replay| *twin = replay),
+            |Self { checker, replica, count, .. }| replica.app.replace(&checker.snapshots.lock().bytes[count]),
         );
         Ok(())
     }
 
     fn database(&mut self) -> Option<&mut dyn Database> {
-        let is_database = self.remains.lock().is_database;
+        let is_database = self.persisted.lock().is_database;
         if is_database { Some(self) } else { None }
     }
 
@@ -312,17 +323,20 @@ impl App for CheckedApp {
 
 impl Database for CheckedApp {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
-        Ok(self.remains.lock().committed.position.clone())
+        Ok(self.persisted.lock().committed.position.clone())
     }
 
     fn commit(&mut self, position: &[u8]) -> io::Result<()> {
-        self.remains.lock().committed =
-            DatabaseContents { count: self.count, position: Some(position.to_vec()), requests: Arc::clone(&self.requests) };
+        self.persisted.lock().committed = DatabaseContents {
+            count: self.count,
+            position: Some(position.to_vec()),
+            requests: Arc::clone(&self.requests),
+        };
         Ok(())
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        let PersistedState { committed, synced, .. } = &mut *self.remains.lock();
+        let PersistedState { committed, synced, .. } = &mut *self.persisted.lock();
         synced.clone_from(committed);
         Ok(())
     }

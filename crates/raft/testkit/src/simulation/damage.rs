@@ -9,16 +9,16 @@ use blockraft_raft::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::simulation::clients::{read, write};
-use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::failure::{Invariant, Violation};
 use crate::simulation::run_state::{ProcessFault, RunState};
 
 /// Damages an entry now and then, among the other faults.
-pub(crate) async fn damage_entries(world: Arc<RunState>) {
-    let disks = &world.disks;
-    while world.has_faults() {
-        let running = Vec::from_iter(world.running.lock().keys().copied());
+pub(crate) async fn damage_entries(run_state: Arc<RunState>) {
+    let disks = &run_state.disks;
+    while run_state.has_faults() {
+        let running = Vec::from_iter(run_state.running.lock().keys().copied());
         if let Some(id) = running.get(disks.draw(0..running.len().max(1) as u64) as usize) {
-            damage_applied_entry(&world, *id, disks.draw(0..4));
+            damage_applied_entry(&run_state, *id, disks.draw(0..4));
         }
         sleep(Duration::from_millis(disks.draw(1..400))).await;
     }
@@ -26,54 +26,56 @@ pub(crate) async fn damage_entries(world: Arc<RunState>) {
 }
 
 /// Damages entries that one of three or more healthy voters lacks, and checks that it catches up.
-pub(crate) async fn strand_a_follower(world: &RunState) -> Result<(), Violation> {
-    let mut others = Vec::from_iter(world.members.lock().iter().copied());
-    others.sort_by_key(|id| !world.leads(*id));
+pub(crate) async fn strand_a_follower(run_state: &RunState) -> Result<(), Violation> {
+    let mut others = Vec::from_iter(run_state.members.lock().iter().copied());
+    others.sort_by_key(|id| !run_state.leads(*id));
     let Some(late) = others.pop().filter(|_| others.len() >= 2) else { return Ok(()) };
-    others.iter().for_each(|id| world.network.disconnect(late, *id));
-    let missed = world.disks.draw(1..5);
+    others.iter().for_each(|id| run_state.network.disconnect(late, *id));
+    let missed = run_state.disks.draw(1..5);
     for _ in 0..missed {
-        serve(world, others[0], "without a member").await?;
+        serve(run_state, others[0], "without a member").await?;
     }
     // After a start, a member has no entries in memory.
-    others.iter().for_each(|id| world.strike(*id, ProcessFault::Restart));
+    others.iter().for_each(|id| run_state.strike(*id, ProcessFault::Restart));
     sleep(POLL_INTERVAL).await;
     for id in &others {
-        serve(world, *id, "after a restart").await?;
+        serve(run_state, *id, "after a restart").await?;
     }
 
-    others.sort_by_key(|id| !world.leads(*id));
-    let damaged = world.disks.draw(1..others.len() as u64 + 1) as usize;
+    others.sort_by_key(|id| !run_state.leads(*id));
+    let damaged = run_state.disks.draw(1..others.len() as u64 + 1) as usize;
     // The entries that are in memory again: the new term's first one, and a write for each member.
     let cached = others.len() as u64 + 1;
     for id in &others[..damaged] {
-        damage_applied_entry(world, *id, cached + world.disks.draw(0..missed));
+        damage_applied_entry(run_state, *id, cached + run_state.disks.draw(0..missed));
     }
     // Perhaps so many others leave that the quorum needs the late member.
-    let leaving = if world.disks.draw(0..2) == 0 { others.len() / 2 } else { 0 };
+    let leaving = if run_state.disks.draw(0..2) == 0 { others.len() / 2 } else { 0 };
     let (staying, leaving) = others.split_at(others.len() - leaving);
     for id in staying {
-        leaving.iter().for_each(|other| world.network.disconnect(*id, *other));
-        world.network.reconnect(late, *id);
+        leaving.iter().for_each(|other| run_state.network.disconnect(*id, *other));
+        run_state.network.reconnect(late, *id);
     }
-    serve(world, late, &format!("with damaged logs at {:?}, and without {leaving:?}", &others[..damaged])).await
+    serve(run_state, late, &format!("with damaged logs at {:?}, and without {leaving:?}", &others[..damaged])).await
 }
 
 /// Damages the entry that is `distance` entries before the last applied one, if the log has it.
-fn damage_applied_entry(world: &RunState, id: NodeId, distance: u64) {
-    let Some(applied) = world.node(id).map(|node| node.stats().last_applied) else { return };
-    if let Some(storage) = world.disks.storages.lock().get(&id) {
+fn damage_applied_entry(run_state: &RunState, id: NodeId, distance: u64) {
+    let Some(applied) = run_state.node(id).map(|node| node.stats().last_applied) else { return };
+    if let Some(storage) = run_state.disks.storages.lock().get(&id) {
         storage.log_disk().damage(LogIndex(applied.0.saturating_sub(distance)));
-        world.report().damaged_entries += u64::from(storage.log_disk().is_damaged());
+        run_state.report().damaged_entries += u64::from(storage.log_disk().is_damaged());
     }
 }
 
 /// A write and a read at the member `id` must succeed in time.
-async fn serve(world: &RunState, id: NodeId, situation: &str) -> Result<(), Violation> {
+async fn serve(run_state: &RunState, id: NodeId, situation: &str) -> Result<(), Violation> {
     let began = Instant::now();
     loop {
-        let outcome = match world.node(id) {
-            Some(node) => write(world, &node).await.and(read(world, &node).await).map_err(|error| format!("{error:?}")),
+        let outcome = match run_state.node(id) {
+            Some(node) => {
+                write(run_state, &node).await.and(read(run_state, &node).await).map_err(|error| format!("{error:?}"))
+            }
             None => Err("it doesn't run".to_owned()),
         };
         match outcome {

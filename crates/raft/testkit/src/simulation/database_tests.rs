@@ -92,10 +92,10 @@ const ADD: u8 = 0;
 const LEASE: u8 = 1;
 const FINISH: u8 = 2;
 
-fn command(chance: &mut StdRng, queue: &Queue) -> Command {
-    match chance.random_range(ADD..=FINISH) {
+fn command(rng: &mut StdRng, queue: &Queue) -> Command {
+    match rng.random_range(ADD..=FINISH) {
         FINISH => (FINISH, queue.jobs().into_values().max().unwrap_or(1)),
-        operation => (operation, chance.random()),
+        operation => (operation, rng.random()),
     }
 }
 

@@ -12,17 +12,17 @@ pub(crate) struct SimulatedDisks {
     /// Whether this run damages log entries.
     pub(crate) get_damaged: bool,
     pub(crate) storages: Mutex<BTreeMap<NodeId, MemoryStorage>>,
-    chance: Mutex<StdRng>,
+    rng: Mutex<StdRng>,
 }
 
 impl SimulatedDisks {
     /// Has a random stream of its own, so that it doesn't change the seed's other choices.
     pub(crate) fn new(seed: u64) -> Self {
-        let mut chance = StdRng::seed_from_u64(seed ^ u64::from_be_bytes(*b"damaging"));
-        Self { get_damaged: chance.random_ratio(1, 3), storages: Mutex::default(), chance: Mutex::new(chance) }
+        let mut rng = StdRng::seed_from_u64(seed ^ u64::from_be_bytes(*b"damaging"));
+        Self { get_damaged: rng.random_ratio(1, 3), storages: Mutex::default(), rng: Mutex::new(rng) }
     }
 
     pub(crate) fn draw(&self, range: Range<u64>) -> u64 {
-        self.chance.lock().random_range(range)
+        self.rng.lock().random_range(range)
     }
 }

@@ -9,13 +9,13 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use crate::simulation::failure::{Violation, Invariant};
-use crate::simulation::model::{AppInstance, write_snapshot};
 use crate::simulation::checked_app::Checker;
+use crate::simulation::failure::{Invariant, Violation};
+use crate::simulation::model::{AppInstance, write_snapshot};
 
-pub(crate) fn run_drills(judge: &Checker, chance: &mut StdRng) -> Result<(), Violation> {
-    let (model, total) = (&judge.model, judge.replies.lock().len());
-    let mut drills = Drills { judge, reference: model.create()?, count: 0 };
+pub(crate) fn run_drills(checker: &Checker, rng: &mut StdRng) -> Result<(), Violation> {
+    let (model, total) = (&checker.model, checker.replies.lock().len());
+    let mut drills = Drills { checker, reference: model.create()?, count: 0 };
     let mut batched = model.create()?;
     let mut restarted = Vec::new();
     if model.can_reopen {
@@ -24,31 +24,31 @@ pub(crate) fn run_drills(judge: &Checker, chance: &mut StdRng) -> Result<(), Vio
     // A group's first entry holds no command.
     batched.commit_nothing()?;
     while drills.count < total {
-        let batch = drills.count + 1..=total.min(drills.count + chance.random_range(1..=BATCH_MAX));
-        let [freezes, syncs, restarts] = [(); 3].map(|()| drills.count == 0 || chance.random_ratio(1, 8));
+        let batch = drills.count + 1..=total.min(drills.count + rng.random_range(1..=BATCH_MAX));
+        let [freezes, syncs, restarts] = [(); 3].map(|()| drills.count == 0 || rng.random_ratio(1, 8));
         if freezes {
             drills.advance_during_snapshot(batch.clone(), &batched)?;
         } else {
             drills.advance(batch.clone())?;
         }
         let what = format!("with commands {} to {} in one transaction", batch.start(), batch.end());
-        let law = if batched.has_database() { Invariant::SeesOwnWrites } else { Invariant::Deterministic };
-        law.blamed(&what, || drills.catch_up(&mut batched))?;
-        judge.report.lock().shared_transactions += u64::from(batched.has_database() && batch.start() < batch.end());
+        let invariant = if batched.has_database() { Invariant::SeesOwnWrites } else { Invariant::Deterministic };
+        invariant.blamed(&what, || drills.catch_up(&mut batched))?;
+        checker.report.lock().shared_transactions += u64::from(batched.has_database() && batch.start() < batch.end());
         if syncs {
             batched.commit_nothing()?;
             batched.sync()?;
         }
-        for (mut copy, law) in core::mem::take(&mut restarted) {
-            law.blamed("some commands after a restart", || drills.catch_up(&mut copy))?;
+        for (mut copy, invariant) in core::mem::take(&mut restarted) {
+            invariant.blamed("some commands after a restart", || drills.catch_up(&mut copy))?;
             if syncs {
                 copy.sync()?;
             }
             if restarts {
-                let uncommitted = if law == Invariant::Atomic { BATCH_MAX.min(total - drills.count) } else { 0 };
-                copy = drills.restart(copy, uncommitted, law)?;
+                let uncommitted = if invariant == Invariant::Atomic { BATCH_MAX.min(total - drills.count) } else { 0 };
+                copy = drills.restart(copy, uncommitted, invariant)?;
             }
-            restarted.push((copy, law));
+            restarted.push((copy, invariant));
         }
     }
     drills.restore_local_snapshot(batched)?;
@@ -56,7 +56,7 @@ pub(crate) fn run_drills(judge: &Checker, chance: &mut StdRng) -> Result<(), Vio
 }
 
 struct Drills<'a> {
-    judge: &'a Checker,
+    checker: &'a Checker,
     /// Commits after every command, and never restores or restarts.
     reference: AppInstance,
     /// The commands that `reference` has applied.
@@ -66,13 +66,13 @@ struct Drills<'a> {
 impl Drills<'_> {
     fn advance(&mut self, mut batch: RangeInclusive<usize>) -> Result<(), Violation> {
         self.count = *batch.end();
-        batch.try_for_each(|count| self.judge.step(&mut self.reference, count, Invariant::Deterministic))
+        batch.try_for_each(|count| self.checker.step(&mut self.reference, count, Invariant::Deterministic))
     }
 
     /// Takes a snapshot before `batch`, and writes it afterwards. `before` has the state that it must contain.
     fn advance_during_snapshot(&mut self, batch: RangeInclusive<usize>, before: &AppInstance) -> Result<(), Violation> {
         let what = format!("with a snapshot taken after command {} and written after {}", self.count, batch.end());
-        let (snapshot, timeout) = (self.reference.app.freeze(), &self.judge.model.blocked_timeout);
+        let (snapshot, timeout) = (self.reference.app.freeze(), &self.checker.model.blocked_timeout);
         // A snapshot may freeze the state with a lock. `apply` then blocks until another thread has written it.
         let written = std::thread::scope(|scope| {
             let (applying, applied) = mpsc::channel::<()>();
@@ -87,16 +87,16 @@ impl Drills<'_> {
             drop(applying);
             Ok(writer.join().expect("the writer catches panics"))
         })?;
-        self.judge.report.lock().delayed_snapshots += 1;
+        self.checker.report.lock().delayed_snapshots += 1;
         let check = |bytes: Vec<u8>| {
-            let mut copy = self.judge.model.create()?;
+            let mut copy = self.checker.model.create()?;
             copy.app.replace(&bytes)?;
             copy.commit(before.committed)?;
             self.compare(&copy, before)
         };
-        Invariant::Frozen.blamed(&what, || check(written?)).or_else(|breach| {
+        Invariant::Frozen.blamed(&what, || check(written?)).or_else(|violation| {
             Invariant::Restores.blamed("after restoring a snapshot", || check(write_snapshot(before.app.freeze())?))?;
-            Err(breach)
+            Err(violation)
         })
     }
 
@@ -110,17 +110,23 @@ impl Drills<'_> {
     }
 
     fn apply(&self, copy: &mut AppInstance, last: usize) -> Result<(), Violation> {
-        (copy.committed + 1..=last).try_for_each(|count| self.judge.apply(copy, count..=count, Invariant::Deterministic))
+        (copy.committed + 1..=last)
+            .try_for_each(|count| self.checker.apply(copy, count..=count, Invariant::Deterministic))
     }
 
-    fn restart(&self, mut copy: AppInstance, uncommitted: usize, law: Invariant) -> Result<AppInstance, Violation> {
+    fn restart(
+        &self,
+        mut copy: AppInstance,
+        uncommitted: usize,
+        invariant: Invariant,
+    ) -> Result<AppInstance, Violation> {
         let what = format!("after a restart with {} committed and {uncommitted} uncommitted commands", self.count);
         // Wrong replies are left to the copies that commit these commands, which can name the cause.
-        let _checked_later = law.catching(|| self.apply(&mut copy, self.count + uncommitted));
-        let mut copy = law.blamed(&what, || Ok(copy.reopen()))?;
+        let _checked_later = invariant.catching(|| self.apply(&mut copy, self.count + uncommitted));
+        let mut copy = invariant.blamed(&what, || Ok(copy.reopen()))?;
         copy.resume()?;
-        law.blamed(&what, || self.catch_up(&mut copy))?;
-        let mut report = self.judge.report.lock();
+        invariant.blamed(&what, || self.catch_up(&mut copy))?;
+        let mut report = self.checker.report.lock();
         report.reopened_databases += 1;
         report.interrupted_transactions += u64::from(uncommitted > 0);
         Ok(copy)
@@ -141,7 +147,7 @@ impl Drills<'_> {
     /// Installs a snapshot like a member that crashes before the commit, and again after the sync.
     fn restart_around_restore(&self) -> Result<(), Violation> {
         Invariant::StoresRestored.blamed("after restoring a snapshot", || {
-            let (mut copy, bytes) = (self.judge.model.create()?, write_snapshot(self.reference.app.freeze())?);
+            let (mut copy, bytes) = (self.checker.model.create()?, write_snapshot(self.reference.app.freeze())?);
             copy.app.replace(&bytes)?;
             copy = copy.reopen();
             copy.app.replace(&bytes)?;
@@ -152,7 +158,7 @@ impl Drills<'_> {
     }
 
     fn compare(&self, found: &AppInstance, expected: &AppInstance) -> Result<(), Violation> {
-        let both = (self.judge.model.compare_states)(&*found.app, &*expected.app);
+        let both = (self.checker.model.compare_states)(&*found.app, &*expected.app);
         both.map_or(Ok(()), |both| Err(Invariant::Deterministic.broken(format_args!("the state is wrong{both}"))))
     }
 }

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 #[derive(Clone)]
 pub struct Failure {
     pub(crate) seed: u64,
-    pub(crate) breach: Violation,
+    pub(crate) violation: Violation,
 }
 
 impl Failure {
@@ -20,8 +20,12 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seed, breach: Violation { law, finding } } = self;
-        write!(f, "seed {seed}: {finding}\nProbable cause: {}.\nRepeat the run with `.seeds([{seed}])`.", law.cause())
+        let Self { seed, violation: Violation { invariant, finding } } = self;
+        write!(
+            f,
+            "seed {seed}: {finding}\nProbable cause: {}.\nRepeat the run with `.seeds([{seed}])`.",
+            invariant.cause()
+        )
     }
 }
 
@@ -35,7 +39,7 @@ impl core::error::Error for Failure {}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Violation {
-    pub(crate) law: Invariant,
+    pub(crate) invariant: Invariant,
     pub(crate) finding: String,
 }
 
@@ -67,7 +71,7 @@ pub(crate) enum Invariant {
 
 impl Invariant {
     pub(crate) fn broken(self, finding: impl fmt::Display) -> Violation {
-        Violation { law: self, finding: finding.to_string() }
+        Violation { invariant: self, finding: finding.to_string() }
     }
 
     /// A panic in `work` breaks this law.
@@ -79,8 +83,12 @@ impl Invariant {
     }
 
     /// Any failure of `work` breaks this law, since the same work succeeds outside of `situation`.
-    pub(crate) fn blamed<T>(self, situation: &str, work: impl FnOnce() -> Result<T, Violation>) -> Result<T, Violation> {
-        self.catching(work).map_err(|breach| self.broken(format_args!("{situation}, {}", breach.finding)))
+    pub(crate) fn blamed<T>(
+        self,
+        situation: &str,
+        work: impl FnOnce() -> Result<T, Violation>,
+    ) -> Result<T, Violation> {
+        self.catching(work).map_err(|violation| self.broken(format_args!("{situation}, {}", violation.finding)))
     }
 
     const fn cause(self) -> &'static str {

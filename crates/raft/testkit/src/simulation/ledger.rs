@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use blockraft_raft::LogIndex;
 
-use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::failure::{Invariant, Violation};
 
 #[derive(Default)]
 pub(crate) struct CommandLedger {
@@ -20,7 +20,7 @@ pub(crate) struct CommandLedger {
     /// Tickets that must directly follow the previous ticket.
     joined: BTreeSet<usize>,
     /// The highest count in any answer.
-    pub(crate) answered: usize,
+    pub(crate) responded: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,7 +61,9 @@ impl CommandLedger {
         match self.indexes.get(count - 1) {
             Some(first) if *first == index => {}
             None if self.indexes.last() <= Some(&index) => self.indexes.push(index),
-            _ => return Err(Invariant::SameOrder.broken(format_args!("command {count} has the wrong log index {index}"))),
+            _ => {
+                return Err(Invariant::SameOrder.broken(format_args!("command {count} has the wrong log index {index}")));
+            }
         }
         Ok(())
     }
@@ -91,7 +93,7 @@ impl CommandLedger {
         if self.commands[ticket].1 != (CommandOutcome::Applied { count }) {
             return Err(Invariant::Once.broken(format_args!("the reply to command {count} went to another caller")));
         }
-        self.answered = self.answered.max(count);
+        self.responded = self.responded.max(count);
         Ok(())
     }
 
@@ -102,17 +104,16 @@ impl CommandLedger {
         }
     }
 
-    /// `before` is the value of `answered` when the read began.
+    /// `before` is the value of `responded` when the read began.
     pub(crate) fn read(&mut self, before: usize, count: usize) -> Result<(), Violation> {
         if self.due(count).is_some() {
             return Err(Invariant::Linearizable.broken("a read saw a part of a call of `append_entries`"));
         }
         if count < before {
-            return Err(
-                Invariant::Linearizable.broken(format_args!("a read saw {count} commands after an answer with {before}"))
-            );
+            return Err(Invariant::Linearizable
+                .broken(format_args!("a read saw {count} commands after an answer with {before}")));
         }
-        self.answered = self.answered.max(count);
+        self.responded = self.responded.max(count);
         Ok(())
     }
 }

@@ -20,7 +20,7 @@ pub(crate) struct SimulatedLink {
     /// Gone at a crash, so that no destructor sends a frame.
     life: Weak<Arc<RunState>>,
     node: NodeId,
-    sound: Arc<dyn Transport>,
+    reliable: Arc<dyn Transport>,
     faulty: Arc<dyn Transport>,
     /// The arrival of the last frame to each peer.
     arrivals: Mutex<BTreeMap<NodeId, Instant>>,
@@ -28,13 +28,18 @@ pub(crate) struct SimulatedLink {
 }
 
 impl SimulatedLink {
-    pub(crate) fn new(world: &RunState, life: Weak<Arc<RunState>>, node: NodeId, sound: Arc<dyn Transport>) -> Self {
-        let faulty = Arc::new(Faulty::new(Arc::clone(&sound), world.faults, world.draw(0..u64::MAX)));
-        Self { life, node, sound, faulty, arrivals: Mutex::default(), chunks: AtomicU32::new(0) }
+    pub(crate) fn new(
+        run_state: &RunState,
+        life: Weak<Arc<RunState>>,
+        node: NodeId,
+        reliable: Arc<dyn Transport>,
+    ) -> Self {
+        let faulty = Arc::new(Faulty::new(Arc::clone(&reliable), run_state.faults, run_state.draw(0..u64::MAX)));
+        Self { life, node, reliable, faulty, arrivals: Mutex::default(), chunks: AtomicU32::new(0) }
     }
 
     fn current(&self) -> &Arc<dyn Transport> {
-        if self.life.upgrade().is_some_and(|world| world.has_faults()) { &self.faulty } else { &self.sound }
+        if self.life.upgrade().is_some_and(|run_state| run_state.has_faults()) { &self.faulty } else { &self.reliable }
     }
 }
 
@@ -44,16 +49,22 @@ impl Hooks for SimulatedLink {
     }
 
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
-        let world = self.life.upgrade().ok_or(SendError::Closed)?;
-        let earliest = Instant::now() + Duration::from_millis(world.draw(world.delay.clone()));
+        let run_state = self.life.upgrade().ok_or(SendError::Closed)?;
+        let earliest = Instant::now() + Duration::from_millis(run_state.draw(run_state.delay.clone()));
         let arrival =
             *self.arrivals.lock().entry(to).and_modify(|last| *last = earliest.max(*last)).or_insert(earliest);
         let mut trace = DefaultHasher::new();
-        [world.report().trace, (arrival - world.began).as_millis() as u64, self.node.0, to.0, frame.len() as u64]
-            .hash(&mut trace);
-        world.report().trace = trace.finish();
+        [
+            run_state.report().trace,
+            (arrival - run_state.began).as_millis() as u64,
+            self.node.0,
+            to.0,
+            frame.len() as u64,
+        ]
+        .hash(&mut trace);
+        run_state.report().trace = trace.finish();
         let inner = Arc::clone(self.current());
-        world.tasks.spawn(async move {
+        run_state.tasks.spawn(async move {
             sleep_until(arrival).await;
             let _lost_on_the_way = inner.send(to, frame);
         });
@@ -63,13 +74,13 @@ impl Hooks for SimulatedLink {
     /// A small snapshot has three chunks. The receiver stores the last, records the types in four changes, and then
     /// begins the installation.
     async fn passes_bulk(&self, to: NodeId, _transfer: &mut Bulk) -> bool {
-        let Some(world) = self.life.upgrade().as_deref().cloned() else { return false };
+        let Some(run_state) = self.life.upgrade().as_deref().cloned() else { return false };
         let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;
-        if world.one_in(if is_last { 2 } else { 16 }) {
-            let after_changes = if world.one_in(3) { world.draw(1..7) as u32 } else { 5 };
-            world.strike(to, ProcessFault::PowerCut { after_changes });
+        if run_state.one_in(if is_last { 2 } else { 16 }) {
+            let after_changes = if run_state.one_in(3) { run_state.draw(1..7) as u32 } else { 5 };
+            run_state.strike(to, ProcessFault::PowerCut { after_changes });
         }
-        world.wait(1..40).await;
+        run_state.wait(1..40).await;
         true
     }
 }

@@ -11,7 +11,7 @@ use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, Snaps
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 
-use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::failure::{Invariant, Violation};
 
 pub(crate) struct Model {
     new_storage: Box<dyn Fn() -> Box<OpenAppFn> + Send + Sync>,
@@ -56,7 +56,7 @@ impl Model {
             omits_request_ids: false,
             omits_priorities: false,
             blocked_timeout: Mutex::new(Duration::from_secs(2)),
-            command: Box::new(move |chance, app| encode::<A>(typed(app), &command(chance, typed(app)))),
+            command: Box::new(move |rng, app| encode::<A>(typed(app), &command(rng, typed(app)))),
             compare_states: Box::new(move |found, expected| compare(typed(found), typed(expected))),
             compare_replies: Box::new(|found, expected| difference::<A::Reply>(typed(found), typed(expected))),
         }
@@ -67,7 +67,9 @@ impl Model {
         let open = (self.new_storage)();
         let mut instance = AppInstance { app: open(), open, committed: 0, synced: 0 };
         if self.can_reopen && !instance.has_database() {
-            return Err(Invariant::Commits.broken("`with_database` needs a database, but `App::database` returns `None`"));
+            return Err(
+                Invariant::Commits.broken("`with_database` needs a database, but `App::database` returns `None`")
+            );
         }
         instance.position()?;
         Ok(instance)
@@ -77,7 +79,9 @@ impl Model {
 fn encode<A: App>(app: &A, command: &A::Command) -> Result<(Vec<u8>, u32), Violation> {
     let (needed, version) = (A::command_version(command), app.app_version());
     if version < needed {
-        return Err(Invariant::Versions.broken(format_args!("a command needs version {needed}, but members run {version}")));
+        return Err(
+            Invariant::Versions.broken(format_args!("a command needs version {needed}, but members run {version}"))
+        );
     }
     match postcard::to_vec(command) {
         Ok(bytes) if bytes.len() <= COMMAND_BYTES_MAX => Ok((bytes, needed)),
@@ -120,8 +124,9 @@ impl AppInstance {
     fn store(&mut self, position: Vec<u8>) -> Result<(), Violation> {
         let Some(database) = self.app.as_database() else { return Ok(()) };
         database.commit(&position).map_err(database_failed)?;
-        difference(&self.position()?, &Some(position))
-            .map_or(Ok(()), |both| Err(Invariant::Commits.broken(format_args!("the position differs after a commit{both}"))))
+        difference(&self.position()?, &Some(position)).map_or(Ok(()), |both| {
+            Err(Invariant::Commits.broken(format_args!("the position differs after a commit{both}")))
+        })
     }
 
     fn position(&mut self) -> Result<Option<Vec<u8>>, Violation> {

@@ -8,13 +8,13 @@ use blockraft_raft::{Error, ErrorKind, NodeId};
 use tokio::time::timeout_at;
 
 use crate::addresses::placeholder;
-use crate::simulation::failure::{Violation, Invariant};
-use crate::simulation::process::Process;
 use crate::simulation::checked_app::SimulatedNode;
+use crate::simulation::failure::{Invariant, Violation};
+use crate::simulation::process::Process;
 use crate::simulation::run_state::{FAULT_TIME, RunState};
 
 pub(crate) struct Operator<'a> {
-    world: &'a Arc<RunState>,
+    run_state: &'a Arc<RunState>,
     /// The members that are asked for changes.
     voters: BTreeSet<NodeId>,
     newest: NodeId,
@@ -22,25 +22,25 @@ pub(crate) struct Operator<'a> {
 
 impl<'a> Operator<'a> {
     /// Founds the group. Returns after the faults, once the last change is finished.
-    pub(crate) async fn run(world: &'a Arc<RunState>) -> Result<(), Violation> {
-        let size = [1, 1, 2, 3, 3, 3, 3, 5][world.draw(0..8) as usize];
-        let mut operator = Self { world, voters: (1..=size).map(NodeId).collect(), newest: NodeId(size) };
-        world.members.lock().clone_from(&operator.voters);
-        operator.voters.iter().for_each(|id| Process::spawn(world, *id));
+    pub(crate) async fn run(run_state: &'a Arc<RunState>) -> Result<(), Violation> {
+        let size = [1, 1, 2, 3, 3, 3, 3, 5][run_state.draw(0..8) as usize];
+        let mut operator = Self { run_state, voters: (1..=size).map(NodeId).collect(), newest: NodeId(size) };
+        run_state.members.lock().clone_from(&operator.voters);
+        operator.voters.iter().for_each(|id| Process::spawn(run_state, *id));
         operator.insist("founding the group", async |node| node.members().await.map(drop)).await?;
         loop {
-            world.outage().await;
-            world.outage().await;
-            if !world.has_faults() {
+            run_state.outage().await;
+            run_state.outage().await;
+            if !run_state.has_faults() {
                 return Ok(());
             }
             let size = operator.voters.len() as u64;
-            if 1 < size && world.one_in(3) {
+            if 1 < size && run_state.one_in(3) {
                 operator.change_roles().await?;
-            } else if size <= world.draw(1..5) {
+            } else if size <= run_state.draw(1..5) {
                 operator.add().await?;
             } else {
-                operator.remove(world.victim()).await?;
+                operator.remove(run_state.victim()).await?;
             }
         }
     }
@@ -48,64 +48,64 @@ impl<'a> Operator<'a> {
     /// Adds a voter, or a learner that is later promoted or removed.
     async fn add(&mut self) -> Result<(), Violation> {
         self.newest.0 += 1;
-        let Self { world, newest: id, .. } = *self;
-        world.members.lock().insert(id);
-        Process::spawn(world, id);
-        if world.one_in(2) {
+        let Self { run_state, newest: id, .. } = *self;
+        run_state.members.lock().insert(id);
+        Process::spawn(run_state, id);
+        if run_state.one_in(2) {
             self.insist(&format!("adding learner {id}"), async |node| node.add_learner(id, placeholder(id)).await)
                 .await?;
-            world.report().added_learners += 1;
-            world.outage().await;
+            run_state.report().added_learners += 1;
+            run_state.outage().await;
             let members = self.insist("listing the members", async |node| node.members().await).await?;
             if members.voters.contains_key(&id) || members.incarnation(id).is_none() {
                 return Err(Invariant::Runs.broken(format_args!("member {id} didn't remain a learner: {members:?}")));
             }
-            if world.one_in(4) {
-                world.members.lock().remove(&id);
-                world.removed_learners.lock().insert(id);
+            if run_state.one_in(4) {
+                run_state.members.lock().remove(&id);
+                run_state.removed_learners.lock().insert(id);
                 return self.insist(&format!("removing learner {id}"), async |node| node.remove_member(id).await).await;
             }
-            world.report().promoted_learners += 1;
+            run_state.report().promoted_learners += 1;
         }
         self.insist(&format!("adding member {id}"), async |node| node.add_member(id, placeholder(id)).await).await?;
-        world.report().added_members += 1;
-        world.report().growths_from_one += u64::from(self.voters.len() == 1);
+        run_state.report().added_members += 1;
+        run_state.report().growths_from_one += u64::from(self.voters.len() == 1);
         self.voters.insert(id);
         Ok(())
     }
 
     /// If the others are a majority, the member may first lose its data and get a successor.
     async fn remove(&mut self, id: NodeId) -> Result<(), Violation> {
-        let world = self.world;
-        world.members.lock().remove(&id);
-        world.report().removed_leaders += u64::from(world.leads(id));
-        if 3 <= self.voters.len() && world.one_in(2) {
-            world.report().wiped_members += 1;
+        let run_state = self.run_state;
+        run_state.members.lock().remove(&id);
+        run_state.report().removed_leaders += u64::from(run_state.leads(id));
+        if 3 <= self.voters.len() && run_state.one_in(2) {
+            run_state.report().wiped_members += 1;
             self.voters.remove(&id);
-            Process::spawn(world, id);
+            Process::spawn(run_state, id);
             self.add().await?;
         }
         self.insist(&format!("removing member {id}"), async |node| node.remove_member(id).await).await?;
-        world.report().removed_members += 1;
+        run_state.report().removed_members += 1;
         self.voters.remove(&id);
-        if world.one_in(2) {
-            world.processes.lock().remove(&id);
+        if run_state.one_in(2) {
+            run_state.processes.lock().remove(&id);
         }
         Ok(())
     }
 
     /// Demotes a member, perhaps chooses any other voters, and makes all members voters again.
     async fn change_roles(&self) -> Result<(), Violation> {
-        let (world, id) = (self.world, self.world.victim());
+        let (run_state, id) = (self.run_state, self.run_state.victim());
         self.insist(&format!("demoting member {id}"), async |node| node.demote_member(id).await).await?;
-        world.report().demoted_members += 1;
+        run_state.report().demoted_members += 1;
         let others = &self.voters - &[id].into();
         self.expect_voters(&others).await?;
-        if world.one_in(3) {
+        if run_state.one_in(3) {
             let promote = async |node: SimulatedNode| node.add_member(id, placeholder(id)).await;
             return self.insist(&format!("promoting member {id} again"), promote).await;
         }
-        let chosen = others.iter().copied().filter(|_| world.one_in(2)).chain([id]).collect();
+        let chosen = others.iter().copied().filter(|_| run_state.one_in(2)).chain([id]).collect();
         self.set_voters(&others, &chosen).await?;
         self.expect_voters(&chosen).await?;
         self.set_voters(&chosen, &self.voters).await
@@ -113,7 +113,7 @@ impl<'a> Operator<'a> {
 
     async fn set_voters(&self, old: &BTreeSet<NodeId>, new: &BTreeSet<NodeId>) -> Result<(), Violation> {
         self.insist(&format!("setting the voters {new:?}"), async |node| node.set_voters(new.clone()).await).await?;
-        let mut report = self.world.report();
+        let mut report = self.run_state.report();
         report.demoted_members += old.difference(new).count() as u64;
         report.multi_voter_changes += u64::from(1 < old.symmetric_difference(new).count());
         Ok(())
@@ -121,7 +121,7 @@ impl<'a> Operator<'a> {
 
     /// Checks after a while that no late request has undone a change, and that no member was removed.
     async fn expect_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), Violation> {
-        self.world.outage().await;
+        self.run_state.outage().await;
         let members = self.insist("listing the members", async |node| node.members().await).await?;
         if members.voters.keys().eq(voters) && members.learners.keys().eq(self.voters.difference(voters)) {
             return Ok(());
@@ -130,12 +130,18 @@ impl<'a> Operator<'a> {
     }
 
     /// Repeats a request after the errors that faults explain.
-    async fn insist<T>(&self, what: &str, request: impl AsyncFn(SimulatedNode) -> Result<T, Error>) -> Result<T, Violation> {
-        let (world, mut last) = (self.world, "no answer".to_owned());
+    async fn insist<T>(
+        &self,
+        what: &str,
+        request: impl AsyncFn(SimulatedNode) -> Result<T, Error>,
+    ) -> Result<T, Violation> {
+        let (run_state, mut last) = (self.run_state, "no answer".to_owned());
         let attempts = async {
             loop {
-                world.wait(1..50).await;
-                let Some(node) = world.pick(self.voters.iter()).and_then(|id| world.node(*id)) else { continue };
+                run_state.wait(1..50).await;
+                let Some(node) = run_state.pick(self.voters.iter()).and_then(|id| run_state.node(*id)) else {
+                    continue;
+                };
                 let error = match request(node).await {
                     Ok(value) => return Some(value),
                     Err(error) => error,
@@ -147,10 +153,10 @@ impl<'a> Operator<'a> {
                 }
             }
         };
-        let value = timeout_at(world.began + FAULT_TIME + PATIENCE, attempts).await.ok().flatten();
+        let value = timeout_at(run_state.began + FAULT_TIME + TEST_TIMEOUT, attempts).await.ok().flatten();
         value.ok_or_else(|| Invariant::Recovers.broken(format_args!("{what} failed: {last}")))
     }
 }
 
 /// The time for a change after the end of the faults.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TEST_TIMEOUT: Duration = Duration::from_secs(15);

@@ -5,39 +5,39 @@ use core::time::Duration;
 use blockraft_raft::{NodeId, Term};
 use tokio::time::{Instant, sleep};
 
-use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::failure::{Invariant, Violation};
 use crate::simulation::run_state::RunState;
 
 /// After the faults, a member of the highest priority must get the leadership and keep it.
-pub(crate) async fn check_preferred_leader(world: &RunState) -> Result<(), Violation> {
-    let priorities = &world.priorities;
-    let Some(highest) = highest_of_unequal(world) else { return Ok(()) };
+pub(crate) async fn check_preferred_leader(run_state: &RunState) -> Result<(), Violation> {
+    let priorities = &run_state.priorities;
+    let Some(highest) = highest_of_unequal(run_state) else { return Ok(()) };
     let may_lead = |(id, term): &(NodeId, Term)| {
         priorities.of(*id) == highest || priorities.overrides.lock().get(id).is_some_and(|last| term <= last)
     };
     let began = Instant::now();
-    while !leader(world).as_ref().is_some_and(may_lead) {
+    while !leader(run_state).as_ref().is_some_and(may_lead) {
         if MOVE_TIME_MAX < began.elapsed() {
-            let found = leader(world);
+            let found = leader(run_state);
             return Err(Invariant::Prefers.broken(format_args!("the leader {found:?} doesn't have priority {highest}")));
         }
         sleep(POLL_INTERVAL).await;
     }
-    if leader(world).is_some_and(|(id, _)| priorities.of(id) == highest) {
-        world.report().preferred_leaders += 1;
-        check_leader_stays(world).await?;
+    if leader(run_state).is_some_and(|(id, _)| priorities.of(id) == highest) {
+        run_state.report().preferred_leaders += 1;
+        check_leader_stays(run_state).await?;
     }
     Ok(())
 }
 
 /// The leader has the highest priority, or was chosen by an explicit transfer.
-pub(crate) async fn check_leader_stays(world: &RunState) -> Result<(), Violation> {
-    if highest_of_unequal(world).is_none() {
+pub(crate) async fn check_leader_stays(run_state: &RunState) -> Result<(), Violation> {
+    if highest_of_unequal(run_state).is_none() {
         return Ok(());
     }
-    let before = leader(world);
+    let before = leader(run_state);
     sleep(STAY_TIME).await;
-    let after = leader(world);
+    let after = leader(run_state);
     if before == after {
         return Ok(());
     }
@@ -45,13 +45,13 @@ pub(crate) async fn check_leader_stays(world: &RunState) -> Result<(), Violation
 }
 
 /// The highest priority of a member, unless all have the same.
-fn highest_of_unequal(world: &RunState) -> Option<i32> {
-    let all = Vec::from_iter(world.members.lock().iter().map(|id| world.priorities.of(*id)));
+fn highest_of_unequal(run_state: &RunState) -> Option<i32> {
+    let all = Vec::from_iter(run_state.members.lock().iter().map(|id| run_state.priorities.of(*id)));
     all.iter().max().copied().filter(|highest| all.iter().any(|other| other != highest))
 }
 
-fn leader(world: &RunState) -> Option<(NodeId, Term)> {
-    let running = world.running.lock();
+fn leader(run_state: &RunState) -> Option<(NodeId, Term)> {
+    let running = run_state.running.lock();
     let leaders = running.iter().filter(|(_, node)| node.is_leader()).map(|(id, node)| (*id, node.current_term()));
     leaders.max_by_key(|(_, term)| *term)
 }

@@ -13,54 +13,60 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::addresses::member_list;
+use crate::simulation::app_faults::delay;
+use crate::simulation::checked_app::{CheckedApp, INJECTED_FAILURE, PersistedState};
 use crate::simulation::failure::Invariant;
 use crate::simulation::link::SimulatedLink;
-use crate::simulation::app_faults::delay;
-use crate::simulation::checked_app::{INJECTED_FAILURE, PersistedState, CheckedApp};
 use crate::simulation::run_state::{FAULT_TIME, ProcessFault, RunState};
 
 pub(crate) struct Process {
-    world: Arc<RunState>,
+    run_state: Arc<RunState>,
     id: NodeId,
     storage: MemoryStorage,
-    remains: Arc<Mutex<PersistedState>>,
+    persisted: Arc<Mutex<PersistedState>>,
     was_wiped: bool,
 }
 
 impl Process {
     /// Starts the member `id` on an empty storage, in the place of an earlier process.
-    pub(crate) fn spawn(world: &Arc<RunState>, id: NodeId) {
+    pub(crate) fn spawn(run_state: &Arc<RunState>, id: NodeId) {
         let (sender, mut faults) = mpsc::channel(1);
-        let was_wiped = world.processes.lock().insert(id, sender).is_some();
-        let process =
-            Self { world: Arc::clone(world), id, storage: MemoryStorage::new(), remains: Arc::default(), was_wiped };
-        world.disks.storages.lock().insert(id, process.storage.clone());
-        process.remains.lock().is_database = world.one_in(4);
-        if world.has_delays {
-            let world = Arc::downgrade(world);
-            process.storage.delay_work(move |work| delay(Weak::clone(&world), id, work));
+        let was_wiped = run_state.processes.lock().insert(id, sender).is_some();
+        let process = Self {
+            run_state: Arc::clone(run_state),
+            id,
+            storage: MemoryStorage::new(),
+            persisted: Arc::default(),
+            was_wiped,
+        };
+        run_state.disks.storages.lock().insert(id, process.storage.clone());
+        process.persisted.lock().is_database = run_state.one_in(4);
+        if run_state.has_delays {
+            let run_state = Arc::downgrade(run_state);
+            process.storage.delay_work(move |work| delay(Weak::clone(&run_state), id, work));
         }
-        world.tasks.spawn(async move {
-            process.world.wait(1..100).await;
+        run_state.tasks.spawn(async move {
+            process.run_state.wait(1..100).await;
             while !faults.is_closed() && process.live(&mut faults).await.is_some() {
-                process.world.outage().await;
+                process.run_state.outage().await;
             }
         });
     }
 
     /// One start and its end. `None` if no other start follows.
     async fn live(&self, faults: &mut mpsc::Receiver<ProcessFault>) -> Option<()> {
-        let Self { world, id, storage, remains, .. } = self;
-        let watcher = world.judge.check(|| CheckedApp::new(*id, Arc::clone(&world.judge), Arc::clone(remains)))?;
-        let life = Arc::new(Arc::clone(world));
-        let member = pin!(self.run(watcher, Arc::downgrade(&life)));
+        let Self { run_state, id, storage, persisted, .. } = self;
+        let checked_app =
+            run_state.checker.check(|| CheckedApp::new(*id, Arc::clone(&run_state.checker), Arc::clone(persisted)))?;
+        let life = Arc::new(Arc::clone(run_state));
+        let member = pin!(self.run(checked_app, Arc::downgrade(&life)));
         let end = self.suffer(member, faults).await;
         drop(life);
-        world.running.lock().remove(id);
+        run_state.running.lock().remove(id);
         storage.cut_power_after(None);
         storage.log_disk().repair();
-        if world.one_in(2) {
-            let PersistedState { committed, synced, .. } = &mut *remains.lock();
+        if run_state.one_in(2) {
+            let PersistedState { committed, synced, .. } = &mut *persisted.lock();
             committed.clone_from(synced);
         }
         end
@@ -72,7 +78,7 @@ impl Process {
         mut member: Pin<&mut impl Future<Output = Error>>,
         faults: &mut mpsc::Receiver<ProcessFault>,
     ) -> Option<()> {
-        let Self { world, id, storage, .. } = self;
+        let Self { run_state, id, storage, .. } = self;
         let (mut is_armed, mut is_stopping, mut polls) = (false, false, (Instant::now(), 0));
         loop {
             let until_power_cut = poll_fn(|context| {
@@ -83,7 +89,7 @@ impl Process {
                 if is_armed && !storage.awaits_power_cut() {
                     return Poll::Ready(None);
                 }
-                if is_armed && !world.has_faults() {
+                if is_armed && !run_state.has_faults() {
                     is_armed = false;
                     storage.cut_power_after(None);
                 }
@@ -95,11 +101,11 @@ impl Process {
                 fault = faults.recv() => fault?,
                 stop = until_power_cut => {
                     match stop {
-                        None => world.report().power_cuts += 1,
-                        Some(reason) if is_stopping && reason.kind() == ErrorKind::Stopped => world.report().shutdowns += 1,
-                        Some(reason) if reason.to_string().contains(INJECTED_FAILURE) => world.report().failed_applications += 1,
+                        None => run_state.report().power_cuts += 1,
+                        Some(reason) if is_stopping && reason.kind() == ErrorKind::Stopped => run_state.report().shutdowns += 1,
+                        Some(reason) if reason.to_string().contains(INJECTED_FAILURE) => run_state.report().failed_applications += 1,
                         Some(reason) => {
-                            self.judge_stop(&reason);
+                            self.check_stop(&reason);
                             return None;
                         }
                     }
@@ -108,9 +114,9 @@ impl Process {
             };
             match fault {
                 ProcessFault::Restart => return Some(()),
-                _ if !world.has_faults() || is_armed && !storage.awaits_power_cut() => {}
+                _ if !run_state.has_faults() || is_armed && !storage.awaits_power_cut() => {}
                 ProcessFault::Crash => {
-                    world.report().crashes += 1;
+                    run_state.report().crashes += 1;
                     return Some(());
                 }
                 ProcessFault::PowerCut { after_changes } => {
@@ -118,14 +124,16 @@ impl Process {
                     storage.cut_power_after(Some(after_changes));
                 }
                 ProcessFault::Shutdown => {
-                    let Some(node) = world.node(*id) else { continue };
+                    let Some(node) = run_state.node(*id) else { continue };
                     is_stopping = true;
-                    world.tasks.spawn(async move { node.shutdown().await });
+                    run_state.tasks.spawn(async move { node.shutdown().await });
                 }
-                ProcessFault::ApplicationFailure => self.remains.lock().fails_before = Some(world.began + FAULT_TIME),
+                ProcessFault::ApplicationFailure => {
+                    self.persisted.lock().fails_before = Some(run_state.began + FAULT_TIME)
+                }
                 ProcessFault::Pause => {
-                    world.report().pauses += 1;
-                    let mut pause = pin!(world.outage());
+                    run_state.report().pauses += 1;
+                    let mut pause = pin!(run_state.outage());
                     loop {
                         tokio::select! {
                             biased;
@@ -139,23 +147,23 @@ impl Process {
     }
 
     /// Runs the member, and returns the reason of its stop.
-    async fn run(&self, watcher: CheckedApp, life: Weak<Arc<RunState>>) -> Error {
-        let (world, id, remains) = (Arc::clone(&self.world), self.id, Arc::clone(&self.remains));
-        let list = member_list(world.members.lock().iter().copied().filter(|other| *other != id).chain([id]));
-        let builder = RaftNode::builder(id, Deduplicated::new(watcher))
+    async fn run(&self, checked_app: CheckedApp, life: Weak<Arc<RunState>>) -> Error {
+        let (run_state, id, persisted) = (Arc::clone(&self.run_state), self.id, Arc::clone(&self.persisted));
+        let list = member_list(run_state.members.lock().iter().copied().filter(|other| *other != id).chain([id]));
+        let builder = RaftNode::builder(id, Deduplicated::new(checked_app))
             .members(list)
-            .config(world.config)
-            .leader_priority(if world.judge.model.omits_priorities { 0 } else { world.priorities.of(id) })
+            .config(run_state.config)
+            .leader_priority(if run_state.checker.model.omits_priorities { 0 } else { run_state.priorities.of(id) })
             .in_memory(&self.storage);
         let builder = builder.transport(move |binding: Binding| async move {
-            remains.lock().is_loaded = true;
-            let endpoint = world.network.clone().open(binding).await?;
-            Ok(Arc::new(Hooked(SimulatedLink::new(&world, life, id, endpoint))))
+            persisted.lock().is_loaded = true;
+            let endpoint = run_state.network.clone().open(binding).await?;
+            Ok(Arc::new(Hooked(SimulatedLink::new(&run_state, life, id, endpoint))))
         });
         let (spawn, spawned) = oneshot::channel();
         let owner = async {
-            let node = builder.start_with(self.world.fork(), |task| drop(spawn.send(task))).await?;
-            self.world.running.lock().insert(id, node.clone());
+            let node = builder.start_with(self.run_state.fork(), |task| drop(spawn.send(task))).await?;
+            self.run_state.running.lock().insert(id, node.clone());
             Ok(node.stopped().await)
         };
         let task = async {
@@ -167,15 +175,15 @@ impl Process {
         reason
     }
 
-    fn judge_stop(&self, reason: &Error) {
+    fn check_stop(&self, reason: &Error) {
         let is_expected = match reason.kind() {
-            ErrorKind::Removed => !self.world.members.lock().contains(&self.id),
-            ErrorKind::Invalid if self.world.removed_learners.lock().contains(&self.id) => true,
+            ErrorKind::Removed => !self.run_state.members.lock().contains(&self.id),
+            ErrorKind::Invalid if self.run_state.removed_learners.lock().contains(&self.id) => true,
             ErrorKind::DataLost | ErrorKind::Invalid => self.was_wiped,
             _ => false,
         };
         if !is_expected {
-            self.world.judge.fail(Invariant::Runs.broken(format_args!("member {} stopped: {reason:?}", self.id)));
+            self.run_state.checker.fail(Invariant::Runs.broken(format_args!("member {} stopped: {reason:?}", self.id)));
         }
     }
 }

@@ -8,93 +8,98 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{sleep_until, timeout};
 
+use crate::simulation::app_faults::inject_app_fault;
+use crate::simulation::checked_app::Checker;
 use crate::simulation::clients::{make_requests, read, write};
 use crate::simulation::damage::{damage_entries, strand_a_follower};
 use crate::simulation::drills::run_drills;
-use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::failure::{Invariant, Violation};
 use crate::simulation::maintenance::{compare, snapshot, transfer};
 use crate::simulation::model::Model;
 use crate::simulation::nemesis::make_faults;
 use crate::simulation::operator::Operator;
 use crate::simulation::preferred_leader::{MOVE_TIME_MAX, check_leader_stays, check_preferred_leader};
 use crate::simulation::report::Report;
-use crate::simulation::app_faults::strain_one_member;
-use crate::simulation::checked_app::Checker;
 use crate::simulation::run_state::{FAULT_TIME, RunState};
 
 /// Adds the run to `report`.
 pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Violation> {
     report.seeds += 1;
-    let ((breaches, mut found), (ledger, replies, latest, snapshots, strains)) = (mpsc::channel(1), Default::default());
-    let judge = Arc::new(Checker {
+    let ((violations, mut found), (ledger, replies, latest, snapshots, app_faults)) =
+        (mpsc::channel(1), Default::default());
+    let checker = Arc::new(Checker {
         model: Arc::clone(model),
         ledger,
         replies,
         latest,
         snapshots,
-        strains,
+        app_faults,
         report: Mutex::new(report),
-        breaches,
+        violations,
     });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.expect("a runtime without I/O needs no resources").block_on(Tasks::run(|tasks| async move {
-        let world = Arc::new(RunState::new(judge, tasks, seed));
+        let run_state = Arc::new(RunState::new(checker, tasks, seed));
         let played = tokio::select! {
             biased;
-            Some(breach) = found.recv() => return Err(breach),
-            played = timeout(RUN_TIME_MAX + MOVE_TIME_MAX, play(&world)) => played,
+            Some(violation) = found.recv() => return Err(violation),
+            played = timeout(RUN_TIME_MAX + MOVE_TIME_MAX, play(&run_state)) => played,
         };
         found.try_recv().map_or(Ok(()), Err)?;
-        played.unwrap_or_else(|_| Err(Invariant::Recovers.broken("a request never ended"))).map_err(|breach| {
-            breach.law.broken(format_args!("{}\n  members: {:?}", breach.finding, world.running.lock().values()))
+        played.unwrap_or_else(|_| Err(Invariant::Recovers.broken("a request never ended"))).map_err(|violation| {
+            violation.invariant.broken(format_args!(
+                "{}\n  members: {:?}",
+                violation.finding,
+                run_state.running.lock().values()
+            ))
         })?;
-        Invariant::NeverPanics.catching(|| run_drills(&world.judge, &mut world.fork()))?;
-        Ok(world.report().clone())
+        Invariant::NeverPanics.catching(|| run_drills(&run_state.checker, &mut run_state.fork()))?;
+        Ok(run_state.report().clone())
     }))
 }
 
-async fn play(world: &Arc<RunState>) -> Result<(), Violation> {
+async fn play(run_state: &Arc<RunState>) -> Result<(), Violation> {
     let (open, mut requests) = mpsc::channel(1);
-    world.tasks.spawn(make_requests(Arc::clone(world), open));
-    world.tasks.spawn(make_faults(Arc::clone(world)));
-    if world.disks.get_damaged {
-        world.tasks.spawn(damage_entries(Arc::clone(world)));
+    run_state.tasks.spawn(make_requests(Arc::clone(run_state), open));
+    run_state.tasks.spawn(make_faults(Arc::clone(run_state)));
+    if run_state.disks.get_damaged {
+        run_state.tasks.spawn(damage_entries(Arc::clone(run_state)));
     }
-    Operator::run(world).await?;
+    Operator::run(run_state).await?;
     requests.recv().await;
-    sleep_until(world.began + FAULT_TIME + REST).await;
-    let last_failure = world.judge.snapshots.lock().last_failure;
-    sleep_until(last_failure.map_or(world.began, |failed| failed + TRANSFER_PAUSE + REST)).await;
-    let members = world.members.lock().clone();
+    sleep_until(run_state.began + FAULT_TIME + REST).await;
+    let last_failure = run_state.checker.snapshots.lock().last_failure;
+    sleep_until(last_failure.map_or(run_state.began, |failed| failed + TRANSFER_PAUSE + REST)).await;
+    let members = run_state.members.lock().clone();
     for id in &members {
         let broken = |what: &str| Invariant::Recovers.broken(format_args!("after the faults, member {id} {what}"));
         let failed = |error| broken(&format!("fails: {error:?}"));
-        let node = world.node(*id).ok_or_else(|| broken("doesn't start"))?;
-        read(world, &node).await.map_err(failed)?;
-        write(world, &node).await.map_err(failed)?;
+        let node = run_state.node(*id).ok_or_else(|| broken("doesn't start"))?;
+        read(run_state, &node).await.map_err(failed)?;
+        write(run_state, &node).await.map_err(failed)?;
         let known = node.members().await.map_err(failed)?;
         if !known.voters.keys().eq(&members) || known.members().count() != members.len() {
             return Err(broken(&format!("has {known:?} instead of the voters {members:?}")));
         }
         if members.last() == Some(id) {
-            snapshot(world, &node).await.map_err(failed)?;
-            let comparison = compare(world, &node).await.map_err(failed)?;
+            snapshot(run_state, &node).await.map_err(failed)?;
+            let comparison = compare(run_state, &node).await.map_err(failed)?;
             if !comparison.all_equal() {
                 return Err(broken(&format!("can't compare all replicas: {comparison:?}")));
             }
-            check_preferred_leader(world).await?;
-            let target = world.victim();
-            transfer(world, &node, target).await.map_err(failed)?;
-            if !world.leads(target) {
+            check_preferred_leader(run_state).await?;
+            let target = run_state.victim();
+            transfer(run_state, &node, target).await.map_err(failed)?;
+            if !run_state.leads(target) {
                 return Err(broken(&format!("transferred leadership to member {target}, which doesn't lead")));
             }
-            check_leader_stays(world).await?;
+            check_leader_stays(run_state).await?;
         }
     }
-    if world.has_delays && members.len() >= 3 {
-        strain_one_member(world).await?;
+    if run_state.has_delays && members.len() >= 3 {
+        inject_app_fault(run_state).await?;
     }
-    if world.disks.get_damaged { strand_a_follower(world).await } else { Ok(()) }
+    if run_state.disks.get_damaged { strand_a_follower(run_state).await } else { Ok(()) }
 }
 
 /// The time from the end of the faults until no request may fail.

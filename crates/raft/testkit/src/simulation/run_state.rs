@@ -14,13 +14,13 @@ use rand::{RngExt, SeedableRng};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep};
 
+use crate::simulation::checked_app::{Checker, SimulatedNode};
 use crate::simulation::disks::SimulatedDisks;
 use crate::simulation::priorities::Priorities;
 use crate::simulation::report::Report;
-use crate::simulation::checked_app::{Checker, SimulatedNode};
 
 pub(crate) struct RunState {
-    pub(crate) judge: Arc<Checker>,
+    pub(crate) checker: Arc<Checker>,
     pub(crate) tasks: Tasks,
     pub(crate) network: Network,
     pub(crate) config: RaftConfig,
@@ -39,7 +39,7 @@ pub(crate) struct RunState {
     pub(crate) running: Mutex<BTreeMap<NodeId, SimulatedNode>>,
     /// Removing a sender ends its process for ever.
     pub(crate) processes: Mutex<BTreeMap<NodeId, mpsc::Sender<ProcessFault>>>,
-    chance: Mutex<StdRng>,
+    rng: Mutex<StdRng>,
 }
 
 /// A fault of a process, which ends by itself.
@@ -58,14 +58,14 @@ pub(crate) enum ProcessFault {
 }
 
 impl RunState {
-    pub(crate) fn new(judge: Arc<Checker>, tasks: Tasks, seed: u64) -> Self {
-        let mut chance = StdRng::seed_from_u64(seed);
+    pub(crate) fn new(checker: Arc<Checker>, tasks: Tasks, seed: u64) -> Self {
+        let mut rng = StdRng::seed_from_u64(seed);
         let config = RaftConfig::default()
-            .with_max_log_entries(chance.random_range(2..40))
+            .with_max_log_entries(rng.random_range(2..40))
             .with_max_log_bytes(64 << 10)
-            .with_max_entries_per_append(chance.random_range(2..20))
-            .with_request_timeout(Duration::from_millis(chance.random_range(1_200..3_000)));
-        let mut rate = |limit| if chance.random() { chance.random_range(0..limit) } else { 0 };
+            .with_max_entries_per_append(rng.random_range(2..20))
+            .with_request_timeout(Duration::from_millis(rng.random_range(1_200..3_000)));
+        let mut rate = |limit| if rng.random() { rng.random_range(0..limit) } else { 0 };
         let faults = Faults {
             frames_dropped_per_mille: rate(40),
             frames_duplicated_per_mille: rate(60),
@@ -73,10 +73,10 @@ impl RunState {
             bulks_refused_per_mille: rate(100),
             bulks_lost_per_mille: rate(100),
         };
-        let (delay, began) = (0..chance.random_range(2..20), Instant::now());
+        let (delay, began) = (0..rng.random_range(2..20), Instant::now());
         let (network, members, removed_learners, running, processes) = Default::default();
         Self {
-            judge,
+            checker,
             tasks,
             network,
             config,
@@ -85,12 +85,12 @@ impl RunState {
             disks: SimulatedDisks::new(seed),
             delay,
             began,
-            has_delays: chance.random(),
+            has_delays: rng.random(),
             members,
             removed_learners,
             running,
             processes,
-            chance: Mutex::new(chance),
+            rng: Mutex::new(rng),
         }
     }
 
@@ -99,11 +99,11 @@ impl RunState {
     }
 
     pub(crate) fn report(&self) -> MutexGuard<'_, Report> {
-        self.judge.report.lock()
+        self.checker.report.lock()
     }
 
     pub(crate) fn draw(&self, range: Range<u64>) -> u64 {
-        self.chance.lock().random_range(range)
+        self.rng.lock().random_range(range)
     }
 
     pub(crate) fn one_in(&self, cases: u64) -> bool {
@@ -111,7 +111,7 @@ impl RunState {
     }
 
     pub(crate) fn fork(&self) -> StdRng {
-        StdRng::from_rng(&mut *self.chance.lock())
+        StdRng::from_rng(&mut *self.rng.lock())
     }
 
     pub(crate) fn wait(&self, milliseconds: Range<u64>) -> Sleep {

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use crate::addresses::{member_list, placeholder};
 use crate::simulation::Simulation;
 use crate::simulation::database_tests::queue_simulation;
-use crate::simulation::failure::{Violation, Failure, Invariant};
+use crate::simulation::failure::{Failure, Invariant, Violation};
 use crate::simulation::ledger::CommandLedger;
 use crate::simulation::model::difference;
 
@@ -125,8 +125,8 @@ impl Database for Cache {
     }
 }
 
-fn command(chance: &mut StdRng) -> (u8, u8) {
-    (chance.random_range(0..12), chance.random())
+fn command(rng: &mut StdRng) -> (u8, u8) {
+    (rng.random_range(0..12), rng.random())
 }
 
 fn simulation(flaw: Option<Flaw>) -> Simulation {
@@ -134,12 +134,12 @@ fn simulation(flaw: Option<Flaw>) -> Simulation {
 }
 
 /// The failure, and its repetition by the seed.
-fn flagged(flaw: Flaw, law: Invariant, words: &str) -> [Failure; 2] {
+fn flagged(flaw: Flaw, invariant: Invariant, words: &str) -> [Failure; 2] {
     let first = simulation(Some(flaw)).check().unwrap_err();
     let failures = [simulation(Some(flaw)).seeds([first.seed()]).check().unwrap_err(), first];
     for failure in &failures {
         let text = format!("{failure:?}");
-        assert_eq!(failure.breach.law, law, "{text}");
+        assert_eq!(failure.violation.invariant, invariant, "{text}");
         assert!(text.contains(words) && text.contains(&format!(".seeds([{}])", failure.seed())), "{text}");
     }
     failures
@@ -147,7 +147,7 @@ fn flagged(flaw: Flaw, law: Invariant, words: &str) -> [Failure; 2] {
 
 /// Each half of the seeds has a thread.
 #[test]
-fn a_sound_application_breaks_no_law_and_meets_every_situation() {
+fn a_correct_application_violates_no_invariant_and_meets_every_situation() {
     let seeds: u64 = rounds(40, 1_000);
     let unmet = |check: fn(core::ops::Range<u64>) -> String| {
         let halves = [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(move || check(half)));
@@ -220,34 +220,43 @@ fn a_panic_is_reported_with_its_message() {
 }
 
 #[test]
-fn a_database_is_judged_by_its_fingerprint_its_replies_and_its_position() {
-    let law = |flaw, seeds| {
+fn a_database_is_checked_by_its_fingerprint_its_replies_and_its_position() {
+    let invariant = |flaw, seeds| {
         let new = move || Cache { flaw, position: Some(Vec::new()), ..Cache::default() };
         let checked = Simulation::with_fingerprint(new, command, |cache| cache.pairs.clone()).seeds(0..seeds).check();
-        checked.err().map(|failure| failure.breach.law)
+        checked.err().map(|failure| failure.violation.invariant)
     };
-    assert_eq!(law(None, 2), None);
-    assert_eq!(law(Some(Flaw::EvictsInHashOrder), 20), Some(Invariant::Deterministic));
-    assert_eq!(law(Some(Flaw::ForgetsField), 20), Some(Invariant::Restores));
-    assert_eq!(law(Some(Flaw::ForgetsPosition), 20), Some(Invariant::Commits));
+    assert_eq!(invariant(None, 2), None);
+    assert_eq!(invariant(Some(Flaw::EvictsInHashOrder), 20), Some(Invariant::Deterministic));
+    assert_eq!(invariant(Some(Flaw::ForgetsField), 20), Some(Invariant::Restores));
+    assert_eq!(invariant(Some(Flaw::ForgetsPosition), 20), Some(Invariant::Commits));
 }
 
 #[test]
 fn the_ledger_notices_each_wrong_history() {
-    let law = |history: fn(&mut CommandLedger) -> Result<(), Violation>| {
+    let invariant = |history: fn(&mut CommandLedger) -> Result<(), Violation>| {
         let mut ledger = CommandLedger::default();
         assert_eq!([ledger.submit(Vec::new()), ledger.submit(Vec::new())], [0, 1]);
         ledger.applied(0, 1).unwrap();
-        history(&mut ledger).err().map(|breach| breach.law)
+        history(&mut ledger).err().map(|violation| violation.invariant)
     };
-    assert_eq!(law(|ledger| ledger.applied(0, 1).and(ledger.read(ledger.answered, 0)).and(ledger.refused(1))), None);
-    assert_eq!(law(|ledger| ledger.applied(1, 1)), Some(Invariant::SameOrder));
-    assert_eq!(law(|ledger| ledger.applied(0, 2)), Some(Invariant::Once));
-    assert_eq!(law(|ledger| ledger.refused(0)), Some(Invariant::Once));
-    assert_eq!(law(|ledger| ledger.refused(1).and(ledger.applied(1, 2))), Some(Invariant::Once));
-    assert_eq!(law(|ledger| ledger.acknowledged(1, 1)), Some(Invariant::Once));
-    assert_eq!(law(|ledger| ledger.acknowledged(0, 1).and(ledger.read(ledger.answered, 0))), Some(Invariant::Linearizable));
-    assert_eq!(law(|ledger| ledger.read(0, 1).and(ledger.read(ledger.answered, 0))), Some(Invariant::Linearizable));
+    assert_eq!(
+        invariant(|ledger| ledger.applied(0, 1).and(ledger.read(ledger.responded, 0)).and(ledger.refused(1))),
+        None
+    );
+    assert_eq!(invariant(|ledger| ledger.applied(1, 1)), Some(Invariant::SameOrder));
+    assert_eq!(invariant(|ledger| ledger.applied(0, 2)), Some(Invariant::Once));
+    assert_eq!(invariant(|ledger| ledger.refused(0)), Some(Invariant::Once));
+    assert_eq!(invariant(|ledger| ledger.refused(1).and(ledger.applied(1, 2))), Some(Invariant::Once));
+    assert_eq!(invariant(|ledger| ledger.acknowledged(1, 1)), Some(Invariant::Once));
+    assert_eq!(
+        invariant(|ledger| ledger.acknowledged(0, 1).and(ledger.read(ledger.responded, 0))),
+        Some(Invariant::Linearizable)
+    );
+    assert_eq!(
+        invariant(|ledger| ledger.read(0, 1).and(ledger.read(ledger.responded, 0))),
+        Some(Invariant::Linearizable)
+    );
 }
 
 #[test]
@@ -278,7 +287,10 @@ fn a_command_that_is_repeated_without_a_request_id_takes_effect_twice() {
     let mut simulation = simulation(None);
     Arc::get_mut(&mut simulation.model).unwrap().omits_request_ids = true;
     let failure = simulation.check().unwrap_err();
-    assert!(failure.breach.law == Invariant::Once && failure.breach.finding.contains("repeats command"), "{failure}");
+    assert!(
+        failure.violation.invariant == Invariant::Once && failure.violation.finding.contains("repeats command"),
+        "{failure}"
+    );
 }
 
 #[test]
@@ -286,7 +298,10 @@ fn members_that_ignore_their_priorities_are_flagged() {
     let mut simulation = simulation(None);
     Arc::get_mut(&mut simulation.model).unwrap().omits_priorities = true;
     let failure = simulation.check().unwrap_err();
-    assert!(failure.breach.law == Invariant::Prefers && failure.breach.finding.contains("have priority"), "{failure}");
+    assert!(
+        failure.violation.invariant == Invariant::Prefers && failure.violation.finding.contains("have priority"),
+        "{failure}"
+    );
 }
 
 #[test]
@@ -298,12 +313,15 @@ fn long_values_are_shown_around_their_difference() {
 
 #[cfg(mutations)]
 #[test]
-fn the_simulation_notices_each_mistake_of_a_raft_node() {
-    for (mistake, laws) in [
+fn the_simulation_notices_each_mutation_of_a_raft_node() {
+    for (mutation, invariants) in [
         ("RepeatedBatchExecuted", &[Invariant::Once][..]),
         ("BatchInDoubtWithdrawn", &[Invariant::Once]),
         ("InstallationNotReconciled", &[Invariant::Runs]),
-        ("StartWithFirstMembers", &[Invariant::Runs, Invariant::Recovers, Invariant::SameOrder, Invariant::Linearizable]),
+        (
+            "StartWithFirstMembers",
+            &[Invariant::Runs, Invariant::Recovers, Invariant::SameOrder, Invariant::Linearizable],
+        ),
         ("ReadWithoutCatchUp", &[Invariant::Linearizable]),
         ("SnapshotOfferIgnored", &[Invariant::Recovers]),
         ("FollowerLogUnlimited", &[Invariant::Isolates]),
@@ -312,11 +330,11 @@ fn the_simulation_notices_each_mistake_of_a_raft_node() {
         ("DamageIgnored", &[Invariant::Recovers, Invariant::Isolates]),
         ("DamageStopsCompaction", &[Invariant::Runs]),
     ] {
-        blockraft_raft::mutations::choose(Some(mistake));
-        blockraft_driver::mutations::choose(Some(mistake));
-        let failure = simulation(None).seeds(0..300).check().expect_err(mistake);
-        println!("{mistake}: {failure}");
-        assert!(laws.contains(&failure.breach.law));
+        blockraft_raft::mutations::choose(Some(mutation));
+        blockraft_driver::mutations::choose(Some(mutation));
+        let failure = simulation(None).seeds(0..300).check().expect_err(mutation);
+        println!("{mutation}: {failure}");
+        assert!(invariants.contains(&failure.violation.invariant));
     }
 }
 

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::addresses::member_list;
-use crate::suite::wiring::{WiredTransport, TestLinks};
+use crate::suite::wiring::{TestLinks, WiredTransport};
 
 pub(crate) struct Cluster {
     fixture: Arc<dyn Fixture>,
@@ -100,7 +100,7 @@ pub(crate) async fn until<T>(expected: &str, found: impl Fn() -> Option<T>) -> T
         if let Some(found) = found() {
             return found;
         }
-        assert!(began.elapsed() < PATIENCE, "expected within {PATIENCE:?}: {expected}");
+        assert!(began.elapsed() < TEST_TIMEOUT, "expected within {TEST_TIMEOUT:?}: {expected}");
         sleep(Duration::from_millis(10)).await;
     }
 }
@@ -131,4 +131,4 @@ impl App for TextListApp {
 }
 
 /// Long enough for a loaded machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(60);

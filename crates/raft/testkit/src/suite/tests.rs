@@ -21,7 +21,7 @@ use crate::suite;
 mod tcp_transport;
 
 mod in_process {
-    crate::cluster_suite!(super::in_process(|_, sound| sound));
+    crate::cluster_suite!(super::in_process(|_, reliable| reliable));
 }
 
 mod tcp {
@@ -39,8 +39,10 @@ mod quic {
 #[should_panic(expected = "the bulk lane carries the snapshot")]
 async fn a_transport_that_refuses_transfers_fails() {
     let faults = Faults { bulks_refused_per_mille: 1_000, ..Faults::default() };
-    suite::a_new_member_gets_a_snapshot(Arc::new(in_process(move |_, sound| Arc::new(Faulty::new(sound, faults, 0)))))
-        .await;
+    suite::a_new_member_gets_a_snapshot(Arc::new(in_process(move |_, reliable| {
+        Arc::new(Faulty::new(reliable, faults, 0))
+    })))
+    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,10 +6,10 @@ use blockraft_node::{Consistency, ReadError};
 use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{LogIndex, Position};
 
+use crate::client_operation::ClientOperation;
 use crate::invariant::Invariant;
 use crate::real::requests::Request;
 use crate::real::tests::in_task;
-use crate::client_operation::ClientOperation;
 
 #[test]
 fn a_storage_error_in_a_read_is_a_violation() {
@@ -31,10 +31,13 @@ fn a_read_of_other_bytes_is_a_violation() {
 
 #[test]
 fn a_put_without_an_entry_needs_a_present_block_at_a_fresh_position() {
-    let found = |content, floor: fn(LogIndex) -> LogIndex| {
+    let found = |content, min_index: fn(LogIndex) -> LogIndex| {
         after_put(move |request, position| {
-            let request =
-                Request { wanted: ClientOperation::Put(block(content), None), floor: floor(position.index), ..request };
+            let request = Request {
+                wanted: ClientOperation::Put(block(content), None),
+                min_index: min_index(position.index),
+                ..request
+            };
             respond(&request, RecordedOutcome { outcome: Outcome::AlreadyPresent, position });
         })
     };
@@ -45,9 +48,9 @@ fn a_put_without_an_entry_needs_a_present_block_at_a_fresh_position() {
 
 #[test]
 fn a_write_with_an_entry_from_before_its_request_is_a_violation() {
-    let created = |floor: fn(LogIndex) -> LogIndex| {
+    let created = |min_index: fn(LogIndex) -> LogIndex| {
         after_put(move |request, position| {
-            let request = Request { floor: floor(position.index), ..request };
+            let request = Request { min_index: min_index(position.index), ..request };
             respond(&request, RecordedOutcome { outcome: Outcome::Created, position });
         })
     };
@@ -60,12 +63,12 @@ fn after_put(act: impl FnOnce(Request, Position) + 'static) -> Option<Invariant>
     in_task(|host| async move {
         let position = host.node.put(block(PUT)).await.unwrap().position;
         let wanted = ClientOperation::Put(block(PUT), None);
-        act(Request { host, wanted, began: LogIndex::ZERO, floor: LogIndex::ZERO, page: None }, position);
+        act(Request { host, wanted, began: LogIndex::ZERO, min_index: LogIndex::ZERO, page: None }, position);
     })
 }
 
 fn respond(request: &Request, settled: RecordedOutcome) {
-    request.host.boot.stage(|stage| request.written(stage, Ok(CompletedWrite { settled, graph: None, number: 0 })));
+    request.host.boot.env(|env| request.written(env, Ok(CompletedWrite { settled, dag: None, number: 0 })));
 }
 
 fn block(content: &'static str) -> Block {

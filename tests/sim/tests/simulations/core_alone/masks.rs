@@ -101,7 +101,7 @@ impl Ring {
 }
 
 /// Puts the mask into force, lets time pass, and judges terms and commits.
-fn judge(mask: Mask, first: Option<u64>, seed: u64) {
+fn check(mask: Mask, first: Option<u64>, seed: u64) {
     let mut ring = Ring::begin(mask, first, seed);
     let (term, committed) = (ring.term(), ring.committed());
     ring.live(10 * 2 * ELECTION_TICKS);
@@ -123,21 +123,21 @@ fn all_masks_of_three_members_have_a_stable_leader_wherever_two_hear_each_other(
     for open in 0..1 << Mask::pairs(3) {
         let mask = Mask { size: 3, open };
         for first in [None, Some(1), Some(2), Some(3)] {
-            (0..SEEDS).for_each(|seed| judge(mask, first, seed));
+            (0..SEEDS).for_each(|seed| check(mask, first, seed));
         }
     }
 }
 
 #[test]
 fn sampled_masks_of_five_members_have_a_stable_leader_wherever_three_hear_each_other() {
-    let mut chance = ChaCha8Rng::seed_from_u64(5);
+    let mut rng = ChaCha8Rng::seed_from_u64(5);
     let (mut sampled, mut with_quorum) = (0, 0);
     let masks: u64 = rounds(300, 2_000);
     while with_quorum < masks {
         // Links are open with a probability of three quarters: with even odds, few masks have a quorum.
-        let mask = Mask { size: 5, open: chance.next_u64() | chance.next_u64() };
-        let first = chance.next_u64() % 6;
-        judge(mask, (0 < first).then_some(first), chance.next_u64());
+        let mask = Mask { size: 5, open: rng.next_u64() | rng.next_u64() };
+        let first = rng.next_u64() % 6;
+        check(mask, (0 < first).then_some(first), rng.next_u64());
         sampled += 1;
         with_quorum += u64::from(mask.has_quorum(None));
     }

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use blockraft_core::ready::{OutgoingMessage, PersistBatch};
-use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, RestoredState, TimeoutBasis};
+use blockraft_core::{
+    BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, RestoredState, TimeoutBasis,
+};
 use blockraft_types::{
     ClusterId, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, Membership, Message, NodeId, Position,
     Role,

@@ -42,7 +42,7 @@ impl Pair {
                 self.propose(up, *count);
                 self.settle(up);
             }
-            Episode::Unanswered { to, count } => {
+            Episode::NoResponse { to, count } => {
                 let all = self.members.clone();
                 self.settle(&all);
                 if let Some(leader) = self.propose(&all, *count) {

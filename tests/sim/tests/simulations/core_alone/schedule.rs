@@ -12,7 +12,7 @@ pub(crate) enum Episode {
     /// Only members in `up` hear each other, and their leader gets `count` commands.
     Writes { up: Vec<u64>, count: u64 },
     /// The leader gets `count` commands and sends them to `to`; no answers arrive.
-    Unanswered { to: Vec<u64>, count: u64 },
+    NoResponse { to: Vec<u64>, count: u64 },
     /// A member crashes and starts again from its disk.
     Restart { id: u64 },
 }
@@ -20,13 +20,13 @@ pub(crate) enum Episode {
 /// An endless schedule for a cluster of `size` members.
 #[derive(Debug)]
 pub(crate) struct Schedule {
-    chance: ChaCha8Rng,
+    rng: ChaCha8Rng,
     size: u64,
 }
 
 impl Schedule {
     pub(crate) fn new(seed: u64, size: u64) -> Self {
-        Self { chance: ChaCha8Rng::seed_from_u64(seed), size }
+        Self { rng: ChaCha8Rng::seed_from_u64(seed), size }
     }
 
     pub(crate) fn next(&mut self) -> Episode {
@@ -37,7 +37,7 @@ impl Schedule {
                 Episode::Election { up, candidate }
             }
             3..7 => Episode::Writes { up: self.some(), count: 1 + self.below(4) },
-            7..9 => Episode::Unanswered { to: self.some(), count: 1 + self.below(4) },
+            7..9 => Episode::NoResponse { to: self.some(), count: 1 + self.below(4) },
             _ => Episode::Restart { id: 1 + self.below(self.size) },
         }
     }
@@ -50,6 +50,6 @@ impl Schedule {
     }
 
     fn below(&mut self, bound: u64) -> u64 {
-        self.chance.next_u64() % bound
+        self.rng.next_u64() % bound
     }
 }

@@ -24,9 +24,9 @@ use crate::bench::compare::block_store::group::Group;
 use crate::bench::compare::block_store::load::{Load, Work};
 use crate::bench::compare::block_store::results::Results;
 use crate::bench::compare::block_store::system::System;
-use crate::bench::compare::system_under_test::SystemUnderTest;
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::score::Compared;
+use crate::bench::compare::system_under_test::SystemUnderTest;
 use crate::bench::stage::{FILL_BYTES, LOAD_TIME_MAX, Stage};
 
 /// The systems, their work and their disk.
@@ -94,7 +94,7 @@ impl BlockStore {
         ensure!(has_older || older.is_none(), "--store-beside needs a replicated system in --store-systems");
         let mut results = Results::of(&entrants);
         let mut failed = Vec::new();
-        let disk = FileSystems::prepare(stage.folder(), self.store_disk_gib, self.store_journal)?;
+        let disk = FileSystems::prepare(stage.dir(), self.store_disk_gib, self.store_journal)?;
         let etcd_name = etcd.as_ref().map_or("etcd", SystemUnderTest::name);
         println!("Medians of {repeats} rounds on {}, with {etcd_name}.\n{METHOD}", stage.network.words());
         println!("{}{}\n", disk.words(), self.words(older.as_deref()));
@@ -103,7 +103,7 @@ impl BlockStore {
                 for &entrant in &entrants {
                     let title = format!("{}, {load}, round {round}", entrant.title());
                     eprintln!("{title}");
-                    let turn = disk.with_new(|directory| match entrant.system.parts() {
+                    let system_run = disk.with_new(|directory| match entrant.system.parts() {
                         Some((store, log)) => {
                             let program = program_of(entrant).context("the program is missing")?;
                             let group = Group::start(program, store, log, directory, stage.network)?;
@@ -111,7 +111,7 @@ impl BlockStore {
                         }
                         None => load.on_etcd(stage, etcd.as_ref().context("etcd is missing")?, directory, round),
                     })?;
-                    if let Err(error) = turn.and_then(|turn| results.add(entrant, &turn)) {
+                    if let Err(error) = system_run.and_then(|system_run| results.add(entrant, &system_run)) {
                         eprintln!("{title} failed: {error:#}");
                         failed.push(format!("{title}: {error:#}"));
                     }

@@ -18,7 +18,7 @@ use xtask::live::reply::Reply;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::bench::compare::system_under_test::{SystemUnderTest, Servers};
+use crate::bench::compare::system_under_test::{Servers, SystemUnderTest};
 use crate::bench::stage::START_TIME_MAX;
 
 /// A working etcd program.
@@ -39,7 +39,7 @@ struct Cluster {
 impl Etcd {
     /// Finds etcd, or fetches Debian's package only to unpack it: an installation would start a service.
     pub(crate) fn find_or_fetch() -> Result<Self> {
-        let fetched = cache::folder()?.join(PROGRAM);
+        let fetched = cache::dir()?.join(PROGRAM);
         let program = [PathBuf::from(PROGRAM), fetched.join("usr/bin").join(PROGRAM)];
         let found = program.iter().find(|program| process::exists(program));
         let program = match found {
@@ -61,14 +61,14 @@ impl SystemUnderTest for Etcd {
         &self.name
     }
 
-    fn start(&self, folder: &Path, network: Network) -> Result<Box<dyn Servers>> {
-        fs::create_dir(folder).with_context(|| format!("can't create {}", folder.display()))?;
+    fn start(&self, dir: &Path, network: Network) -> Result<Box<dyn Servers>> {
+        fs::create_dir(dir).with_context(|| format!("can't create {}", dir.display()))?;
         let addresses = network.spread(free_addresses(2 * MEMBERS)?);
         let (peers, clients) = addresses.split_at(MEMBERS);
         let cluster: Vec<String> = (1..).zip(peers).map(|(number, peer)| format!("{number}=http://{peer}")).collect();
         let members = (1..).zip(peers.iter().zip(clients));
         let members = members.map(|(number, (peer, client))| {
-            self.start_member(network, folder, number, *peer, *client, &cluster.join(","))
+            self.start_member(network, dir, number, *peer, *client, &cluster.join(","))
         });
         let members = members.collect::<Result<Vec<Daemon>>>()?;
         Ok(Box::new(Cluster { members, clients: clients.to_vec() }))
@@ -88,8 +88,8 @@ impl Servers for Cluster {
     fn seat_client(&mut self, steps: usize) -> Result<()> {
         let find = || self.clients.iter().position(|client| is_leader(*client).unwrap_or(false));
         let leader = wait::until(START_TIME_MAX, find).context("etcd has no leader")?;
-        let place = (leader + steps) % self.clients.len();
-        self.clients.rotate_left(place);
+        let index = (leader + steps) % self.clients.len();
+        self.clients.rotate_left(index);
         Ok(())
     }
 }
@@ -104,7 +104,7 @@ impl Etcd {
     fn start_member(
         &self,
         network: Network,
-        folder: &Path,
+        dir: &Path,
         number: usize,
         peer: SocketAddr,
         client: SocketAddr,
@@ -112,13 +112,13 @@ impl Etcd {
     ) -> Result<Daemon> {
         let (peer, client) = (format!("http://{peer}"), format!("http://{client}"));
         let mut command = network.command(number - 1, &self.program);
-        command.arg("--name").arg(number.to_string()).arg("--data-dir").arg(folder.join(number.to_string()));
+        command.arg("--name").arg(number.to_string()).arg("--data-dir").arg(dir.join(number.to_string()));
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--initial-cluster", cluster, "--initial-cluster-state", "new"]);
         command.args(["--max-request-bytes", REQUEST_BYTES_MAX, "--quota-backend-bytes", STORE_BYTES_MAX]);
         command.args(["--logger", "zap", "--log-level", "error"]);
-        Daemon::start(&mut command, folder.join(format!("{number}.log")))
+        Daemon::start(&mut command, dir.join(format!("{number}.log")))
     }
 }
 

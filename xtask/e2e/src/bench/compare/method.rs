@@ -7,9 +7,9 @@ use crate::bench::stage::Stage;
 
 /// The conditions for all contestants, on the disk and the network of the stage.
 pub(crate) fn words(stage: &Stage, rounds: u32) -> String {
-    let (folder, network) = (stage.folder(), stage.network.words());
+    let (dir, network) = (stage.dir(), stage.network.words());
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    let disk = disk_of(&mounts, folder).unwrap_or_else(|| "an unknown disk".to_owned());
+    let disk = disk_of(&mounts, dir).unwrap_or_else(|| "an unknown disk".to_owned());
     format!(
         "Medians of {rounds} rounds (lowest to highest); in each round every contestant is measured once, in turn.\n\
          Three copies each, all on {disk} and {network}; a put is answered when a majority has synced it.\n\
@@ -29,12 +29,12 @@ pub(crate) fn words(stage: &Stage, rounds: u32) -> String {
     )
 }
 
-/// The file system of `folder`, from the kernel's table.
-fn disk_of(mounts: &str, folder: &Path) -> Option<String> {
+/// The file system of `dir`, from the kernel's table.
+fn disk_of(mounts: &str, dir: &Path) -> Option<String> {
     let mounts = mounts.lines().filter_map(|line| {
         let mut words = line.split(' ');
         let (device, point, kind) = (words.next()?, words.next()?.replace("\\040", " "), words.next()?);
-        folder.starts_with(&point).then(|| (point.len(), device.to_owned(), kind.to_owned()))
+        dir.starts_with(&point).then(|| (point.len(), device.to_owned(), kind.to_owned()))
     });
     // Of two file systems at the same place, the later hides the earlier.
     let (_, device, kind) = mounts.max_by_key(|(length, ..)| *length)?;

@@ -17,7 +17,7 @@ pub(crate) struct Cell {
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub(crate) cells: Vec<Cell>,
-    pub(crate) contestants: u32,
+    pub(crate) systems: u32,
     pub(crate) rounds: u32,
     /// How long a measurement takes if there is time enough.
     pub(crate) seconds_max: u64,
@@ -26,8 +26,8 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    pub(crate) const fn new(cells: Vec<Cell>, contestants: u32, rounds: u32, seconds_max: u64) -> Self {
-        Self { cells, contestants, rounds, seconds_max, lag: Duration::ZERO }
+    pub(crate) const fn new(cells: Vec<Cell>, systems: u32, rounds: u32, seconds_max: u64) -> Self {
+        Self { cells, systems, rounds, seconds_max, lag: Duration::ZERO }
     }
 
     /// How long each measurement may take, in whole seconds, if the last `cells` cells have `left` together; `None` for
@@ -40,7 +40,7 @@ impl Plan {
     pub(crate) fn time(&self, cells: usize, seconds: u64) -> Duration {
         let prepared = if self.cells.iter().all(|cell| cell.kind == Kind::Put) { Duration::ZERO } else { PREPARE_TIME };
         let measured = (Duration::from_secs(seconds) + AROUND_TIME + prepared) * self.rounds;
-        let cell = START_TIME + (WARM_UP_TIME + measured) * self.contestants + self.lag;
+        let cell = START_TIME + (WARM_UP_TIME + measured) * self.systems + self.lag;
         cell * u32::try_from(cells).unwrap_or(u32::MAX)
     }
 
@@ -95,15 +95,15 @@ mod tests {
 
     const CELL: Cell = Cell { kind: Kind::Put, block_bytes: 1 << 18, clients: 16 };
 
-    fn plan(contestants: u32, seconds_max: u64) -> Plan {
-        Plan::new(vec![CELL; 9], contestants, 3, seconds_max)
+    fn plan(systems: u32, seconds_max: u64) -> Plan {
+        Plan::new(vec![CELL; 9], systems, 3, seconds_max)
     }
 
     #[test]
     fn the_longest_measurements_that_fit_are_taken_and_none_longer_than_asked() {
         let limit = Duration::from_secs(600);
-        for contestants in 2..=4 {
-            let plan = plan(contestants, 60);
+        for systems in 2..=4 {
+            let plan = plan(systems, 60);
             let seconds = plan.seconds(9, limit).unwrap();
             assert!(plan.time(9, seconds) <= limit && limit < plan.time(9, seconds + 1));
         }

@@ -55,9 +55,9 @@ pub(crate) const COSTS: [Cost; 5] = [
 ];
 
 impl Counters {
-    /// Reads the counters of the processes `ids`, which write to `folder`.
-    pub(crate) fn read(ids: &[u32], folder: &Path) -> Result<Self> {
-        let disk = disk_file(folder).and_then(|file| fs::read_to_string(file).ok()).unwrap_or_default();
+    /// Reads the counters of the processes `ids`, which write to `dir`.
+    pub(crate) fn read(ids: &[u32], dir: &Path) -> Result<Self> {
+        let disk = disk_file(dir).and_then(|file| fs::read_to_string(file).ok()).unwrap_or_default();
         let mut counters = Self {
             device_bytes: column(&disk, SECTORS_COLUMN).map(|sectors| sectors * SECTOR_BYTES),
             flushes: column(&disk, FLUSHES_COLUMN).filter(|flushes| 0 < *flushes),
@@ -73,20 +73,20 @@ impl Counters {
 
     /// Reads the counters repeatedly until the servers hardly write any more: the late writes of a load are its own
     /// cost, not a cost of the next load.
-    pub(crate) fn settled(ids: &[u32], folder: &Path) -> Result<Self> {
+    pub(crate) fn settled(ids: &[u32], dir: &Path) -> Result<Self> {
         let end = Instant::now() + SETTLE_TIME_MAX;
-        let mut seen = Self::read(ids, folder)?;
+        let mut seen = Self::read(ids, dir)?;
         while Instant::now() < end {
             wait::pause(LOOK_INTERVAL);
-            let now = Self::read(ids, folder)?;
+            let now = Self::read(ids, dir)?;
             if now.written_bytes.saturating_sub(seen.written_bytes) < QUIET_BYTES {
                 break;
             }
             seen = now;
         }
         // Unsynced pages would otherwise reach the device during the next contestant's turn.
-        process::capture(Command::new("sync").arg("-f").arg(folder))?;
-        Self::read(ids, folder)
+        process::capture(Command::new("sync").arg("-f").arg(dir))?;
+        Self::read(ids, dir)
     }
 
     /// The costs of an operation since `self` was read, as an average over `operations`.
@@ -103,25 +103,25 @@ impl Counters {
     }
 }
 
-/// Linux's file with the counters of the disk below `folder`. The flushes of a partition are counted for its disk.
-fn disk_file(folder: &Path) -> Option<PathBuf> {
-    let device = fs::metadata(folder).ok()?.dev();
+/// Linux's file with the counters of the disk below `dir`. The flushes of a partition are counted for its disk.
+fn disk_file(dir: &Path) -> Option<PathBuf> {
+    let device = fs::metadata(dir).ok()?.dev();
     let (major, minor) = ((device >> 8) & 0xfff, (device & 0xff) | ((device >> 12) & 0xf_ff00));
     let device = PathBuf::from(format!("/sys/dev/block/{major}:{minor}"));
     let disk = if device.join("partition").exists() { device.join("..") } else { device };
     Some(disk.join("stat"))
 }
 
-fn column(text: &str, place: usize) -> Option<u64> {
-    text.split_whitespace().nth(place)?.parse().ok()
+fn column(text: &str, index: usize) -> Option<u64> {
+    text.split_whitespace().nth(index)?.parse().ok()
 }
 
 /// The bytes sent over loopback, by the hosts and to their bridge, from the kernel's table.
 fn network_bytes(text: &str) -> Option<u64> {
-    let count = |name: &str, place| column(text.lines().find_map(|line| line.trim_start().strip_prefix(name))?, place);
+    let count = |name: &str, index| column(text.lines().find_map(|line| line.trim_start().strip_prefix(name))?, index);
     let hosts: Option<u64> = [("port1:", 0), ("port2:", 0), ("port3:", 0), ("lan:", 8)]
         .into_iter()
-        .map(|(name, place)| count(name, place))
+        .map(|(name, index)| count(name, index))
         .sum();
     hosts.or_else(|| count("lo:", 0))
 }

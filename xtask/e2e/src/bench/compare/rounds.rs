@@ -12,10 +12,10 @@ use xtask::live::network::Network;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::bench::compare::system_under_test::{SystemUnderTest, Servers};
 use crate::bench::compare::plan::Cell;
-use crate::bench::compare::score::{Round, Score};
 use crate::bench::compare::resource_cost::Counters;
+use crate::bench::compare::score::{Round, Score};
+use crate::bench::compare::system_under_test::{Servers, SystemUnderTest};
 use crate::bench::kind::Kind;
 use crate::bench::stage::{PutLoad, Stage};
 
@@ -38,23 +38,23 @@ impl<'a> Rounds<'a> {
     /// Starts all contestants and warms them up for a second.
     pub(crate) fn begin(
         stage: &'a mut Stage,
-        contestants: &[&dyn SystemUnderTest],
+        systems: &[&dyn SystemUnderTest],
         cell: Cell,
         end: Instant,
     ) -> Result<Self> {
-        let folder = stage.folder().join(FOLDER);
+        let dir = stage.dir().join(DIRECTORY);
         let mut rounds = Self { stage, cell, end, entrants: Vec::new(), count: 0, failed: Vec::new() };
-        fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
-        for (place, contestant) in contestants.iter().enumerate() {
-            match contestant.start(&folder.join(place.to_string()), rounds.stage.network) {
-                Ok(started) => rounds.entrants.push((place, started, Score::of(contestant.name()))),
-                Err(error) => rounds.failed.push(format!("{}, {cell}: {error:#}", contestant.name())),
+        fs::create_dir(&dir).with_context(|| format!("can't create {}", dir.display()))?;
+        for (index, system) in systems.iter().enumerate() {
+            match system.start(&dir.join(index.to_string()), rounds.stage.network) {
+                Ok(started) => rounds.entrants.push((index, started, Score::of(system.name()))),
+                Err(error) => rounds.failed.push(format!("{}, {cell}: {error:#}", system.name())),
             }
         }
         rounds.each(|stage, started, _| {
             let mut last = None;
             let warm = wait::until(START_TIME_MAX, || {
-                let round = measure(stage, started, &folder, cell, 1, BYTES_MAX, end);
+                let round = measure(stage, started, &dir, cell, 1, BYTES_MAX, end);
                 last = round.and_then(|round| Score::default().add(&round)).err();
                 last.is_none().then_some(())
             });
@@ -65,8 +65,8 @@ impl<'a> Rounds<'a> {
 
     /// Puts so many small blocks into each contestant.
     pub(crate) fn fill(&mut self, blocks: u64) {
-        let folder = self.stage.folder().join(FOLDER);
-        self.each(|stage, started, _| fill(stage, started, &folder, blocks));
+        let dir = self.stage.dir().join(DIRECTORY);
+        self.each(|stage, started, _| fill(stage, started, &dir, blocks));
     }
 
     /// Goes on with the same servers in another cell.
@@ -76,7 +76,7 @@ impl<'a> Rounds<'a> {
 
     /// Takes the scores so far, and the contestants that dropped out.
     pub(crate) fn take_scores(&mut self) -> (Vec<Score>, Vec<String>) {
-        self.entrants.sort_by_key(|(place, ..)| *place);
+        self.entrants.sort_by_key(|(index, ..)| *index);
         let scores = self.entrants.iter_mut().map(|(.., score)| std::mem::replace(score, Score::of(&score.name)));
         (scores.collect(), std::mem::take(&mut self.failed))
     }
@@ -86,7 +86,7 @@ impl<'a> Rounds<'a> {
         let (cell, end) = (self.cell, self.end);
         self.count += 1;
         let steps = self.count;
-        let folder = self.stage.folder().join(FOLDER);
+        let dir = self.stage.dir().join(DIRECTORY);
         // The order changes, so that no contestant always suffers from the late disk writes of the same predecessor.
         if !self.entrants.is_empty() {
             self.entrants.rotate_left(1);
@@ -97,8 +97,8 @@ impl<'a> Rounds<'a> {
                 started.seat_client(steps)?;
             }
             // Between hosts, a round lasts its full time unless the disk would fill up.
-            let bytes_max = if stage.network == Network::Loopback { BYTES_MAX } else { room_for_round(stage)? };
-            score.add(&measure(stage, started, &folder, cell, seconds, bytes_max, end)?)
+            let bytes_max = if stage.network == Network::Loopback { BYTES_MAX } else { space_for_round(stage)? };
+            score.add(&measure(stage, started, &dir, cell, seconds, bytes_max, end)?)
         });
     }
 
@@ -106,8 +106,8 @@ impl<'a> Rounds<'a> {
     pub(crate) fn end(mut self) -> Result<(Vec<Score>, Vec<String>)> {
         let scores = self.take_scores();
         self.entrants.clear();
-        let folder = self.stage.folder().join(FOLDER);
-        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
+        let dir = self.stage.dir().join(DIRECTORY);
+        fs::remove_dir_all(&dir).with_context(|| format!("can't remove {}", dir.display()))?;
         Ok(scores)
     }
 
@@ -127,8 +127,8 @@ impl<'a> Rounds<'a> {
 }
 
 /// The payload whose three copies, written twice, take at most half of the free space.
-fn room_for_round(stage: &Stage) -> Result<u64> {
-    let said = process::capture(Command::new("df").args(["--output=avail", "-B1"]).arg(stage.folder()))?;
+fn space_for_round(stage: &Stage) -> Result<u64> {
+    let said = process::capture(Command::new("df").args(["--output=avail", "-B1"]).arg(stage.dir()))?;
     let free: u64 = said.split_whitespace().last().unwrap_or_default().parse().context("can't understand `df`")?;
     if free / 12 < BYTES_MAX {
         bail!("the disk is nearly full: choose another --dir, or fewer --repeats, lengths or --clients");
@@ -136,17 +136,17 @@ fn room_for_round(stage: &Stage) -> Result<u64> {
     Ok(free / 12)
 }
 
-/// Puts so many small blocks, and waits until the servers have written them to `folder`.
-pub(super) fn fill(stage: &mut Stage, started: &dyn Servers, folder: &Path, blocks: u64) -> Result<()> {
+/// Puts so many small blocks, and waits until the servers have written them to `dir`.
+pub(super) fn fill(stage: &mut Stage, started: &dyn Servers, dir: &Path, blocks: u64) -> Result<()> {
     stage.fill(&started.target(), blocks, FILLING_CLIENTS)?;
-    Counters::settled(&started.processes(), folder).map(drop)
+    Counters::settled(&started.processes(), dir).map(drop)
 }
 
-/// Runs one load, and reads the counters of the servers and of the disk below `folder` around it.
+/// Runs one load, and reads the counters of the servers and of the disk below `dir` around it.
 pub(super) fn measure(
     stage: &mut Stage,
     started: &dyn Servers,
-    folder: &Path,
+    dir: &Path,
     cell: Cell,
     seconds: u64,
     bytes_max: u64,
@@ -166,20 +166,20 @@ pub(super) fn measure(
     // The counters start at the first event. By then new blocks are hashed, and required blocks are put.
     let first = run.next(left());
     let ids = started.processes();
-    let before = Counters::read(&ids, folder)?;
+    let before = Counters::read(&ids, dir)?;
     let mut events = Vec::new();
     while let Next::Event(event) = run.next(left()) {
         events.push(event);
     }
     events.extend(run.finish(left())?);
-    let after = Counters::settled(&ids, folder)?;
+    let after = Counters::settled(&ids, dir)?;
     if !matches!(first, Next::Event(Event::Started { .. })) {
         bail!("the load generator did not start");
     }
     Ok(Round { events, before, after })
 }
 
-const FOLDER: &str = "compare";
+const DIRECTORY: &str = "compare";
 const MEMBERS: u32 = 3;
 
 /// With 1,024 clients, puts into etcd fail.

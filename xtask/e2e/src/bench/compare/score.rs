@@ -158,7 +158,7 @@ fn spread(samples: &Samples, digits: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Cell, Event, Round, Score, ResourceCost, rows, table};
+    use super::{Cell, Event, ResourceCost, Round, Score, rows, table};
     use crate::bench::kind::Kind;
 
     const CELL: Cell = Cell { kind: Kind::Put, block_bytes: 1 << 10, clients: 16 };

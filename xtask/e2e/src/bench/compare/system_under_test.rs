@@ -14,9 +14,9 @@ pub(crate) trait SystemUnderTest: Debug {
     /// The name in tables.
     fn name(&self) -> &str;
 
-    /// Starts fresh servers that write only to `folder`, which doesn't exist yet. The servers may need time to take
+    /// Starts fresh servers that write only to `dir`, which doesn't exist yet. The servers may need time to take
     /// puts.
-    fn start(&self, folder: &Path, network: Network) -> Result<Box<dyn Servers>>;
+    fn start(&self, dir: &Path, network: Network) -> Result<Box<dyn Servers>>;
 }
 
 /// Running servers, ended when dropped.

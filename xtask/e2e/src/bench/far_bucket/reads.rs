@@ -14,27 +14,27 @@ use crate::bench::process_table::resident_mib_max;
 use crate::bench::row::Row;
 use crate::cluster::rng::SeededRng;
 use crate::s3::content::{BLOCK_BYTES, blocks, covering};
-use crate::s3::single_node::SingleNode;
 use crate::s3::objects::curl;
+use crate::s3::single_node::SingleNode;
 
 pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
-    let (folder, files) = (rig.stage.folder().join("site"), 2 * mib);
+    let (dir, files) = (rig.stage.dir().join("site"), 2 * mib);
     let path = |file: u64| format!("{}/{file}.bin", file / 64);
     for file in 0..files {
-        fs::create_dir_all(folder.join(path(file)).with_file_name(""))?;
-        fs::write(folder.join(path(file)), rig.content.bytes(&offsets(file)))?;
+        fs::create_dir_all(dir.join(path(file)).with_file_name(""))?;
+        fs::write(dir.join(path(file)), rig.content.bytes(&offsets(file)))?;
     }
     let node = rig.attached()?;
-    let root = process::capture(rig.lone.tenant.command("add --quiet").arg(&folder))?;
-    fs::remove_dir_all(folder)?;
+    let root = process::capture(rig.single_node.tenant.command("add --quiet").arg(&dir))?;
+    fs::remove_dir_all(dir)?;
     let _node = rig.cool(node, mib)?;
 
-    let mut dice = SeededRng::new(0);
-    let reads: Vec<u64> = (0..READS_PER_FILE * files).map(|_| skewed(&mut dice, files)).collect();
+    let mut rng = SeededRng::new(0);
+    let reads: Vec<u64> = (0..READS_PER_FILE * files).map(|_| skewed(&mut rng, files)).collect();
     let (before, begun) = (rig.settled()?, Instant::now());
     at_once(|reader| {
         reads.iter().skip(reader as usize).step_by(READERS as usize).try_for_each(|file| {
-            rig.lone.read(&format!("{}/{}", root.trim(), path(*file)), &rig.content.bytes(&offsets(*file)))
+            rig.single_node.read(&format!("{}/{}", root.trim(), path(*file)), &rig.content.bytes(&offsets(*file)))
         })
     })?;
     let (seconds, traffic) = (begun.elapsed().as_secs_f64(), rig.settled()?.since(before));
@@ -54,14 +54,14 @@ pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
 
 pub(crate) fn ranges(rig: &Rig, count: u64, rows: &mut Vec<Row>) -> Result<()> {
     let (node, mib) = (rig.attached()?, count * SLOT_MIB);
-    let root = rig.lone.tenant.add(&rig.content, 0..blocks(mib))?;
+    let root = rig.single_node.tenant.add(&rig.content, 0..blocks(mib))?;
     let _node = rig.cool(node, mib)?;
-    let (mut dice, mut worst, mut before) = (SeededRng::new(0), [0.0_f64; RANGE_BYTES.len()], rig.settled()?);
+    let (mut rng, mut worst, mut before) = (SeededRng::new(0), [0.0_f64; RANGE_BYTES.len()], rig.settled()?);
     for (slot, kind) in (0..count).zip((0..RANGE_BYTES.len()).cycle()) {
         // The gateway may read the first block for the file's type.
-        let start = ((slot * SLOT_MIB + 1) << 20) + dice.below(1 << 20);
+        let start = ((slot * SLOT_MIB + 1) << 20) + rng.below(1 << 20);
         let range = start..start + RANGE_BYTES[kind];
-        rig.lone.read_range(&root, &rig.content, &range)?;
+        rig.single_node.read_range(&root, &rig.content, &range)?;
         let (after, needed) = (rig.settled()?, covering(&range).count() as u64 * BLOCK_BYTES);
         let fetched = after.since(before).down;
         ensure!(needed <= fetched, "the range {range:?} wasn't cold: the node fetched {fetched} bytes");
@@ -74,18 +74,18 @@ pub(crate) fn ranges(rig: &Rig, count: u64, rows: &mut Vec<Row>) -> Result<()> {
 }
 
 pub(crate) fn memory(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
-    let work = |lone: &SingleNode| {
-        let (root, share) = (lone.tenant.add(&rig.content, 0..blocks(mib))?, (mib << 20) / READERS);
+    let work = |single_node: &SingleNode| {
+        let (root, share) = (single_node.tenant.add(&rig.content, 0..blocks(mib))?, (mib << 20) / READERS);
         at_once(|reader| {
-            let mut download = curl(&format!("http://{}/ipfs/{root}", lone.gateway()));
+            let mut download = curl(&format!("http://{}/ipfs/{root}", single_node.gateway()));
             download.arg("--range").arg(format!("{}-{}", reader * share, (reader + 1) * share - 1));
             process::capture(download.stdout(Stdio::null())).map(drop)
         })
     };
     let node = rig.attached()?;
-    work(&rig.lone)?;
-    checkpoint(&rig.lone)?;
-    ensure!(0 < rig.lone.tenant.status(0)?.traffic.cold_reads, "no download needed the bucket");
+    work(&rig.single_node)?;
+    checkpoint(&rig.single_node)?;
+    ensure!(0 < rig.single_node.tenant.status(0)?.traffic.cold_reads, "no download needed the bucket");
     let with = resident_mib_max(node.id())?;
     drop(node);
     let plain = rig.second()?;
@@ -107,8 +107,8 @@ fn offsets(file: u64) -> Range<u64> {
 }
 
 /// A file, about by Zipf's law. A prime scatters the popular files over the packs.
-fn skewed(dice: &mut SeededRng, files: u64) -> u64 {
-    let rank = ((files + 1) as f64).powf(dice.below(1 << 20) as f64 / MIB) as u64;
+fn skewed(rng: &mut SeededRng, files: u64) -> u64 {
+    let rank = ((files + 1) as f64).powf(rng.below(1 << 20) as f64 / MIB) as u64;
     rank * 1_000_003 % files
 }
 

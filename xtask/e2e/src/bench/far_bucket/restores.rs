@@ -15,31 +15,31 @@ use crate::bench::row::Row;
 use crate::bench::stage::{CAR, FILL_BYTES};
 use crate::bench::timed::seconds_and_mib;
 use crate::s3::content::blocks;
-use crate::s3::single_node::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::objects::{Listing, Objects};
+use crate::s3::single_node::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::tenant::target;
 
 pub(crate) fn checkpoint(rig: &Rig, blocks: u64, rows: &mut Vec<Row>) -> Result<SmallBlock> {
-    let (node, tenant) = (rig.lone.serve(None)?, &rig.lone.tenant);
+    let (node, tenant) = (rig.single_node.serve(None)?, &rig.single_node.tenant);
     rig.stage.write_car(blocks, FILL_BYTES)?;
-    seconds_and_mib(tenant.command("import --timeout 600").arg(rig.stage.folder().join(CAR)).stdout(Stdio::null()))?;
+    seconds_and_mib(tenant.command("import --timeout 600").arg(rig.stage.dir().join(CAR)).stdout(Stdio::null()))?;
     // After the import, so that the first checkpoint has all blocks.
     tenant.attach()?;
-    rig::checkpoint(&rig.lone)?;
+    rig::checkpoint(&rig.single_node)?;
     // The second full dump must be stored before the measurement.
-    rig::checkpoint(&rig.lone)?;
+    rig::checkpoint(&rig.single_node)?;
     let (before, mut layers) = (rig.settled()?, BTreeMap::<String, u64>::new());
     for (key, chunk) in list(rig, "catalogs")? {
         *layers.entry(key.rsplit_once('.').context("a chunk has no number")?.0.to_owned()).or_default() += chunk.bytes;
     }
     let full = layers.into_values().max().context("the checkpoint has no catalog")? as f64;
 
-    let file = rig.stage.folder().join("change");
+    let file = rig.stage.dir().join("change");
     for change in 0..CHANGES {
         fs::write(&file, format!("{change:128}"))?;
         process::capture(tenant.command("add --quiet").arg(&file))?;
     }
-    rig::checkpoint(&rig.lone)?;
+    rig::checkpoint(&rig.single_node)?;
     let (title, written) = (format!("{blocks} blocks"), rig.settled()?.since(before).up as f64);
     rows.extend([
         Row::new(format!("{title}: a full checkpoint"), full / 1e3, "kB"),
@@ -48,7 +48,7 @@ pub(crate) fn checkpoint(rig: &Rig, blocks: u64, rows: &mut Vec<Row>) -> Result<
     ]);
 
     node.stop()?;
-    let files = fs::read_dir(rig.lone.data().join("catalog"))?.map(|file| Ok(file?.metadata()?.len()));
+    let files = fs::read_dir(rig.single_node.data().join("catalog"))?.map(|file| Ok(file?.metadata()?.len()));
     let (catalog, blocks) = (files.sum::<Result<u64>>()? as f64, blocks as f64);
     let (_node, seconds) = take_over(&rig.second()?, &title, rows)?;
     Ok(SmallBlock { catalog: catalog / blocks, checkpoint: full / blocks, takeover_seconds: seconds / blocks })
@@ -56,8 +56,8 @@ pub(crate) fn checkpoint(rig: &Rig, blocks: u64, rows: &mut Vec<Row>) -> Result<
 
 pub(crate) fn takeover(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<LargeBlock> {
     let (node, empty) = (rig.attached()?, rig.settled()?);
-    let root = rig.lone.tenant.add(&rig.content, 0..blocks(mib))?;
-    rig::checkpoint(&rig.lone)?;
+    let root = rig.single_node.tenant.add(&rig.content, 0..blocks(mib))?;
+    rig::checkpoint(&rig.single_node)?;
     let packs: u64 = list(rig, "packs")?.values().map(|object| object.bytes).sum();
     node.stop()?;
 
@@ -93,8 +93,8 @@ fn take_over(heir: &SingleNode, title: &str, rows: &mut Vec<Row>) -> Result<(Dae
     Ok((node, seconds))
 }
 
-fn list(rig: &Rig, subfolder: &str) -> Result<Listing> {
-    Objects(rig.server.address()).list(&format!("{}/{subfolder}", rig.lone.tenant.folder()?))
+fn list(rig: &Rig, subdir: &str) -> Result<Listing> {
+    Objects(rig.server.address()).list(&format!("{}/{subdir}", rig.single_node.tenant.prefix()?))
 }
 
 const CHANGES: u32 = 100;

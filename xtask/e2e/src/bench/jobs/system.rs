@@ -32,11 +32,11 @@ enum Servers {
 
 impl System {
     /// Starts `count` nodes. Requests go to a follower, if there is one.
-    pub(crate) fn nodes(network: Network, release: &Nodes, folder: &Path, count: usize) -> Result<Self> {
-        let mut members = Members::form_on(network, &release.programs, folder, count, Lifetime::Ours)?;
+    pub(crate) fn nodes(network: Network, release: &Nodes, dir: &Path, count: usize) -> Result<Self> {
+        let mut members = Members::form_on(network, &release.programs, dir, count, Lifetime::Ours)?;
         // Kubo has no TLS, and no other machine reaches the hosts.
         let settings = format!("http_insecure = {}\n", network != Network::Loopback);
-        (0..count).try_for_each(|place| members.configure_http(place, &[API], &settings))?;
+        (0..count).try_for_each(|index| members.configure_http(index, &[API], &settings))?;
         members.gather(START_TIME_MAX)?;
         let follower = (members.leader(START_TIME_MAX)? + 1) % count;
         let api = members.http(API, follower)?;
@@ -67,9 +67,9 @@ impl System {
         let mut stream = connect(self.api, LOAD_TIME_MAX)?;
         let request = format!("POST /api/v0/{command} HTTP/1.0 | Content-Length: 0");
         stream.write_all(request_head(self.api, &request, 0).as_bytes())?;
-        let mut answer = io::BufReader::with_capacity(1 << 20, stream);
-        let status = Reply::head(&mut answer)?.status;
-        ensure!(status == 200, "{command} was answered with {status}: {}", io::read_to_string(answer)?);
-        Ok(io::copy(&mut answer, &mut io::sink())?)
+        let mut response = io::BufReader::with_capacity(1 << 20, stream);
+        let status = Reply::head(&mut response)?.status;
+        ensure!(status == 200, "{command} was answered with {status}: {}", io::read_to_string(response)?);
+        Ok(io::copy(&mut response, &mut io::sink())?)
     }
 }

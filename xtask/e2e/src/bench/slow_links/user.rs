@@ -17,7 +17,7 @@ use crate::bench::slow_links::passage::Trip;
 #[derive(Debug)]
 pub(crate) struct User {
     blockraft: PathBuf,
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 /// Files, each put as a single block.
@@ -29,8 +29,8 @@ pub(crate) struct Blocks {
 
 impl User {
     /// Copies a client folder, and replaces the addresses of the members by `addresses`, in order.
-    pub(crate) fn new(programs: &Programs, folder: &Path, client: &Path, addresses: &[SocketAddr]) -> Result<Self> {
-        let user = Self { blockraft: programs.blockraft.clone(), folder: folder.to_owned() };
+    pub(crate) fn new(programs: &Programs, dir: &Path, client: &Path, addresses: &[SocketAddr]) -> Result<Self> {
+        let user = Self { blockraft: programs.blockraft.clone(), dir: dir.to_owned() };
         let copy = user.client();
         fs::create_dir_all(&copy).context("can't make a client folder")?;
         for entry in fs::read_dir(client)? {
@@ -48,8 +48,8 @@ impl User {
     /// Writes `count` files of 2 MiB, with other content for another `seed`.
     pub(crate) fn write_blocks(&self, count: u16, seed: u64) -> Result<Blocks> {
         let files = (0..u64::from(count)).map(|number| {
-            let words = (0..BLOCK_BYTES / 16).flat_map(|place| [(seed << 32) | number, place]);
-            let file = self.folder.join(format!("block-{seed}-{number}"));
+            let words = (0..BLOCK_BYTES / 16).flat_map(|index| [(seed << 32) | number, index]);
+            let file = self.dir.join(format!("block-{seed}-{number}"));
             fs::write(&file, words.flat_map(u64::to_le_bytes).collect::<Vec<u8>>()).context("can't write a block")?;
             Ok(file)
         });
@@ -58,7 +58,7 @@ impl User {
 
     /// Puts a few bytes, as soon as the nodes listen and have a leader.
     pub(crate) fn begin(&self) -> Result<()> {
-        let file = self.folder.join("first");
+        let file = self.dir.join("first");
         fs::write(&file, "first")?;
         let mut last = None;
         let done = wait::until(START_TIME_MAX, || {
@@ -80,7 +80,7 @@ impl User {
     /// Gets all blocks with a single command, and compares the bytes.
     pub(crate) fn get(&self, blocks: &Blocks, cids: &[String]) -> Result<Trip> {
         let begun = Instant::now();
-        let file = self.folder.join("got");
+        let file = self.dir.join("got");
         let arguments =
             [Path::new("--force"), Path::new("--output"), &file].into_iter().chain(cids.iter().map(Path::new));
         let (_, failure) = self.run("get", arguments)?;
@@ -101,7 +101,7 @@ impl User {
     }
 
     fn client(&self) -> PathBuf {
-        self.folder.join("client")
+        self.dir.join("client")
     }
 }
 

@@ -26,8 +26,8 @@ pub(crate) enum Dag {
 }
 
 /// Runs each command once. Fails unless the restored node exports the same bytes as the original.
-pub(crate) fn measure(stage: &Stage, graph: Dag) -> Result<()> {
-    let (blocks, block_bytes) = match graph {
+pub(crate) fn measure(stage: &Stage, dag: Dag) -> Result<()> {
+    let (blocks, block_bytes) = match dag {
         Dag::Large(blocks) => (blocks, LARGE_BYTES),
         Dag::Small(blocks) => (blocks, 1 << 10),
     };
@@ -36,16 +36,16 @@ pub(crate) fn measure(stage: &Stage, graph: Dag) -> Result<()> {
         block_bytes >> 10
     );
     let [lists, _] = stage.write_car(blocks, block_bytes)?;
-    let source = lone(stage, "source")?;
-    let client = || stage.command(source.folder());
+    let source = single_node(stage, "source")?;
+    let client = || stage.command(source.dir());
     // To `add`, the CAR file is a file like any other.
     let add = || process::capture(client().args(["add", "--quiet", CAR]).stdout(Stdio::piped()));
-    let root = match graph {
+    let root = match dag {
         Dag::Large(_) => add()?.trim().to_owned(),
         Dag::Small(_) => seconds_and_mib(client().args(["import", CAR])).map(|_| lists)?,
     };
 
-    let file = File::create(stage.folder().join(EXPORT))?;
+    let file = File::create(stage.dir().join(EXPORT))?;
     let (export, _) = timed(stage, "export to a file", client().args(["export", &root]).stdout(file.try_clone()?))?;
     let begun = Instant::now();
     file.sync_all()?;
@@ -58,10 +58,10 @@ pub(crate) fn measure(stage: &Stage, graph: Dag) -> Result<()> {
 
     restore(stage, &root)?;
 
-    if let Dag::Large(_) = graph {
-        let (target, changed) = (stage.folder().join(TARGET), blocks.div_ceil(100));
+    if let Dag::Large(_) = dag {
+        let (target, changed) = (stage.dir().join(TARGET), blocks.div_ceil(100));
         let first = bytes_below(&target)? as f64;
-        let file = File::options().write(true).open(stage.folder().join(CAR))?;
+        let file = File::options().write(true).open(stage.dir().join(CAR))?;
         (0..changed).try_for_each(|number| file.write_all_at(b"a changed block", number * 100 * LARGE_BYTES))?;
         add()?;
         let name = format!("backup after a change in {changed} of {blocks} blocks");
@@ -73,11 +73,11 @@ pub(crate) fn measure(stage: &Stage, graph: Dag) -> Result<()> {
 }
 
 fn restore(stage: &Stage, root: &str) -> Result<()> {
-    let control = lone(stage, "imported")?;
-    let (import, _) = timed(stage, "import into a new node", stage.command(control.folder()).args(["import", EXPORT]))?;
+    let control = single_node(stage, "imported")?;
+    let (import, _) = timed(stage, "import into a new node", stage.command(control.dir()).args(["import", EXPORT]))?;
     stage.clear(control)?;
 
-    let data = stage.folder().join("restored");
+    let data = stage.dir().join("restored");
     let client = || stage.command(&data);
     let address = free_address()?.to_string();
     let arguments = ["backup", "restore", TARGET, "--address", &address, "--data"];
@@ -86,20 +86,20 @@ fn restore(stage: &Stage, root: &str) -> Result<()> {
     Row::new("peak resident memory of backup restore", mib, "MiB").within(MEMORY_MIB_MAX).print();
 
     let mut serve = stage.network.command(0, &stage.programs.blockraft);
-    let _node = Daemon::start(serve.args(["serve", "--data"]).arg(&data), stage.folder().join("restored.log"))?;
+    let _node = Daemon::start(serve.args(["serve", "--data"]).arg(&data), stage.dir().join("restored.log"))?;
     let (start, _) = seconds_and_mib(client().args(["status", "--wait", "300"]))?;
     Row::new("first start of the restored node", start, "s").print();
-    let again = stage.folder().join("again.car");
+    let again = stage.dir().join("again.car");
     seconds_and_mib(client().args(["export", root]).stdout(File::create(&again)?))?;
-    process::capture(Command::new("cmp").arg(&again).arg(stage.folder().join(EXPORT)))
+    process::capture(Command::new("cmp").arg(&again).arg(stage.dir().join(EXPORT)))
         .context("the export of the restored node differs")?;
     println!("  the restored node serves an equal export");
     Ok(fs::remove_file(again)?)
 }
 
 /// A running lone node with default settings.
-fn lone(stage: &Stage, name: &str) -> Result<Members> {
-    let mut members = Members::form(&stage.programs, &stage.folder().join(name), 1, Lifetime::Ours)?;
+fn single_node(stage: &Stage, name: &str) -> Result<Members> {
+    let mut members = Members::form(&stage.programs, &stage.dir().join(name), 1, Lifetime::Ours)?;
     members.settings("")?;
     members.elect(START_TIME_MAX)?;
     Ok(members)
@@ -107,7 +107,7 @@ fn lone(stage: &Stage, name: &str) -> Result<Members> {
 
 /// Measures `command` and prints the time. The disk is synced first, so that no command pays for earlier writes.
 fn timed(stage: &Stage, name: &str, command: &mut Command) -> Result<(f64, f64)> {
-    process::capture(Command::new("sync").arg("-f").arg(stage.folder()))?;
+    process::capture(Command::new("sync").arg("-f").arg(stage.dir()))?;
     let (seconds, mib) = seconds_and_mib(command)?;
     Row::new(name, seconds, "s").print();
     Ok((seconds, mib))

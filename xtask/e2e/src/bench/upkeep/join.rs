@@ -25,21 +25,21 @@ pub(crate) fn measure(stage: &Stage, blocks: u64, seconds_max: u64) -> Result<()
     members.settings(&settings)?;
     members.elect(START_TIME_MAX)?;
     let begun = Instant::now();
-    put(stage.command(members.folder()), 0..blocks, f64::INFINITY)?;
+    put(stage.command(members.dir()), 0..blocks, f64::INFINITY)?;
     let full = blocks as f64 / begun.elapsed().as_secs_f64();
     Row::new("full rate, during the fill", full, "blocks/s").print();
 
     // The short log only stands in for the age of a cluster. The join runs with the default settings.
-    members.present().into_iter().for_each(|place| members.kill(place));
+    members.present().into_iter().for_each(|index| members.kill(index));
     members.settings("")?;
     members.start_all()?;
     members.level(START_TIME_MAX)?;
-    let place = members.join()?;
-    let (command, ended) = (stage.command(members.folder()), AtomicBool::new(false));
+    let index = members.join()?;
+    let (command, ended) = (stage.command(members.dir()), AtomicBool::new(false));
     let numbers = (blocks..u64::MAX).take_while(|_| !ended.load(Ordering::Relaxed));
     thread::scope(|scope| {
         let writer = scope.spawn(|| put(command, numbers, full / 2.0));
-        let joined = catch_up(&mut members, place, blocks, full, seconds_max);
+        let joined = catch_up(&mut members, index, blocks, full, seconds_max);
         ended.store(true, Ordering::Relaxed);
         joined.and(writer.join().ok().context("lost track of the writer")?)
     })?;
@@ -49,23 +49,23 @@ pub(crate) fn measure(stage: &Stage, blocks: u64, seconds_max: u64) -> Result<()
 }
 
 /// Starts and promotes the new node. The rates come from the nodes' block counts, and are printed after a failure too.
-fn catch_up(members: &mut Members, place: usize, blocks: u64, full: f64, seconds_max: u64) -> Result<()> {
+fn catch_up(members: &mut Members, index: usize, blocks: u64, full: f64, seconds_max: u64) -> Result<()> {
     let begun = Instant::now();
-    members.start(place)?;
-    let promoted = members.promote(place, Duration::from_secs(seconds_max));
+    members.start(index)?;
+    let promoted = members.promote(index, Duration::from_secs(seconds_max));
     if promoted.is_ok() {
         Row::new("until the new node is promoted", begun.elapsed().as_secs_f64(), "s").print();
     }
     let reports = members.status()?;
     let seconds = begun.elapsed().as_secs_f64();
     let most = reports.iter().map(|report| report.blocks).max().unwrap_or(0);
-    let joined = reports.iter().find(|report| report.node == place as u64 + 1).map_or(0, |report| report.blocks);
+    let joined = reports.iter().find(|report| report.node == index as u64 + 1).map_or(0, |report| report.blocks);
     let written = most.saturating_sub(blocks) as f64 / seconds;
     Row::new("writer's rate", written, "blocks/s").print();
     Row::new("writer's rate / full rate, aimed at 0.5", written / full, "times").print();
     Row::new(format!("join rate, with {joined} of {most} blocks"), joined as f64 / seconds, "blocks/s").print();
     Row::new("join rate / full rate", joined as f64 / seconds / full, "times").print();
-    let logs = (0..place).filter_map(|giver| fs::read_to_string(members.log(giver)).ok());
+    let logs = (0..index).filter_map(|giver| fs::read_to_string(members.log(giver)).ok());
     let snapshots: usize = logs.map(|log| log.matches("gives_snapshot").count()).sum();
     println!("  snapshots given: {snapshots}");
     promoted?;

@@ -18,10 +18,10 @@ pub(crate) fn measure(stage: &mut Stage, blocks: u64, control: Option<&Path>) ->
     println!("\nrestart: three nodes with {blocks} blocks of {FILL_BYTES} bytes; control: {}", control.display());
     let programs = [stage.programs.blockraft.clone(), control];
     let mut members = stage.form()?;
-    (0..members.count()).try_for_each(|place| members.configure_http(place, &[API], ""))?;
+    (0..members.count()).try_for_each(|index| members.configure_http(index, &[API], ""))?;
     members.serve_with(programs[1].clone());
     members.gather(TIME_MAX)?;
-    let rate = stage.fill(&["--cluster".into(), members.folder().into()], blocks, FILL_CLIENTS)?;
+    let rate = stage.fill(&["--cluster".into(), members.dir().into()], blocks, FILL_CLIENTS)?;
     Row::new("rate of the fill", rate, "blocks/s").print();
     let stored = members.level(TIME_MAX)?.iter().map(|report| report.blocks).min().unwrap_or(0);
     ensure!(blocks <= stored, "a member has only {stored} blocks");

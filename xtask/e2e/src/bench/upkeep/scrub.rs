@@ -59,7 +59,7 @@ impl Scrub {
         let load = PutLoad { block_bytes: BLOCK_BYTES, clients: 16, ..PutLoad::default() };
         stage.put(&members, PutLoad { bytes_max: Some(self.scrub_mib << 20), ..load })?.finish(LOAD_TIME_MAX)?;
         members.level(START_TIME_MAX)?;
-        let apis = (0..members.count()).map(|place| members.http(API, place)).collect::<Result<Vec<_>>>()?;
+        let apis = (0..members.count()).map(|index| members.http(API, index)).collect::<Result<Vec<_>>>()?;
         let before = apis.iter().copied().map(checked).collect::<Result<Vec<u64>>>()?;
         let begun = Instant::now();
         let events = stage.put(&members, PutLoad { seconds: Some(self.seconds), ..load })?.finish(LOAD_TIME_MAX)?;

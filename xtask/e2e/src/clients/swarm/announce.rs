@@ -13,10 +13,10 @@ use crate::clients::kubo::VERSION;
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::bench::spread;
 use crate::clients::swarm::content;
-use crate::clients::swarm::single_node::SingleNode;
 use crate::clients::swarm::peer::{Peer, Role};
-use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
+use crate::clients::swarm::plan::{Control, Plan, TIMEOUT};
 use crate::clients::swarm::records::{Records, UNWRITTEN_MAX};
+use crate::clients::swarm::single_node::SingleNode;
 use crate::clients::swarm::sources::LATENCY;
 use crate::clients::swarm::steps::Steps;
 
@@ -34,14 +34,14 @@ enum Side {
 }
 
 pub(crate) fn measure(plan: &Plan<'_>, size: Size, pairs: u32, steps: &mut Steps<'_>) -> Result<()> {
-    let (folder, mut order, mut times) = (plan.folder.join("round"), [Side::Kubo, Side::Node], Vec::new());
+    let (dir, mut order, mut times) = (plan.dir.join("round"), [Side::Kubo, Side::Node], Vec::new());
     let mut pair = [Duration::ZERO; 2];
     for _ in 0..pairs {
         for side in order {
-            fs::create_dir(&folder)?;
-            let delay = pair[Side::Kubo as usize] * 2 * u32::from(plan.plants(Control::LateStart));
-            pair[side as usize] = one_run(plan, &folder, size, side, delay).with_context(|| format!("{side:?}"))?;
-            fs::remove_dir_all(&folder)?;
+            fs::create_dir(&dir)?;
+            let delay = pair[Side::Kubo as usize] * 2 * u32::from(plan.injects(Control::LateStart));
+            pair[side as usize] = one_run(plan, &dir, size, side, delay).with_context(|| format!("{side:?}"))?;
+            fs::remove_dir_all(&dir)?;
         }
         println!("the node and Kubo: {pair:.2?}");
         times.push(pair);
@@ -65,20 +65,20 @@ pub(crate) fn measure(plan: &Plan<'_>, size: Size, pairs: u32, steps: &mut Steps
 }
 
 /// The node begins after `delay`.
-fn one_run(plan: &Plan<'_>, folder: &Path, size: Size, side: Side, delay: Duration) -> Result<Duration> {
-    let start = |place: usize| Peer::behind_proxy(&folder.join(place.to_string()), Role::Seeker, LATENCY);
+fn one_run(plan: &Plan<'_>, dir: &Path, size: Size, side: Side, delay: Duration) -> Result<Duration> {
+    let start = |index: usize| Peer::behind_proxy(&dir.join(index.to_string()), Role::Seeker, LATENCY);
     let (servers, _links): (Vec<_>, Vec<_>) = (0..size.servers).map(start).collect::<Result<_>>()?;
     servers[1..].iter().try_for_each(|server| servers[0].join(server))?;
     let addresses = servers.iter().map(Peer::address).collect::<Result<Vec<_>>>()?;
-    let dht = Dht { folder, servers };
+    let dht = Dht { dir, servers };
     match side {
         Side::Node => {
             let settings = format!("{ANNOUNCING}swarm_bootstrap = {addresses:?}");
-            let node = SingleNode::start(plan, &folder.join("cluster"), &settings)?;
+            let node = SingleNode::start(plan, &dir.join("cluster"), &settings)?;
             dht.time(node.rpc, side, size.keys, delay)
         }
         Side::Kubo => {
-            let kubo = Peer::start_with(&folder.join("rival"), Role::Provider, |config| {
+            let kubo = Peer::start_with(&dir.join("rival"), Role::Provider, |config| {
                 config["Routing"]["Type"] = json!("dhtclient");
                 config["Provide"]["DHT"]["SweepEnabled"] = json!(true);
                 config["Bootstrap"] = json!(addresses);
@@ -86,7 +86,7 @@ fn one_run(plan: &Plan<'_>, folder: &Path, size: Size, side: Side, delay: Durati
             dht.servers.iter().try_for_each(|server| kubo.join(server))?;
             // Until the sweep has measured the network, it only schedules keys.
             let stat = || kubo.rpc.json("provide/stat?lan=true", &[]).ok();
-            wait::until(PATIENCE, || {
+            wait::until(TIMEOUT, || {
                 stat()?["Sweep"]["schedule"]["avg_prefix_length"].as_f64().filter(|bits| 0.0 <= *bits)
             })
             .context("the sweep stays offline")?;
@@ -97,24 +97,24 @@ fn one_run(plan: &Plan<'_>, folder: &Path, size: Size, side: Side, delay: Durati
 
 struct Dht<'a> {
     /// Has the repositories, by place.
-    folder: &'a Path,
+    dir: &'a Path,
     servers: Vec<Peer>,
 }
 
 impl Dht<'_> {
-    fn time(&self, contestant: Rpc, side: Side, keys: usize, delay: Duration) -> Result<Duration> {
+    fn time(&self, system: Rpc, side: Side, keys: usize, delay: Duration) -> Result<Duration> {
         let command = match side {
             Side::Node => "pin/add",
             Side::Kubo => "routing/provide",
         };
-        let announce = |cid: &str| contestant.call(&format!("{command}?arg={cid}&recursive=true"), &[]);
+        let announce = |cid: &str| system.call(&format!("{command}?arg={cid}&recursive=true"), &[]);
         let file = [("file".to_owned(), content::random(32 * keys)?)];
-        let root = contestant.hash("add?pin=false&raw-leaves=true&chunker=size-32", &file)?;
-        let mut leaves = content::links(contestant, &root, "&recursive=true")?;
+        let root = system.hash("add?pin=false&raw-leaves=true&chunker=size-32", &file)?;
+        let mut leaves = content::links(system, &root, "&recursive=true")?;
         leaves.retain(|cid| cid.starts_with("bafk"));
         ensure!(leaves.len() == keys, "the file has {} leaves", leaves.len());
 
-        let first = [content::block(contestant, 100)?];
+        let first = [content::block(system, 100)?];
         announce(&first[0])?;
         ensure!(self.until_stored(self.expect(&first)?)?.1 == 0, "the first key hasn't reached all servers");
         let (live, mut records) = (self.servers.len() - FROZEN, self.expect(&leaves)?);
@@ -132,7 +132,7 @@ impl Dht<'_> {
     }
 
     fn expect(&self, cids: &[String]) -> Result<Vec<Records>> {
-        (0..self.servers.len()).map(|place| Records::expect(&self.folder.join(place.to_string()), cids)).collect()
+        (0..self.servers.len()).map(|index| Records::expect(&self.dir.join(index.to_string()), cids)).collect()
     }
 
     /// Waits until all records are stored, or no more come. Returns when the last was seen, and how many are lacking.
@@ -142,7 +142,7 @@ impl Dht<'_> {
         for (server, mut records) in self.servers.iter().zip(records) {
             let flush = || server.rpc.ask(&format!("routing/findprovs?arg={ABSENT}&timeout=50ms"), &[]).map(drop);
             let mut lacking = records.lacking()?;
-            while 0 < lacking && last.elapsed() < PATIENCE {
+            while 0 < lacking && last.elapsed() < TIMEOUT {
                 if lacking <= UNWRITTEN_MAX || 8 * POLL < last.elapsed() {
                     flush()?;
                 }

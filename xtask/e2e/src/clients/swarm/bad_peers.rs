@@ -10,7 +10,7 @@ use xtask::live::wait;
 
 use crate::clients::kubo::multiaddress;
 use crate::clients::swarm::peer::{Peer, Role};
-use crate::clients::swarm::plan::PATIENCE;
+use crate::clients::swarm::plan::TIMEOUT;
 use crate::clients::swarm::router::{Router, gateway_record};
 use crate::proxy::{Direction, Proxy};
 
@@ -27,8 +27,8 @@ pub(crate) struct BadPeers {
 }
 
 impl BadPeers {
-    pub(crate) fn start(folder: &Path) -> Result<Self> {
-        let (slow, link) = Peer::behind_proxy(&folder.join("slow"), Role::Seeker, LATENCY)?;
+    pub(crate) fn start(dir: &Path) -> Result<Self> {
+        let (slow, link) = Peer::behind_proxy(&dir.join("slow"), Role::Seeker, LATENCY)?;
         link.limit(Direction::Up, BYTES_PER_SECOND);
         link.limit(Direction::Down, BYTES_PER_SECOND);
         let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
@@ -59,8 +59,8 @@ impl BadPeers {
 
     /// Fails unless the nodes have met the slow and the silent peer.
     pub(crate) fn close(self) -> Result<()> {
-        wait::until(PATIENCE, || self.silent.accept().ok()).context("no node has dialled the silent peer")?;
-        wait::until(PATIENCE, || (0 < self.link.counts().down).then_some(())).context("no node has met the slow peer")
+        wait::until(TIMEOUT, || self.silent.accept().ok()).context("no node has dialled the silent peer")?;
+        wait::until(TIMEOUT, || (0 < self.link.counts().down).then_some(())).context("no node has met the slow peer")
     }
 }
 

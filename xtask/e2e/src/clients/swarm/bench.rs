@@ -9,17 +9,17 @@ use xtask::live::members::Members;
 use crate::clients::kubo::VERSION;
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
+use crate::clients::swarm::fixture::LOOPBACK;
 use crate::clients::swarm::peer::{Peer, Role, address_of};
 use crate::clients::swarm::plan::Plan;
-use crate::clients::swarm::fixture::LOOPBACK;
 use crate::clients::swarm::steps::Steps;
 
 /// The seconds of the node, and those of Kubo.
 type Pair = [f64; 2];
 
 pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Result<()> {
-    let (origin, mib) = (Peer::start(&plan.folder.join("origin"), Role::Direct)?, plan.sizes.file_mib);
-    let cid = content::file(&origin, &plan.folder, mib, &[])?;
+    let (origin, mib) = (Peer::start(&plan.dir.join("origin"), Role::Direct)?, plan.sizes.file_mib);
+    let cid = content::file(&origin, &plan.dir, mib, &[])?;
     let (mut fetches, mut serves) = (Vec::new(), Vec::new());
     for round in 0..pairs {
         let order = if round.is_multiple_of(2) { [0, 1] } else { [1, 0] };
@@ -52,28 +52,28 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
 
 /// The pairs for fetching and for serving.
 fn one_round(plan: &Plan<'_>, origin: &Peer, cid: &str, order: [usize; 2]) -> Result<[Pair; 2]> {
-    let folder = plan.folder.join("round");
-    fs::create_dir(&folder)?;
-    let members = Members::open_each(plan.programs, &folder.join("cluster"), 1, |listen| {
+    let dir = plan.dir.join("round");
+    fs::create_dir(&dir)?;
+    let members = Members::open_each(plan.programs, &dir.join("cluster"), 1, |listen| {
         format!(
             "swarm_fetch = true\nswarm_share = \"marked\"\nswarm_listen = \"{listen}\"\nswarm_allow = \"{LOOPBACK}\"\n"
         )
     })?;
-    let second = Peer::start(&folder.join("second"), Role::Direct)?;
+    let second = Peer::start(&dir.join("second"), Role::Direct)?;
     let sides = [Rpc(members.api_address(0)?), second.rpc];
     let (mut fetch, mut serve) = (Pair::default(), Pair::default());
     for side in order {
         fetch[side] = timed_pin(sides[side], origin.rpc, cid)?;
     }
     for side in order {
-        let repository = folder.join("reader");
+        let repository = dir.join("reader");
         let reader = Peer::start(&repository, Role::Direct)?;
         serve[side] = timed_pin(reader.rpc, sides[side], cid)?;
         drop(reader);
         fs::remove_dir_all(repository)?;
     }
     drop((members, second));
-    fs::remove_dir_all(folder)?;
+    fs::remove_dir_all(dir)?;
     Ok([fetch, serve])
 }
 
@@ -89,5 +89,5 @@ fn timed_pin(taker: Rpc, giver: Rpc, cid: &str) -> Result<f64> {
 pub(crate) fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
     let mut values: Vec<_> = values.collect();
     values.sort_by(f64::total_cmp);
-    [0, (values.len() - 1) / 2, values.len() - 1].map(|place| values[place])
+    [0, (values.len() - 1) / 2, values.len() - 1].map(|index| values[index])
 }

@@ -14,20 +14,20 @@ use crate::clients::swarm::plan::{Control, Plan};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn measure(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let _stage = Members::open_each(plan.programs, &plan.folder.join("cluster"), 1, |_| String::new())?;
+    let _stage = Members::open_each(plan.programs, &plan.dir.join("cluster"), 1, |_| String::new())?;
     let write = |number: u32| {
-        let folder = plan.folder.join(format!("data/{}", number / 1_000));
-        fs::create_dir_all(&folder)?;
-        write_random(&folder.join(number.to_string()), FILE_BYTES)
+        let dir = plan.dir.join(format!("data/{}", number / 1_000));
+        fs::create_dir_all(&dir)?;
+        write_random(&dir.join(number.to_string()), FILE_BYTES)
     };
-    let (files, cache) = (plan.sizes.files, plan.folder.join("cache"));
+    let (files, cache) = (plan.sizes.files, plan.dir.join("cache"));
     (0..files).try_for_each(write)?;
     // The cache leaves out files that are younger than a tick of the file system's clock.
     wait::pause(Duration::from_secs(2));
     let (total, (first, read)) = (u64::from(files) * FILE_BYTES, add(plan, "--cache=cache")?);
     ensure!(total <= read, "Linux counts only {read} of {total} bytes in the first run");
     write(files / 2)?;
-    if plan.plants(Control::NoCache) {
+    if plan.injects(Control::NoCache) {
         fs::remove_file(&cache)?;
     }
     let cache_bytes = fs::metadata(cache).map_or(0, |status| status.len());
@@ -38,7 +38,7 @@ pub(crate) fn measure(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
         ensure!(100 * read <= total, "that is too much");
         Ok(())
     });
-    if plan.plants(Control::WrongCid) {
+    if plan.injects(Control::WrongCid) {
         write(0)?;
     }
     steps.run("it gives the CID of a full run", ("blockraft", 0), || {
@@ -53,7 +53,7 @@ pub(crate) fn measure(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 fn add(plan: &Plan<'_>, option: &str) -> Result<(String, u64)> {
     let (mut shell, begun) = (Command::new("sh"), Instant::now());
     shell.args(["-ec", "\"$0\" add --quiet --client cluster/client \"$1\" data; grep rchar /proc/$$/io"]);
-    shell.arg(&plan.programs.blockraft).arg(option).current_dir(&plan.folder);
+    shell.arg(&plan.programs.blockraft).arg(option).current_dir(&plan.dir);
     let printed = output(shell)?;
     println!("add {option} took {:.1?}", begun.elapsed());
     let (cid, read) = printed.split_once("\nrchar: ").with_context(|| format!("no count in {printed}"))?;

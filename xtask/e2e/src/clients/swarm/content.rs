@@ -11,9 +11,9 @@ use crate::clients::rpc::Rpc;
 use crate::clients::sample::write_random;
 use crate::clients::swarm::peer::Peer;
 
-/// Adds a random file without a pin, through a file in `folder`. Without `options` the result is a CID of version 0.
-pub(crate) fn file(peer: &Peer, folder: &Path, mib: u32, options: &[&str]) -> Result<String> {
-    let path = folder.join("file");
+/// Adds a random file without a pin, through a file in `dir`. Without `options` the result is a CID of version 0.
+pub(crate) fn file(peer: &Peer, dir: &Path, mib: u32, options: &[&str]) -> Result<String> {
+    let path = dir.join("file");
     write_random(&path, u64::from(mib) << 20)?;
     let cid = peer.ipfs(&[&["add", "--quieter", "--pin=false"], options, &[&path.to_string_lossy()]].concat())?;
     fs::remove_file(&path)?;
@@ -21,8 +21,8 @@ pub(crate) fn file(peer: &Peer, folder: &Path, mib: u32, options: &[&str]) -> Re
 }
 
 /// Adds a sharded folder of random files with the names 0, 1, 2 and so on, without a pin.
-pub(crate) fn sharded_folder(peer: &Peer, folder: &Path, files: u32) -> Result<String> {
-    let path = folder.join("folder");
+pub(crate) fn sharded_dir(peer: &Peer, dir: &Path, files: u32) -> Result<String> {
+    let path = dir.join("folder");
     fs::create_dir(&path)?;
     (0..files).try_for_each(|number| write_random(&path.join(number.to_string()), u64::from(100 + number % 4_000)))?;
     let cid = peer.ipfs(&["add", "--quieter", "--pin=false", "--recursive", &path.to_string_lossy()])?;

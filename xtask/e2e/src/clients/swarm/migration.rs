@@ -12,38 +12,39 @@ use xtask::live::wait;
 
 use crate::clients::kubo::output;
 use crate::clients::swarm::content;
-use crate::clients::swarm::names::until_resolved;
-use crate::clients::swarm::pin_requests::{request, status};
-use crate::clients::swarm::peer::{Peer, Role};
-use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::names::until_resolved;
+use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::swarm::pin_requests::{request, status};
+use crate::clients::swarm::plan::{Control, Plan, TIMEOUT};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, pins: usize, steps: &mut Steps<'_>) -> Result<()> {
-    let mut scene = SwarmFixture::open(plan, LOOPBACK, "")?;
-    let first = Peer::start(&plan.folder.join(REPOSITORY), Role::Seeker)?;
-    first.join(&scene.bootstrap)?;
-    let kubos = [first, scene.peer(Role::Hidden)?, scene.peer(Role::Hidden)?];
+    let mut fixture = SwarmFixture::open(plan, LOOPBACK, "")?;
+    let first = Peer::start(&plan.dir.join(REPOSITORY), Role::Seeker)?;
+    first.join(&fixture.bootstrap)?;
+    let kubos = [first, fixture.peer(Role::Hidden)?, fixture.peer(Role::Hidden)?];
     let roots = fill(plan, &kubos, pins)?;
-    steps.run("a move, killed and repeated", ("blockraft", 0), || through_a_kill(plan, &scene, &kubos, pins));
-    if plan.plants(Control::CarelessMove) {
-        scene.members.blockraft(["import", "--from", &format!("http://{}", kubos[0].rpc.0)])?;
+    steps.run("a move, killed and repeated", ("blockraft", 0), || through_a_kill(plan, &fixture, &kubos, pins));
+    if plan.injects(Control::CarelessMove) {
+        fixture.members.blockraft(["import", "--from", &format!("http://{}", kubos[0].rpc.0)])?;
     }
-    steps.run("removing a moved pin frees blocks", ("/pins", 1), || remove(&scene, &roots[0]));
+    steps.run("removing a moved pin frees blocks", ("/pins", 1), || remove(&fixture, &roots[0]));
     let [first, ..] = { kubos };
     steps.run("the other pins are as they were", ("/pins", 2), || {
         for (number, cid) in roots.iter().enumerate().skip(1) {
-            let told = status(scene.nodes[2], cid)?;
+            let told = status(fixture.nodes[2], cid)?;
             let is_dated = told["created"].as_str().is_some_and(|time| time.starts_with(CREATED));
             let is_named = told["pin"]["name"] == format!("pin-{number}") && told["pin"]["meta"]["root"] == *cid;
             ensure!(is_dated && is_named && told["status"] == "pinned", "pin {number} differs: {told}");
-            ensure!(scene.nodes[2].call(&format!("cat?arg={cid}"), &[])? == file(number), "{cid} has other bytes");
+            ensure!(fixture.nodes[2].call(&format!("cat?arg={cid}"), &[])? == file(number), "{cid} has other bytes");
         }
         Ok(())
     });
-    steps
-        .run("keys, peer id and names move", ("Kubo", 0), || identity(plan, &mut scene, first, [&roots[1], &roots[2]]));
-    scene.close()
+    steps.run("keys, peer id and names move", ("Kubo", 0), || {
+        identity(plan, &mut fixture, first, [&roots[1], &roots[2]])
+    });
+    fixture.close()
 }
 
 /// Pins each file at one Kubo, writes the pinset, and returns its roots.
@@ -58,7 +59,7 @@ fn fill(plan: &Plan<'_>, kubos: &[Peer; 3], pins: usize) -> Result<Vec<String>> 
         pinset += &format!("{pin}\n");
         roots.push(cid);
     }
-    fs::write(plan.folder.join(PINSET), pinset)?;
+    fs::write(plan.dir.join(PINSET), pinset)?;
     Ok(roots)
 }
 
@@ -68,25 +69,25 @@ fn file(number: usize) -> Vec<u8> {
 }
 
 /// The last Kubo is frozen until the kill, so even a fast move can't end before.
-fn through_a_kill(plan: &Plan<'_>, scene: &SwarmFixture, kubos: &[Peer; 3], pins: usize) -> Result<()> {
+fn through_a_kill(plan: &Plan<'_>, fixture: &SwarmFixture, kubos: &[Peer; 3], pins: usize) -> Result<()> {
     let import = || {
         let mut command = Command::new(&plan.programs.blockraft);
-        command.env("BLOCKRAFT_CLIENT", scene.members.folder().join("client"));
-        command.args(["import", "--pinset"]).arg(plan.folder.join(PINSET));
+        command.env("BLOCKRAFT_CLIENT", fixture.members.dir().join("client"));
+        command.args(["import", "--pinset"]).arg(plan.dir.join(PINSET));
         command.args(kubos.iter().map(|kubo| format!("--from=http://{}", kubo.rpc.0)));
         command
     };
     let count = || {
-        let listed = request(scene.nodes[0], "GET /pins?limit=1", "")?;
+        let listed = request(fixture.nodes[0], "GET /pins?limit=1", "")?;
         anyhow::Ok(listed["count"].as_u64().context("/pins told no count")? as usize)
     };
-    if plan.plants(Control::LateKill) {
+    if plan.injects(Control::LateKill) {
         output(import())?;
     }
-    let (log, begun) = (plan.folder.join("import.log"), Instant::now());
+    let (log, begun) = (plan.dir.join("import.log"), Instant::now());
     kubos[2].signal(Signal::Stop)?;
     let running = Daemon::start(&mut import(), &log)?;
-    let limit = PATIENCE + Duration::from_secs(pins as u64 / 20);
+    let limit = TIMEOUT + Duration::from_secs(pins as u64 / 20);
     let third = wait::until(limit, || count().ok().filter(|count| pins <= 3 * count));
     drop(running);
     kubos[2].signal(Signal::Continue)?;
@@ -101,8 +102,8 @@ fn through_a_kill(plan: &Plan<'_>, scene: &SwarmFixture, kubos: &[Peer; 3], pins
     Ok(())
 }
 
-fn remove(scene: &SwarmFixture, cid: &str) -> Result<()> {
-    let (node, members) = (scene.nodes[1], &scene.members);
+fn remove(fixture: &SwarmFixture, cid: &str) -> Result<()> {
+    let (node, members) = (fixture.nodes[1], &fixture.members);
     let collect = || anyhow::Ok(serde_json::from_str::<Value>(&members.blockraft(["gc", "--remove", "--json"])?)?);
     // The killed command has left its import open.
     members.blockraft(["imports", "end", "--all"])?;
@@ -118,22 +119,22 @@ fn remove(scene: &SwarmFixture, cid: &str) -> Result<()> {
     Ok(())
 }
 
-fn identity(plan: &Plan<'_>, scene: &mut SwarmFixture, kubo: Peer, [old, new]: [&str; 2]) -> Result<()> {
+fn identity(plan: &Plan<'_>, fixture: &mut SwarmFixture, kubo: Peer, [old, new]: [&str; 2]) -> Result<()> {
     let names = [("self", kubo.id.clone()), ("site", kubo.new_id("site")?)];
     for (key, name) in &names {
         kubo.rpc.call(&format!("name/publish?arg={old}&key={key}&resolve=false&sequence=7"), &[])?;
-        until_resolved(&scene.bootstrap, name, old)?;
+        until_resolved(&fixture.bootstrap, name, old)?;
     }
-    let keys = format!("--keys={}", plan.folder.join(REPOSITORY).display());
-    let peer_id = (!plan.plants(Control::CarelessMove)).then_some("--peer-id=1");
-    scene.members.blockraft(["import", &keys].into_iter().chain(peer_id))?;
+    let keys = format!("--keys={}", plan.dir.join(REPOSITORY).display());
+    let peer_id = (!plan.injects(Control::CarelessMove)).then_some("--peer-id=1");
+    fixture.members.blockraft(["import", &keys].into_iter().chain(peer_id))?;
     drop(kubo);
-    scene.members.kill(0);
-    scene.members.recover()?;
-    ensure!(scene.nodes[0].json("id", &[])?["ID"] == names[0].1, "the node hasn't Kubo's peer id");
-    for ((key, name), node) in names.iter().zip(&scene.nodes) {
+    fixture.members.kill(0);
+    fixture.members.recover()?;
+    ensure!(fixture.nodes[0].json("id", &[])?["ID"] == names[0].1, "the node hasn't Kubo's peer id");
+    for ((key, name), node) in names.iter().zip(&fixture.nodes) {
         node.call(&format!("name/publish?arg={new}&key={key}"), &[])?;
-        until_resolved(&scene.bootstrap, name, new)?;
+        until_resolved(&fixture.bootstrap, name, new)?;
     }
     Ok(())
 }

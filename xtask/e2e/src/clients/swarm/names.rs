@@ -8,25 +8,25 @@ use xtask::live::wait;
 
 use crate::clients::kubo::output;
 use crate::clients::rpc::Rpc;
-use crate::clients::swarm::peer::{Peer, Role};
-use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::swarm::plan::{Control, Plan, TIMEOUT};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let mut scene = SwarmFixture::open(plan, LOOPBACK, "")?;
-    let reader = scene.peer(Role::Seeker)?;
-    steps.run("id, swarm and ping", ("Kubo", 0), || peers(&scene, &reader));
-    steps.run("key and name commands", ("Kubo", 1), || commands(&scene, &reader));
+    let mut fixture = SwarmFixture::open(plan, LOOPBACK, "")?;
+    let reader = fixture.peer(Role::Seeker)?;
+    steps.run("id, swarm and ping", ("Kubo", 0), || peers(&fixture, &reader));
+    steps.run("key and name commands", ("Kubo", 1), || commands(&fixture, &reader));
     steps.run("key rename and key rm", ("Kubo", 0), || {
-        let (ours, kubos) = (key_changes(&reader, scene.nodes[1])?, key_changes(&reader, reader.rpc)?);
+        let (ours, kubos) = (key_changes(&reader, fixture.nodes[1])?, key_changes(&reader, reader.rpc)?);
         ensure!(ours == kubos, "the node printed {ours:?}, and Kubo {kubos:?}");
         Ok(())
     });
-    steps.run("a key from Kubo, with its sequence", ("Kubo", 2), || imported_key(plan, &scene, &reader));
-    let cast = scene.members.cast()?;
+    steps.run("a key from Kubo, with its sequence", ("Kubo", 2), || imported_key(plan, &fixture, &reader));
+    let cast = fixture.members.cast()?;
     steps.run("name follows ref set, leader killed", ("Kubo", cast.own), || {
-        let (node, members) = (scene.nodes[cast.own], &mut scene.members);
+        let (node, members) = (fixture.nodes[cast.own], &mut fixture.members);
         let [first, second, third] = [page(node, "first")?, page(node, "second")?, page(node, "third")?];
         members.blockraft(["key", "gen", "site"])?;
         members.blockraft(["ref", "set", "www", &first])?;
@@ -35,38 +35,38 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
         until_resolved(&reader, &name, &first)?;
         members.blockraft(["ref", "set", "www", &second])?;
         until_resolved(&reader, &name, &second)?;
-        if plan.plants(Control::Unpublished) {
+        if plan.injects(Control::Unpublished) {
             members.blockraft(["name", "unpublish", "--key", "site"])?;
         }
-        let leader = members.leader(PATIENCE)?;
+        let leader = members.leader(TIMEOUT)?;
         members.kill(leader);
-        let next = members.leader(PATIENCE)?;
+        let next = members.leader(TIMEOUT)?;
         members.blockraft(["ref", "set", "www", &third])?;
         until_resolved(&reader, &name, &third)?;
-        at_gateway(&scene, next, &name, "third")
+        at_gateway(&fixture, next, &name, "third")
     });
-    scene.close()
+    fixture.close()
 }
 
-fn peers(scene: &SwarmFixture, reader: &Peer) -> Result<()> {
-    let (node, id) = (scene.nodes[0], scene.id(0));
+fn peers(fixture: &SwarmFixture, reader: &Peer) -> Result<()> {
+    let (node, id) = (fixture.nodes[0], fixture.id(0));
     ensure!(reader.ipfs_at(node, &["id", "--format=<id>"])? == id, "`id` differs from the id in its addresses");
-    ensure!(id != scene.id(1) && id != scene.id(2), "two nodes have one peer id");
-    let stranger = scene.peer(Role::Direct)?;
-    let is_listed = || anyhow::Ok(reader.ipfs_at(node, &["swarm", "peers"])?.contains(&stranger.id));
+    ensure!(id != fixture.id(1) && id != fixture.id(2), "two nodes have one peer id");
+    let unknown_peer = fixture.peer(Role::Direct)?;
+    let is_listed = || anyhow::Ok(reader.ipfs_at(node, &["swarm", "peers"])?.contains(&unknown_peer.id));
     ensure!(!is_listed()?, "`swarm peers` lists a stranger");
-    reader.ipfs_at(node, &["swarm", "connect", &stranger.address()?])?;
+    reader.ipfs_at(node, &["swarm", "connect", &unknown_peer.address()?])?;
     ensure!(is_listed()?, "`swarm peers` lacks the connected peer");
-    wait::until(PATIENCE, || stranger.ipfs(&["swarm", "peers"]).ok()?.contains(id).then_some(()))
+    wait::until(TIMEOUT, || unknown_peer.ipfs(&["swarm", "peers"]).ok()?.contains(id).then_some(()))
         .context("Kubo saw no connection from the node")?;
-    stranger.ipfs(&["swarm", "connect", &scene.addresses[1]])?;
-    let pongs = stranger.ipfs(&["ping", "--count=1", scene.id(1)])?;
+    unknown_peer.ipfs(&["swarm", "connect", &fixture.addresses[1]])?;
+    let pongs = unknown_peer.ipfs(&["ping", "--count=1", fixture.id(1)])?;
     ensure!(pongs.contains("Pong received"), "no answer to a ping: {pongs}");
     Ok(())
 }
 
-fn commands(scene: &SwarmFixture, reader: &Peer) -> Result<()> {
-    let node = scene.nodes[1];
+fn commands(fixture: &SwarmFixture, reader: &Peer) -> Result<()> {
+    let node = fixture.nodes[1];
     let cid = page(node, "by the RPC")?;
     let name = reader.ipfs_at(node, &["key", "gen", "notes"])?;
     let listed = reader.ipfs_at(node, &["key", "list", "-l"])?;
@@ -75,7 +75,7 @@ fn commands(scene: &SwarmFixture, reader: &Peer) -> Result<()> {
     let published = reader.ipfs_at(node, &["name", "publish", "--quieter", "--key=notes", &cid])?;
     ensure!(published == name, "`name publish` tells {published} for {name}");
     until_resolved(reader, &name, &cid)?;
-    let path = reader.ipfs_at(scene.nodes[2], &["name", "resolve", &name])?;
+    let path = reader.ipfs_at(fixture.nodes[2], &["name", "resolve", &name])?;
     ensure!(path == format!("/ipfs/{cid}"), "another node resolves the name to {path}");
     Ok(())
 }
@@ -103,17 +103,17 @@ fn key_changes(client: &Peer, server: Rpc) -> Result<Vec<Option<String>>> {
 }
 
 /// Kubo publishes with a high sequence number, the nodes resolve that record, and then they take the key over.
-fn imported_key(plan: &Plan<'_>, scene: &SwarmFixture, reader: &Peer) -> Result<()> {
-    let (node, members, publisher) = (scene.nodes[2], &scene.members, scene.peer(Role::Seeker)?);
+fn imported_key(plan: &Plan<'_>, fixture: &SwarmFixture, reader: &Peer) -> Result<()> {
+    let (node, members, publisher) = (fixture.nodes[2], &fixture.members, fixture.peer(Role::Seeker)?);
     let (old, new) = (page(node, "from Kubo")?, page(node, "from the cluster")?);
     let name = publisher.ipfs(&["key", "gen", "moved"])?;
     publisher.ipfs(&["name", "publish", "--key=moved", "--resolve=false", "--sequence=1000000000000000000", &old])?;
     until_resolved(reader, &name, &old)?;
     let path = reader.ipfs_at(node, &["name", "resolve", &name])?;
     ensure!(path == format!("/ipfs/{old}"), "the node resolves Kubo's name to {path}");
-    at_gateway(scene, 0, &name, "from Kubo")?;
+    at_gateway(fixture, 0, &name, "from Kubo")?;
 
-    let file = plan.folder.join("moved.key");
+    let file = plan.dir.join("moved.key");
     let mut export = publisher.kubo.offline();
     export.args(["key", "export", "moved", "--output"]).arg(&file);
     drop(publisher);
@@ -139,7 +139,7 @@ fn name_of(node: Rpc, key: &str) -> Result<String> {
 
 pub(crate) fn until_resolved(reader: &Peer, name: &str, cid: &str) -> Result<()> {
     let mut last = String::new();
-    let resolved = wait::until(PATIENCE, || {
+    let resolved = wait::until(TIMEOUT, || {
         let path = reader.ipfs(&["name", "resolve", "--nocache", "--timeout=20s", name]);
         last = path.unwrap_or_else(|error| format!("{error:#}"));
         (last == format!("/ipfs/{cid}")).then_some(())
@@ -147,8 +147,8 @@ pub(crate) fn until_resolved(reader: &Peer, name: &str, cid: &str) -> Result<()>
     resolved.with_context(|| format!("Kubo doesn't resolve {name} to {cid}: {last}"))
 }
 
-fn at_gateway(scene: &SwarmFixture, place: usize, name: &str, text: &str) -> Result<()> {
-    let reply = Reply::fetch(scene.members.gateway_address(place)?, &format!("GET /ipns/{name}"))?;
+fn at_gateway(fixture: &SwarmFixture, index: usize, name: &str, text: &str) -> Result<()> {
+    let reply = Reply::fetch(fixture.members.gateway_address(index)?, &format!("GET /ipns/{name}"))?;
     let body = reply.text();
     ensure!(reply.status == 200 && body == text, "the gateway answers /ipns/{name} with {}: {body}", reply.status);
     Ok(())

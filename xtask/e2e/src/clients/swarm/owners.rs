@@ -14,40 +14,40 @@ use xtask::live::wait;
 use crate::clients::kubo::output;
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
-use crate::clients::swarm::peer::{Peer, Role};
-use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::swarm::plan::{Control, Plan, TIMEOUT};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let scene = SwarmFixture::open(plan, LOOPBACK, "")?;
-    steps.run("one of two owners clears its list", ("two Kubos", 0), || clear_one_list(plan, &scene));
-    scene.close()?;
+    let fixture = SwarmFixture::open(plan, LOOPBACK, "")?;
+    steps.run("one of two owners clears its list", ("two Kubos", 0), || clear_one_list(plan, &fixture));
+    fixture.close()?;
     steps.run("an owner at 90 % of its quota", ("Kubo", 0), || nearly_full(plan));
     Ok(())
 }
 
-fn clear_one_list(plan: &Plan<'_>, scene: &SwarmFixture) -> Result<()> {
-    let (ann, bob) = (User::start(plan, scene, "ann", 0)?, User::start(plan, scene, "bob", 1)?);
-    let (common, node) = (content::random(FILE_BYTES)?, scene.nodes[2]);
+fn clear_one_list(plan: &Plan<'_>, fixture: &SwarmFixture) -> Result<()> {
+    let (ann, bob) = (User::start(plan, fixture, "ann", 0)?, User::start(plan, fixture, "bob", 1)?);
+    let (common, node) = (content::random(FILE_BYTES)?, fixture.nodes[2]);
     let anns = [ann.pin(common.clone())?, ann.pin(content::random(FILE_BYTES)?)?];
     let bobs = [bob.pin(common)?, bob.pin(content::random(FILE_BYTES)?)?];
     let digests = bobs.iter().map(|cid| bob.peer.digest(&format!("cat {cid}"))).collect::<Result<Vec<_>>>()?;
     let leaf = content::links(ann.peer.rpc, &anns[1], "")?.pop().context("the file has one block")?;
     // From here on, only the cluster has the files.
     [&ann, &bob].iter().try_for_each(|user| user.peer.ipfs(&["repo", "gc"]).map(drop))?;
-    let token = scene.members.blockraft(["token", "add", "operator", "--scope", "read"])?;
+    let token = fixture.members.blockraft(["token", "add", "operator", "--scope", "read"])?;
     let call = |command: &str| node.call(&format!("{command} | Authorization: Bearer {}", token.trim()), &[]);
-    let outlasts_collection = || {
-        scene.members.blockraft(["gc", "--remove"])?;
+    let outlasts_gc = || {
+        fixture.members.blockraft(["gc", "--remove"])?;
         call("repo/stat")?;
         anyhow::Ok(String::from_utf8(call("refs/local")?)?.contains(&leaf))
     };
-    ensure!(outlasts_collection()?, "a pinned file was collected");
+    ensure!(outlasts_gc()?, "a pinned file was collected");
 
     let before = ann.list()?;
     ann.remote(&["rm", "--force"])?;
-    ensure!(!outlasts_collection()?, "the file of the cleared list stays");
+    ensure!(!outlasts_gc()?, "the file of the cleared list stays");
     for (cid, digest) in bobs.iter().zip(digests) {
         let cat = format!("\"$IPFS\" --api=\"$API\" --api-auth=bearer:{} {} cat {cid}", bob.token, time_limit());
         let read = output(bob.peer.kubo.bash(node.0, &format!("set -o pipefail; {cat} | sha256sum")));
@@ -61,10 +61,10 @@ fn clear_one_list(plan: &Plan<'_>, scene: &SwarmFixture) -> Result<()> {
 /// An owner renews all pins, has an upload refused, and uploads a small file. Its public pin stays public throughout.
 fn nearly_full(plan: &Plan<'_>) -> Result<()> {
     // Without this setting, the gateway would serve nothing without a token.
-    let members = Members::open(plan.programs, &plan.folder.join("defaults"), "http_public_shared = true\n")?;
+    let members = Members::open(plan.programs, &plan.dir.join("defaults"), "http_public_shared = true\n")?;
     let token = members.blockraft("token add cat --owner cat --share --quota 10MiB".split(' '))?;
-    let user = User::at(Peer::start(&plan.folder.join("kubo-cat"), Role::Direct)?, &members.api(0)?, &token)?;
-    let (node, file) = (Rpc(members.api_address(0)?), plan.folder.join("upload"));
+    let user = User::at(Peer::start(&plan.dir.join("kubo-cat"), Role::Direct)?, &members.api(0)?, &token)?;
+    let (node, file) = (Rpc(members.api_address(0)?), plan.dir.join("upload"));
     let add = |bytes: usize, option: &str| {
         fs::write(&file, content::random(bytes)?)?;
         let auth = format!("--api-auth=bearer:{}", user.token);
@@ -75,7 +75,7 @@ fn nearly_full(plan: &Plan<'_>) -> Result<()> {
         user.remote(&["add", "--name", name, &cid]).map(|_| cid)
     };
     let roots = [pin("public/site")?, pin("photos")?, pin("mail")?];
-    let gateways = (0..NODES).map(|place| members.gateway_address(place)).collect::<Result<Vec<_>>>()?;
+    let gateways = (0..NODES).map(|index| members.gateway_address(index)).collect::<Result<Vec<_>>>()?;
     let expect = |cid: &str, expected: u16| {
         gateways.iter().try_for_each(|gateway| {
             let status = Reply::fetch(*gateway, &format!("GET /ipfs/{cid}"))?.status;
@@ -85,7 +85,7 @@ fn nearly_full(plan: &Plan<'_>) -> Result<()> {
     };
     let links = user.peer.ipfs_at(node, &[&format!("--api-auth=bearer:{}", user.token), "refs", &roots[0]])?;
     let leaf = links.lines().last().context("the file has one block")?.to_owned();
-    wait::until(PATIENCE, || expect(&leaf, 200).ok()).context("the public pin isn't served")?;
+    wait::until(TIMEOUT, || expect(&leaf, 200).ok()).context("the public pin isn't served")?;
     expect(&roots[1], 401)?;
 
     let work = || {
@@ -119,10 +119,10 @@ struct User {
 }
 
 impl User {
-    fn start(plan: &Plan<'_>, scene: &SwarmFixture, name: &str, place: usize) -> Result<Self> {
-        let rights = if plan.plants(Control::NoOwners) { ["--scope", "pin"] } else { ["--owner", name] };
+    fn start(plan: &Plan<'_>, fixture: &SwarmFixture, name: &str, index: usize) -> Result<Self> {
+        let rights = if plan.injects(Control::NoOwners) { ["--scope", "pin"] } else { ["--owner", name] };
         let line = ["token", "add", name, "--quota", "10MiB"].into_iter().chain(rights);
-        Self::at(scene.peer(Role::Direct)?, &scene.members.api(place)?, &scene.members.blockraft(line)?)
+        Self::at(fixture.peer(Role::Direct)?, &fixture.members.api(index)?, &fixture.members.blockraft(line)?)
     }
 
     fn at(peer: Peer, service: &str, token: &str) -> Result<Self> {
@@ -135,7 +135,7 @@ impl User {
     fn renew_all(&self, node: Rpc) -> Result<()> {
         let send = |line: &str, body: &str| {
             let request = format!("{line} | Authorization: Bearer {}", self.token);
-            let reply = Reply::send(node.0, &request, body.as_bytes(), PATIENCE)?;
+            let reply = Reply::send(node.0, &request, body.as_bytes(), TIMEOUT)?;
             ensure!(reply.status < 300, "{line}: {} {}", reply.status, reply.text());
             anyhow::Ok(serde_json::from_slice::<Value>(&reply.body)?)
         };
@@ -167,7 +167,7 @@ impl User {
 }
 
 fn time_limit() -> String {
-    format!("--timeout={}s", PATIENCE.as_secs())
+    format!("--timeout={}s", TIMEOUT.as_secs())
 }
 
 const FILE_BYTES: usize = 1_200_000;

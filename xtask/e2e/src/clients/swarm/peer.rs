@@ -16,7 +16,7 @@ use xtask::live::wait;
 use crate::clients::daemon::KuboDaemon;
 use crate::clients::kubo::{Kubo, LACKING, multiaddress, output};
 use crate::clients::rpc::Rpc;
-use crate::clients::swarm::plan::PATIENCE;
+use crate::clients::swarm::plan::TIMEOUT;
 use crate::proxy::Proxy;
 
 /// The daemon, killed when dropped.
@@ -105,7 +105,7 @@ impl Peer {
     pub(crate) fn join(&self, bootstrap: &Self) -> Result<()> {
         self.connect(&bootstrap.address()?)?;
         let table = || self.rpc.call("stats/dht?arg=lan", &[]).unwrap_or_default();
-        wait::until(PATIENCE, || String::from_utf8_lossy(&table()).contains(&bootstrap.id).then_some(()))
+        wait::until(TIMEOUT, || String::from_utf8_lossy(&table()).contains(&bootstrap.id).then_some(()))
             .context("Kubo's routing table lacks the bootstrap peer")
     }
 
@@ -129,7 +129,7 @@ impl Peer {
 
     /// The peers that the DHT names for a CID.
     pub(crate) fn providers(&self, cid: &str) -> Result<BTreeSet<String>> {
-        let events = self.rpc.call(&format!("routing/findprovs?arg={cid}&timeout={}s", PATIENCE.as_secs()), &[])?;
+        let events = self.rpc.call(&format!("routing/findprovs?arg={cid}&timeout={}s", TIMEOUT.as_secs()), &[])?;
         Ok(providers_in(&String::from_utf8_lossy(&events)))
     }
 }

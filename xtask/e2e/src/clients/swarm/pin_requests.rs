@@ -9,7 +9,7 @@ use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::peer::Peer;
-use crate::clients::swarm::plan::PATIENCE;
+use crate::clients::swarm::plan::TIMEOUT;
 
 /// Runs `ipfs pin remote add` at `peer` for a shared pin, with further `options`.
 pub(crate) fn remote_add(peer: &Peer, node: Rpc, cid: &str, options: &[&str]) -> Result<()> {
@@ -22,7 +22,7 @@ pub(crate) fn remote_add(peer: &Peer, node: Rpc, cid: &str, options: &[&str]) ->
 }
 
 /// Orders a shared pin without waiting for its blocks.
-pub(crate) fn order(node: Rpc, cid: &str, origins: &[String]) -> Result<()> {
+pub(crate) fn request_pin(node: Rpc, cid: &str, origins: &[String]) -> Result<()> {
     let pin = json!({ "cid": cid, "name": format!("public/{cid}"), "origins": origins });
     request(node, "POST /pins", &pin.to_string()).map(drop)
 }
@@ -50,7 +50,7 @@ pub(crate) fn until_pinned(node: Rpc, cid: &str, limit: Duration) -> Result<()> 
 
 pub(crate) fn request(node: Rpc, line: &str, body: &str) -> Result<Value> {
     let request = format!("{line} | Authorization: Bearer any | Content-Type: application/json");
-    let reply = Reply::send(node.0, &request, body.as_bytes(), PATIENCE)?;
+    let reply = Reply::send(node.0, &request, body.as_bytes(), TIMEOUT)?;
     ensure!(reply.status < 300, "{line}: {} {}", reply.status, reply.text());
     if line.starts_with("DELETE ") && reply.body.is_empty() {
         return Ok(Value::Null);

@@ -4,71 +4,77 @@ use anyhow::{Context, Result, ensure};
 use xtask::live::wait;
 
 use crate::clients::swarm::content;
-use crate::clients::swarm::pin_requests::{order, remote_add, status, until_pinned};
-use crate::clients::swarm::peer::{Peer, Role};
-use crate::clients::swarm::plan::{Control, PATIENCE, Plan, Round};
-use crate::clients::swarm::readers::{self, Shelf};
 use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::swarm::pin_requests::{remote_add, request_pin, status, until_pinned};
+use crate::clients::swarm::plan::{Control, Plan, Round, TIMEOUT};
+use crate::clients::swarm::readers::{self, Shelf};
 use crate::clients::swarm::steps::Steps;
-use crate::cluster::files::COLLECTION;
+use crate::cluster::files::GC_SETTINGS;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let gateway = Peer::start(&plan.folder.join("gateway"), Role::Hidden)?;
-    let settings = format!("swarm_gateways = \"http://{}\"\n{COLLECTION}", gateway.gateway());
-    let mut scene = SwarmFixture::open(plan, LOOPBACK, &settings)?;
+    let gateway = Peer::start(&plan.dir.join("gateway"), Role::Hidden)?;
+    let settings = format!("swarm_gateways = \"http://{}\"\n{GC_SETTINGS}", gateway.gateway());
+    let mut fixture = SwarmFixture::open(plan, LOOPBACK, &settings)?;
     let mut shelf = Shelf::default();
     // The origin has no DHT, so only the addresses in an order lead there.
-    let origin = scene.peer(Role::Direct)?;
-    from_origin(plan, &scene, &origin, &mut shelf, steps)?;
+    let origin = fixture.peer(Role::Direct)?;
+    from_origin(plan, &fixture, &origin, &mut shelf, steps)?;
 
-    let cast = scene.members.cast()?;
+    let cast = fixture.members.cast()?;
     steps.run("remote pin of a file, leader killed", ("Kubo", cast.leader), || {
-        let cid = content::file(&origin, &plan.folder, plan.sizes.file_mib, &[])?;
-        through_a_kill(plan, &mut scene, &origin, &cid, [cast.leader, cast.other])?;
+        let cid = content::file(&origin, &plan.dir, plan.sizes.file_mib, &[])?;
+        through_a_kill(plan, &mut fixture, &origin, &cid, [cast.leader, cast.other])?;
         shelf.keep(&origin, &cid)
     });
-    scene.members.recover()?;
+    fixture.members.recover()?;
     if plan.sizes.round == Round::Whole {
-        let cast = scene.members.cast()?;
+        let cast = fixture.members.cast()?;
         steps.run("remote pin of a folder, node killed", ("Kubo", cast.own), || {
-            let cid = content::sharded_folder(&origin, &plan.folder, plan.sizes.files)?;
-            through_a_kill(plan, &mut scene, &origin, &cid, [cast.own, cast.other])?;
+            let cid = content::sharded_dir(&origin, &plan.dir, plan.sizes.files)?;
+            through_a_kill(plan, &mut fixture, &origin, &cid, [cast.own, cast.other])?;
             shelf.keep(&origin, &cid)
         });
-        scene.members.recover()?;
+        fixture.members.recover()?;
     }
-    from_other_sources(&scene, &origin, &gateway, &mut shelf, steps);
+    from_other_sources(&fixture, &origin, &gateway, &mut shelf, steps);
     drop((origin, gateway));
-    readers::check(plan, &mut scene, &shelf, steps)?;
-    scene.close()
+    readers::check(plan, &mut fixture, &shelf, steps)?;
+    fixture.close()
 }
 
-fn from_origin(plan: &Plan<'_>, scene: &SwarmFixture, origin: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) -> Result<()> {
-    let limit = format!("--timeout={}s", plan.patience().as_secs());
+fn from_origin(
+    plan: &Plan<'_>,
+    fixture: &SwarmFixture,
+    origin: &Peer,
+    shelf: &mut Shelf,
+    steps: &mut Steps<'_>,
+) -> Result<()> {
+    let limit = format!("--timeout={}s", plan.timeout().as_secs());
     // Pinned until the listing is known to show the block.
-    let loose = content::pinned_block(scene.nodes[0], 100)?;
-    let is_stored = || anyhow::Ok(String::from_utf8(scene.nodes[0].call("refs/local", &[])?)?.contains(&loose));
+    let loose = content::pinned_block(fixture.nodes[0], 100)?;
+    let is_stored = || anyhow::Ok(String::from_utf8(fixture.nodes[0].call("refs/local", &[])?)?.contains(&loose));
     ensure!(is_stored()?, "the listing lacks a new block");
-    scene.nodes[0].call(&format!("pin/rm?arg={loose}"), &[])?;
+    fixture.nodes[0].call(&format!("pin/rm?arg={loose}"), &[])?;
     steps.run("remote pin of a file", ("Kubo", 0), || {
-        let cid = content::file(origin, &plan.folder, plan.sizes.file_mib, &[])?;
-        remote_add(origin, scene.nodes[0], &cid, &[&limit])?;
+        let cid = content::file(origin, &plan.dir, plan.sizes.file_mib, &[])?;
+        remote_add(origin, fixture.nodes[0], &cid, &[&limit])?;
         shelf.keep(origin, &cid)
     });
     steps.run("remote pin of a sharded folder", ("Kubo", 1), || {
-        let cid = content::sharded_folder(origin, &plan.folder, plan.sizes.files)?;
-        remote_add(origin, scene.nodes[1], &cid, &[&limit])?;
+        let cid = content::sharded_dir(origin, &plan.dir, plan.sizes.files)?;
+        remote_add(origin, fixture.nodes[1], &cid, &[&limit])?;
         shelf.keep_file(origin, &format!("/ipfs/{cid}/{}", plan.sizes.files / 2))?;
         shelf.keep(origin, &cid)
     });
     steps.run("remote pin of a DAG-CBOR chain", ("Kubo", 2), || {
         let cid = content::chain(origin.rpc, plan.sizes.files / 20)?;
-        remote_add(origin, scene.nodes[2], &cid, &[&limit])?;
+        remote_add(origin, fixture.nodes[2], &cid, &[&limit])?;
         shelf.keep(origin, &cid)
     });
     steps.run("collection beside the fetches", ("RPC", 0), || {
         let is_gone = || is_stored().is_ok_and(|is_stored| !is_stored).then_some(());
-        wait::until(PATIENCE, is_gone).context("a block without a pin stays")
+        wait::until(TIMEOUT, is_gone).context("a block without a pin stays")
     });
     Ok(())
 }
@@ -77,7 +83,7 @@ fn from_origin(plan: &Plan<'_>, scene: &SwarmFixture, origin: &Peer, shelf: &mut
 /// then, so even a fast fetch can't end before the kill.
 fn through_a_kill(
     plan: &Plan<'_>,
-    scene: &mut SwarmFixture,
+    fixture: &mut SwarmFixture,
     origin: &Peer,
     cid: &str,
     [victim, witness]: [usize; 2],
@@ -85,60 +91,60 @@ fn through_a_kill(
     let blocks = content::links(origin.rpc, cid, "&recursive=true")?;
     let last = blocks.last().context("the content is a single block")?;
     let withheld = origin.rpc.call(&format!("block/get?arg={last}"), &[])?;
-    if !plan.plants(Control::LateKill) {
+    if !plan.injects(Control::LateKill) {
         origin.rpc.call(&format!("block/rm?arg={last}"), &[])?;
     }
-    let before = scene.metric(witness, "blockraft_blocks")?;
-    let arrived = |scene: &SwarmFixture| scene.metric(witness, "blockraft_blocks").map_or(0.0, |now| now - before);
-    remote_add(origin, scene.nodes[victim], cid, &["--background"])?;
-    let third = || Some(arrived(scene)).filter(|arrived| blocks.len() as f64 <= 3.0 * arrived);
-    let stored = wait::until(plan.patience(), third).context("a third of the blocks never arrived")?;
-    if plan.plants(Control::LateKill) {
-        until_pinned(scene.nodes[witness], cid, plan.patience())?;
+    let before = fixture.metric(witness, "blockraft_blocks")?;
+    let arrived = |fixture: &SwarmFixture| fixture.metric(witness, "blockraft_blocks").map_or(0.0, |now| now - before);
+    remote_add(origin, fixture.nodes[victim], cid, &["--background"])?;
+    let third = || Some(arrived(fixture)).filter(|arrived| blocks.len() as f64 <= 3.0 * arrived);
+    let stored = wait::until(plan.timeout(), third).context("a third of the blocks never arrived")?;
+    if plan.injects(Control::LateKill) {
+        until_pinned(fixture.nodes[witness], cid, plan.timeout())?;
     }
-    scene.members.kill(victim);
-    let told = wait::until(PATIENCE, || status(scene.nodes[witness], cid).ok()).context("no status after the kill")?;
+    fixture.members.kill(victim);
+    let told = wait::until(TIMEOUT, || status(fixture.nodes[witness], cid).ok()).context("no status after the kill")?;
     ensure!(told["status"] == "pinning" || told["status"] == "queued", "the kill came after the fetch: {told}");
     println!("node {} was killed after {stored} of {} blocks", victim + 1, blocks.len() + 1);
     // Kubo stores blocks by their hash, so the codec makes no difference.
     content::put(origin.rpc, withheld)?;
-    until_pinned(scene.nodes[witness], cid, plan.patience())
+    until_pinned(fixture.nodes[witness], cid, plan.timeout())
 }
 
-fn from_other_sources(scene: &SwarmFixture, origin: &Peer, gateway: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) {
-    let limit = format!("--timeout={}s", PATIENCE.as_secs());
+fn from_other_sources(fixture: &SwarmFixture, origin: &Peer, gateway: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) {
+    let limit = format!("--timeout={}s", TIMEOUT.as_secs());
     let file = |peer: &Peer| peer.rpc.hash("add", &[("file".to_owned(), content::random(1 << 20)?)]);
     steps.run("remote pin through delegates", ("hidden Kubo", 0), || {
-        let hidden = scene.peer(Role::Hidden)?;
+        let hidden = fixture.peer(Role::Hidden)?;
         let cid = file(&hidden)?;
-        remote_add(&hidden, scene.nodes[0], &cid, &[&limit])?;
+        remote_add(&hidden, fixture.nodes[0], &cid, &[&limit])?;
         shelf.keep(&hidden, &cid)
     });
     steps.run("pin without origins, by the DHT", ("/pins", 1), || {
-        let provider = scene.peer(Role::Provider)?;
+        let provider = fixture.peer(Role::Provider)?;
         let cid = file(&provider)?;
         provider.rpc.call(&format!("routing/provide?arg={cid}"), &[])?;
-        wait::until(PATIENCE, || scene.bootstrap.providers(&cid).ok()?.contains(&provider.id).then_some(()))
+        wait::until(TIMEOUT, || fixture.bootstrap.providers(&cid).ok()?.contains(&provider.id).then_some(()))
             .context("Kubo announces nothing")?;
-        order(scene.nodes[1], &cid, &[])?;
-        until_pinned(scene.nodes[1], &cid, PATIENCE)?;
+        request_pin(fixture.nodes[1], &cid, &[])?;
+        until_pinned(fixture.nodes[1], &cid, TIMEOUT)?;
         shelf.keep(&provider, &cid)
     });
     steps.run("pin from a trustless gateway", ("/pins", 2), || {
         let cid = file(gateway)?;
-        order(scene.nodes[2], &cid, &[])?;
-        until_pinned(scene.nodes[2], &cid, PATIENCE)?;
+        request_pin(fixture.nodes[2], &cid, &[])?;
+        until_pinned(fixture.nodes[2], &cid, TIMEOUT)?;
         shelf.keep(gateway, &cid)
     });
     steps.run("pin add --fetch, a block of 2 MiB", ("blockraft", 0), || {
         let (cid, address) = (content::block(origin.rpc, 2 << 20)?, origin.address()?);
-        scene.members.blockraft(["pin", "add", "--fetch", "--origin", &address, "--name", "public/big", &cid])?;
+        fixture.members.blockraft(["pin", "add", "--fetch", "--origin", &address, "--name", "public/big", &cid])?;
         shelf.keep_small(origin, &cid)
     });
     steps.run("pin/add after swarm connect", ("Kubo", 0), || {
         let cid = file(origin)?;
-        origin.ipfs_at(scene.nodes[0], &["swarm", "connect", &origin.address()?])?;
-        origin.ipfs_at(scene.nodes[0], &["pin", "add", &limit, "--name", "public/added", &cid])?;
+        origin.ipfs_at(fixture.nodes[0], &["swarm", "connect", &origin.address()?])?;
+        origin.ipfs_at(fixture.nodes[0], &["pin", "add", &limit, "--name", "public/added", &cid])?;
         shelf.keep_small(origin, &cid)
     });
 }

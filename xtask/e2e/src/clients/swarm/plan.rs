@@ -17,7 +17,7 @@ pub(crate) struct Plan<'a> {
     pub(crate) workspace: &'a Workspace,
     pub(crate) programs: &'a Programs,
     /// Empty at the start of each part.
-    pub(crate) folder: PathBuf,
+    pub(crate) dir: PathBuf,
     pub(crate) sizes: Sizes,
     pub(crate) control: Option<Control>,
     /// Whether the user named a part or a control, which must then fail if its client is missing.
@@ -99,21 +99,21 @@ pub(crate) enum Control {
 }
 
 impl Plan<'_> {
-    pub(crate) fn plants(&self, control: Control) -> bool {
+    pub(crate) fn injects(&self, control: Control) -> bool {
         self.control == Some(control)
     }
 
     /// The script of a JavaScript client, or `None` after a `skipped:` line. A part calls this once.
     pub(crate) fn javascript(&self, client: &str, script: &str) -> Result<Option<Command>> {
-        let kit = Kit::copy(self.workspace, "tests/clients/swarm", &self.folder.join("scripts"))?;
+        let kit = Kit::copy(self.workspace, "tests/clients/swarm", &self.dir.join("scripts"))?;
         let installed = kit.install_javascript().map(|()| kit.node(script));
         if self.needs_clients { installed.map(Some) } else { or_skip(installed, client) }
     }
 
     /// The time for a step whose work grows with the sizes.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn timeout(&self) -> Duration {
         let Sizes { file_mib, files, .. } = self.sizes;
-        PATIENCE + Duration::from_secs(u64::from(file_mib / 2 + files / 20))
+        TIMEOUT + Duration::from_secs(u64::from(file_mib / 2 + files / 20))
     }
 }
 
@@ -143,4 +143,4 @@ impl Control {
 }
 
 /// The time for a step of fixed size.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);

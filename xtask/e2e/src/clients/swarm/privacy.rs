@@ -10,66 +10,66 @@ use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
-use crate::clients::swarm::pin_requests::{order, remote_add};
-use crate::clients::swarm::peer::{Peer, Role};
-use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::swarm::pin_requests::{remote_add, request_pin};
+use crate::clients::swarm::plan::{Control, Plan, TIMEOUT};
 use crate::clients::swarm::sockets::{self, Socket};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let outside = Peer::start(&plan.folder.join("outside"), Role::Outside)?;
+    let outside = Peer::start(&plan.dir.join("outside"), Role::Outside)?;
     steps.run("no new socket by default", ("/pins", 0), || by_default(plan, &outside));
 
     let denied = [content::random(100)?, content::random(100)?];
     let mut rules = String::new();
-    for bytes in denied.iter().filter(|_| !plan.plants(Control::ShareAll)) {
+    for bytes in denied.iter().filter(|_| !plan.injects(Control::ShareAll)) {
         rules += &format!("/ipfs/{}\n", content::cid_of(outside.rpc, bytes.clone())?);
     }
-    let list = plan.folder.join("denied.txt");
+    let list = plan.dir.join("denied.txt");
     fs::write(&list, rules)?;
-    let allowed = if plan.plants(Control::AllowAll) { LOOPBACK } else { "127.0.0.1/32" };
-    let scene = SwarmFixture::open(plan, allowed, &format!("http_denylist = {list:?}\n"))?;
+    let allowed = if plan.injects(Control::AllowAll) { LOOPBACK } else { "127.0.0.1/32" };
+    let fixture = SwarmFixture::open(plan, allowed, &format!("http_denylist = {list:?}\n"))?;
 
-    let (hidden, shared) = store(scene.nodes[0], denied)?;
+    let (hidden, shared) = store(fixture.nodes[0], denied)?;
     steps.run("only shared blocks are announced", ("Kubo", 0), || {
-        shared.iter().try_for_each(|cid| scene.until_announced(&scene.bootstrap, cid, PATIENCE))?;
+        shared.iter().try_for_each(|cid| fixture.until_announced(&fixture.bootstrap, cid, TIMEOUT))?;
         for (kind, cid) in &hidden {
-            ensure!(scene.bootstrap.providers(cid)?.is_empty(), "{kind} was announced");
+            ensure!(fixture.bootstrap.providers(cid)?.is_empty(), "{kind} was announced");
         }
         Ok(())
     });
-    steps.run("private and denied look absent", ("Kubo", 0), || look_absent(&scene, &hidden, &shared));
+    steps.run("private and denied look absent", ("Kubo", 0), || look_absent(&fixture, &hidden, &shared));
     steps.run("only allowed ranges are dialled", ("/pins", 0), || {
         let (allowed, refused) = (DecoyOrigin::at(Ipv4Addr::LOCALHOST, &outside)?, DecoyOrigin::at(OUTSIDE, &outside)?);
         let origins = [refused.address.clone(), allowed.address.clone()];
-        order(scene.nodes[0], &content::unobtainable(outside.rpc)?, &origins)?;
-        ensure!(allowed.is_dialled(PATIENCE), "the origin in the allowed range got no connection");
+        request_pin(fixture.nodes[0], &content::unobtainable(outside.rpc)?, &origins)?;
+        ensure!(allowed.is_dialled(TIMEOUT), "the origin in the allowed range got no connection");
         ensure!(!refused.is_dialled(QUIET), "the origin outside of the allowed range got a connection");
         Ok(())
     });
     steps.run("a refused origin dials the delegate", ("Kubo", 1), || {
-        let limit = format!("--timeout={}s", PATIENCE.as_secs());
-        remote_add(&outside, scene.nodes[1], &content::chain(outside.rpc, 3)?, &[&limit])
+        let limit = format!("--timeout={}s", TIMEOUT.as_secs());
+        remote_add(&outside, fixture.nodes[1], &content::chain(outside.rpc, 3)?, &[&limit])
     });
-    scene.close()
+    fixture.close()
 }
 
 /// Each node has its HTTP ports and one for the other nodes, also after an order with an origin.
 fn by_default(plan: &Plan<'_>, kubo: &Peer) -> Result<()> {
-    let members = Members::open_each(plan.programs, &plan.folder.join("default"), NODES, |spare| {
+    let members = Members::open_each(plan.programs, &plan.dir.join("default"), NODES, |spare| {
         let listening = format!("swarm_fetch = true\nswarm_listen = \"{spare}\"\n");
-        if plan.plants(Control::Listening) { listening } else { String::new() }
+        if plan.injects(Control::Listening) { listening } else { String::new() }
     })?;
-    let bait = DecoyOrigin::at(Ipv4Addr::LOCALHOST, kubo)?;
-    order(Rpc(members.api_address(0)?), &content::unobtainable(kubo.rpc)?, std::slice::from_ref(&bait.address))?;
-    ensure!(!bait.is_dialled(QUIET), "the origin got a connection");
-    for (place, id) in members.ids().into_iter().enumerate() {
-        let http = [members.api_address(place)?, members.gateway_address(place)?].map(|at| Socket::Tcp(at.port()));
+    let decoy = DecoyOrigin::at(Ipv4Addr::LOCALHOST, kubo)?;
+    request_pin(Rpc(members.api_address(0)?), &content::unobtainable(kubo.rpc)?, std::slice::from_ref(&decoy.address))?;
+    ensure!(!decoy.is_dialled(QUIET), "the origin got a connection");
+    for (index, id) in members.ids().into_iter().enumerate() {
+        let http = [members.api_address(index)?, members.gateway_address(index)?].map(|at| Socket::Tcp(at.port()));
         let mut found = sockets::of(id.context("a node doesn't run")?)?;
         ensure!(http.iter().all(|socket| found.contains(socket)), "the HTTP ports aren't among {found:?}");
         found.retain(|socket| !http.contains(socket));
-        ensure!(matches!(found[..], [Socket::Udp(_)]), "beside HTTP, node {} has {found:?}", place + 1);
+        ensure!(matches!(found[..], [Socket::Udp(_)]), "beside HTTP, node {} has {found:?}", index + 1);
     }
     Ok(())
 }
@@ -85,24 +85,24 @@ fn store(node: Rpc, [denied_root, denied_file]: [Vec<u8>; 2]) -> Result<(Hidden,
     let root = content::put(node, denied_root)?;
     pin(&root, "public/denied")?;
     let files = [("a".to_owned(), denied_file), ("b".to_owned(), content::random(100)?)];
-    let folder = node.hash("add?pin=false&cid-version=1&wrap-with-directory=true", &files)?;
-    pin(&folder, "public/folder")?;
-    let [file, sibling] = <[String; 2]>::try_from(content::links(node, &folder, "")?).ok().context("no two files")?;
+    let dir = node.hash("add?pin=false&cid-version=1&wrap-with-directory=true", &files)?;
+    pin(&dir, "public/folder")?;
+    let [file, sibling] = <[String; 2]>::try_from(content::links(node, &dir, "")?).ok().context("no two files")?;
     let hidden = vec![
         ("a block without a pin", loose),
         ("a block of a private pin", private),
         ("a denied root", root),
         ("a denied file in a shared folder", file),
     ];
-    Ok((hidden, vec![folder, sibling]))
+    Ok((hidden, vec![dir, sibling]))
 }
 
 /// A Kubo that asks all nodes gets the shared blocks, one before and one after the others.
-fn look_absent(scene: &SwarmFixture, hidden: &Hidden, shared: &[String]) -> Result<()> {
-    let reader = scene.peer(Role::Direct)?;
-    scene.addresses.iter().try_for_each(|address| reader.connect(address))?;
+fn look_absent(fixture: &SwarmFixture, hidden: &Hidden, shared: &[String]) -> Result<()> {
+    let reader = fixture.peer(Role::Direct)?;
+    fixture.addresses.iter().try_for_each(|address| reader.connect(address))?;
     let get = |cid: &str, limit| reader.gets(cid, limit);
-    ensure!(get(&shared[0], PATIENCE)?, "a shared folder looks absent");
+    ensure!(get(&shared[0], TIMEOUT)?, "a shared folder looks absent");
     let given = std::thread::scope(|scope| {
         let asked: Vec<_> = hidden.iter().map(|(kind, cid)| (*kind, scope.spawn(|| get(cid, QUIET)))).collect();
         let mut given = Vec::new();
@@ -112,7 +112,7 @@ fn look_absent(scene: &SwarmFixture, hidden: &Hidden, shared: &[String]) -> Resu
         anyhow::Ok(given)
     })?;
     ensure!(given.is_empty(), "Kubo got {}", given.join(", "));
-    ensure!(get(&shared[1], PATIENCE)?, "a shared file looks absent");
+    ensure!(get(&shared[1], TIMEOUT)?, "a shared file looks absent");
     Ok(())
 }
 

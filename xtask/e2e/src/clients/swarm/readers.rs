@@ -5,9 +5,9 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::clients::kubo::output;
+use crate::clients::swarm::fixture::SwarmFixture;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, Plan, Round};
-use crate::clients::swarm::fixture::SwarmFixture;
 use crate::clients::swarm::steps::Steps;
 
 /// The pinned content, as its origins read it.
@@ -52,48 +52,48 @@ impl Item {
 
     /// Lets `reader` find and fetch the graph, and compares what `command` prints.
     fn compare(&self, plan: &Plan<'_>, reader: &Peer, command: &str) -> Result<()> {
-        let limit = plan.patience();
+        let limit = plan.timeout();
         reader.ipfs(&["pin", "add", &format!("--timeout={}s", limit.as_secs()), &self.cid])?;
-        let read = Self::read(reader, command, if plan.plants(Control::WrongCid) { "bafkqaaa" } else { &self.cid })?;
+        let read = Self::read(reader, command, if plan.injects(Control::WrongCid) { "bafkqaaa" } else { &self.cid })?;
         ensure!(read.digest == self.digest, "{} has other bytes than at its origin", self.cid);
         Ok(())
     }
 }
 
-pub(crate) fn check(plan: &Plan<'_>, scene: &mut SwarmFixture, shelf: &Shelf, steps: &mut Steps<'_>) -> Result<()> {
-    let all_roots = |scene: &SwarmFixture| {
+pub(crate) fn check(plan: &Plan<'_>, fixture: &mut SwarmFixture, shelf: &Shelf, steps: &mut Steps<'_>) -> Result<()> {
+    let all_roots = |fixture: &SwarmFixture| {
         ensure!(!shelf.roots.is_empty(), "nothing was pinned");
-        let reader = scene.peer(Role::Seeker)?;
+        let reader = fixture.peer(Role::Seeker)?;
         shelf.roots.iter().try_for_each(|root| root.compare(plan, &reader, EXPORT))
     };
     // A reader asks the peers that have delivered before, so each look-up in the DHT needs a new one.
-    let own_cid = |scene: &SwarmFixture| {
+    let own_cid = |fixture: &SwarmFixture| {
         let file = shelf.file.as_ref().context("no folder was pinned")?;
-        file.compare(plan, &scene.peer(Role::Seeker)?, CAT)
+        file.compare(plan, &fixture.peer(Role::Seeker)?, CAT)
     };
     steps.run("every node announces every root", ("Kubo", 0), || {
         let mut items = shelf.roots.iter().chain(&shelf.file);
-        items.try_for_each(|item| scene.until_announced(&scene.bootstrap, &item.cid, plan.patience()))
+        items.try_for_each(|item| fixture.until_announced(&fixture.bootstrap, &item.cid, plan.timeout()))
     });
     if plan.sizes.round == Round::Whole {
-        steps.run("reading all roots", ("fresh Kubo", 0), || all_roots(scene));
-        steps.run("reading a file by its own CID", ("fresh Kubo", 0), || own_cid(scene));
+        steps.run("reading all roots", ("fresh Kubo", 0), || all_roots(fixture));
+        steps.run("reading a file by its own CID", ("fresh Kubo", 0), || own_cid(fixture));
         if let Some(command) = plan.javascript("Helia", "helia.js")? {
-            steps.run("reading from each node, and by DHT", ("Helia", 0), || helia(command, scene, shelf));
+            steps.run("reading from each node, and by DHT", ("Helia", 0), || helia(command, fixture, shelf));
         }
     }
-    let cast = scene.members.cast()?;
-    scene.members.kill(cast.leader);
-    steps.run("reading all roots, leader down", ("fresh Kubo", cast.own), || all_roots(scene));
-    steps.run("a file by its own CID, leader down", ("fresh Kubo", cast.own), || own_cid(scene));
+    let cast = fixture.members.cast()?;
+    fixture.members.kill(cast.leader);
+    steps.run("reading all roots, leader down", ("fresh Kubo", cast.own), || all_roots(fixture));
+    steps.run("a file by its own CID, leader down", ("fresh Kubo", cast.own), || own_cid(fixture));
     Ok(())
 }
 
-fn helia(mut command: Command, scene: &SwarmFixture, shelf: &Shelf) -> Result<()> {
+fn helia(mut command: Command, fixture: &SwarmFixture, shelf: &Shelf) -> Result<()> {
     ensure!(!shelf.small.is_empty(), "nothing was pinned");
     let files: Vec<_> =
         shelf.small.iter().chain(&shelf.file).map(|item| format!("{}={}", item.cid, item.digest)).collect();
-    command.arg(scene.bootstrap.address()?).arg(scene.addresses.join(",")).args(files);
+    command.arg(fixture.bootstrap.address()?).arg(fixture.addresses.join(",")).args(files);
     println!("{}", output(command)?);
     Ok(())
 }

@@ -7,27 +7,27 @@ use xtask::live::number_format;
 
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
-use crate::clients::swarm::peer::Role;
-use crate::clients::swarm::plan::{PATIENCE, Plan};
 use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::peer::Role;
+use crate::clients::swarm::plan::{Plan, TIMEOUT};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let mut scene = SwarmFixture::open(plan, LOOPBACK, "")?;
+    let mut fixture = SwarmFixture::open(plan, LOOPBACK, "")?;
     let (mut shared, mut private) = (Vec::new(), Vec::new());
     for number in 0..plan.sizes.roots {
         if number.is_multiple_of(10) {
-            private.push(pin(scene.nodes[0], &format!("private/{number}"))?);
+            private.push(pin(fixture.nodes[0], &format!("private/{number}"))?);
         }
-        shared.push(pin(scene.nodes[0], &format!("public/{number}"))?);
+        shared.push(pin(fixture.nodes[0], &format!("public/{number}"))?);
     }
     let begun = Instant::now();
-    scene.restart_in_an_empty_dht()?;
-    let seeker = scene.peer(Role::Seeker)?;
+    fixture.restart_in_an_empty_dht()?;
+    let seeker = fixture.peer(Role::Seeker)?;
     steps.run("all roots are found after a restart", ("fresh Kubo", 0), || {
-        let limit = PATIENCE + Duration::from_millis(200) * plan.sizes.roots;
+        let limit = TIMEOUT + Duration::from_millis(200) * plan.sizes.roots;
         for cid in &shared {
-            scene.until_announced(&seeker, cid, limit.saturating_sub(begun.elapsed()))?;
+            fixture.until_announced(&seeker, cid, limit.saturating_sub(begun.elapsed()))?;
         }
         println!("all {} roots were looked up {} after the kill", shared.len(), number_format::time(begun.elapsed()));
         Ok(())
@@ -38,7 +38,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
         }
         Ok(())
     });
-    scene.close()
+    fixture.close()
 }
 
 fn pin(node: Rpc, name: &str) -> Result<String> {

@@ -28,7 +28,7 @@ impl Router {
             while let Ok((client, _)) = listener.accept()
                 && let Some(list) = served.upgrade().as_deref().cloned()
             {
-                thread::spawn(move || answer(&client, &list));
+                thread::spawn(move || respond(&client, &list));
             }
         });
         Ok(Self { address, list: Some(list) })
@@ -48,7 +48,7 @@ pub(crate) fn gateway_record(id: &str, gateway: SocketAddr) -> Value {
     json!({ "Schema": "peer", "ID": id, "Addrs": [address], "Protocols": ["transport-ipfs-gateway-http"] })
 }
 
-fn answer(mut client: &TcpStream, list: &str) -> io::Result<()> {
+fn respond(mut client: &TcpStream, list: &str) -> io::Result<()> {
     let mut line = String::new();
     BufReader::new(client).read_line(&mut line)?;
     let (status, kind, body) = match line.split('/').collect::<Vec<_>>()[..] {

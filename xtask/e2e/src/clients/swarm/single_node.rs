@@ -6,9 +6,9 @@ use anyhow::Result;
 use xtask::live::members::Members;
 
 use crate::clients::rpc::Rpc;
+use crate::clients::swarm::fixture::LOOPBACK;
 use crate::clients::swarm::peer::address_of;
 use crate::clients::swarm::plan::Plan;
-use crate::clients::swarm::fixture::LOOPBACK;
 
 #[derive(Debug)]
 pub(crate) struct SingleNode {
@@ -19,8 +19,8 @@ pub(crate) struct SingleNode {
 }
 
 impl SingleNode {
-    pub(crate) fn start(plan: &Plan<'_>, folder: &Path, settings: &str) -> Result<Self> {
-        let members = Members::open_each(plan.programs, folder, 1, |listen| {
+    pub(crate) fn start(plan: &Plan<'_>, dir: &Path, settings: &str) -> Result<Self> {
+        let members = Members::open_each(plan.programs, dir, 1, |listen| {
             format!("swarm_listen = \"{listen}\"\nswarm_allow = \"{LOOPBACK}\"\n{settings}")
         })?;
         let rpc = Rpc(members.api_address(0)?);

@@ -8,17 +8,17 @@ use xtask::live::wait;
 
 use crate::clients::sample::write_random;
 use crate::clients::swarm::bench::spread;
-use crate::clients::swarm::single_node::SingleNode;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, Plan};
+use crate::clients::swarm::single_node::SingleNode;
 use crate::clients::swarm::steps::Steps;
 use crate::proxy::Direction;
 
 pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Result<()> {
-    let (fast, _link) = Peer::behind_proxy(&plan.folder.join("fast"), Role::Direct, LATENCY)?;
-    let (slow, link) = Peer::behind_proxy(&plan.folder.join("slow"), Role::Direct, LATENCY)?;
+    let (fast, _link) = Peer::behind_proxy(&plan.dir.join("fast"), Role::Direct, LATENCY)?;
+    let (slow, link) = Peer::behind_proxy(&plan.dir.join("slow"), Role::Direct, LATENCY)?;
     link.limit(Direction::Down, SLOW_KIB << 10);
-    let (path, mib) = (plan.folder.join("file"), plan.sizes.file_mib);
+    let (path, mib) = (plan.dir.join("file"), plan.sizes.file_mib);
     write_random(&path, u64::from(mib) << 20)?;
     let add = ["add", "--quieter", &path.to_string_lossy()];
     let cid = fast.ipfs(&add)?;
@@ -29,7 +29,7 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
     for _ in 0..pairs {
         let before = link.counts();
         for side in order {
-            let delay = pair[0] * 2 * u32::from(side == 1 && plan.plants(Control::LateStart));
+            let delay = pair[0] * 2 * u32::from(side == 1 && plan.injects(Control::LateStart));
             pair[side] = fetch(plan, sources[side], &cid, delay)?;
         }
         let sent = link.counts().since(before).down >> 10;
@@ -51,8 +51,8 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
 }
 
 fn fetch(plan: &Plan<'_>, sources: &[&Peer], cid: &str, delay: Duration) -> Result<Duration> {
-    let folder = plan.folder.join("cluster");
-    let node = SingleNode::start(plan, &folder, "swarm_fetch = true")?;
+    let dir = plan.dir.join("cluster");
+    let node = SingleNode::start(plan, &dir, "swarm_fetch = true")?;
     for source in sources {
         node.rpc.call(&format!("swarm/connect?arg={}", source.address()?), &[])?;
     }
@@ -61,7 +61,7 @@ fn fetch(plan: &Plan<'_>, sources: &[&Peer], cid: &str, delay: Duration) -> Resu
     node.rpc.call(&format!("pin/add?arg={cid}"), &[])?;
     let took = begun.elapsed();
     drop(node);
-    fs::remove_dir_all(folder)?;
+    fs::remove_dir_all(dir)?;
     Ok(took)
 }
 

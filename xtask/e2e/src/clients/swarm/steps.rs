@@ -20,16 +20,16 @@ impl<'a> Steps<'a> {
         Self { first: rows.len(), rows }
     }
 
-    /// Runs a step with a client at the node at `place`. A failure doesn't end the part.
+    /// Runs a step with a client at the node at `index`. A failure doesn't end the part.
     pub(crate) fn run(
         &mut self,
         scenario: &'static str,
-        (client, place): (&'static str, usize),
+        (client, index): (&'static str, usize),
         step: impl FnOnce() -> Result<()>,
     ) {
         let ended = Ended::of(step);
         println!("{scenario}: {} ({})", ended.failure.as_deref().unwrap_or("ok"), number_format::time(ended.took));
-        self.rows.push(Row { scenario, client, place, ended });
+        self.rows.push(Row { scenario, client, node_index: index, ended });
     }
 
     /// Records an error between the steps. The part's first failure quotes the ends of the files in `logs`.

@@ -7,7 +7,7 @@ use clap::ValueEnum;
 /// A promise. As the context of an error, tells the check that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Check {
-    Room,
+    DiskUsage,
     Outage,
     Reads,
     Join,
@@ -36,7 +36,7 @@ impl BucketControl {
     /// The check that has to fail.
     pub(crate) const fn check(self) -> Check {
         match self {
-            Self::NoBound => Check::Room,
+            Self::NoBound => Check::DiskUsage,
             Self::DeletedBlock => Check::Outage,
             Self::LostPack => Check::Reads,
             Self::EarlyJoin => Check::Join,
@@ -49,7 +49,7 @@ impl BucketControl {
 impl fmt::Display for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Room => "segments exceed the bound",
+            Self::DiskUsage => "segments exceed the bound",
             Self::Outage => "a wrong answer during the outage",
             Self::Reads => "not every byte came back",
             Self::Join => "the new member took too much",

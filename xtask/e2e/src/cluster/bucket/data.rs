@@ -66,16 +66,16 @@ impl Data {
             drop(input);
             sent
         })?;
-        let (mut errors, mut answered) = (Vec::new(), 0);
+        let (mut errors, mut responses) = (Vec::new(), 0);
         for line in fs::read_to_string(lines)?.lines() {
             let put: Put = serde_json::from_str(line).with_context(|| format!("can't understand {line}"))?;
-            answered += 1;
+            responses += 1;
             match (put.error, put.cid, sent.get((put.offset / BLOCK_BYTES) as usize)) {
                 (None, Some(cid), Some(number)) => drop(self.live.insert(*number, cid)),
                 (error, ..) => errors.push(error.unwrap_or_else(|| line.to_owned())),
             }
         }
-        let is_explained = answered == sent.len() && status.success() == errors.is_empty();
+        let is_explained = responses == sent.len() && status.success() == errors.is_empty();
         ensure!(is_explained, "`put` ended with {status}: {}", gist(&fs::read_to_string(complaints)?));
         Ok(errors)
     }
@@ -109,15 +109,15 @@ impl Data {
         Ok(Got::All)
     }
 
-    /// Fails unless the node at `place` itself returns every byte of the first `count` blocks. Returns the cold reads.
-    pub(crate) fn read_through(&self, place: usize, count: usize) -> Result<u64> {
-        let (node, numbers) = (place + 1, self.live.keys().copied().take(count).collect::<Vec<_>>());
-        let before = self.tenant.status(place)?.traffic;
+    /// Fails unless the node at `index` itself returns every byte of the first `count` blocks. Returns the cold reads.
+    pub(crate) fn read_through(&self, index: usize, count: usize) -> Result<u64> {
+        let (node, numbers) = (index + 1, self.live.keys().copied().take(count).collect::<Vec<_>>());
+        let before = self.tenant.status(index)?.traffic;
         if let Got::Failure(said) = self.get(&format!("--node {node}"), &numbers)? {
             bail!("a read through node {node} failed: {said}");
         }
         // A client turns to another node after a failure.
-        let after = self.tenant.status(place)?.traffic;
+        let after = self.tenant.status(index)?.traffic;
         let (reads, failed) = (after.reads - before.reads, after.failed_reads - before.failed_reads);
         ensure!(
             numbers.len() as u64 <= reads && failed == 0,
@@ -138,21 +138,21 @@ impl Data {
     }
 
     /// Deletes a random half of the blocks, and puts as many new blocks.
-    pub(crate) fn replace_half(&mut self, dice: &mut SeededRng, fresh: &mut impl Iterator<Item = u64>) -> Result<()> {
+    pub(crate) fn replace_half(&mut self, rng: &mut SeededRng, fresh: &mut impl Iterator<Item = u64>) -> Result<()> {
         let mut numbers: Vec<u64> = self.live.keys().copied().collect();
         let half = numbers.len() / 2;
         let chosen: Vec<u64> =
-            (0..half).map(|_| numbers.swap_remove(dice.below(numbers.len() as u64) as usize)).collect();
+            (0..half).map(|_| numbers.swap_remove(rng.below(numbers.len() as u64) as usize)).collect();
         self.delete(&chosen)?;
         self.put(fresh.take(half))
     }
 
     /// Runs `command` for the CIDs, and expects the same answer for all.
-    fn tell(&self, command: &str, cids: &[String], answer: &str) -> Result<()> {
+    fn tell(&self, command: &str, cids: &[String], response: &str) -> Result<()> {
         for cids in cids.chunks(CIDS_PER_COMMAND) {
             let output = self.tenant.command(command).args(cids).output().context("can't start blockraft")?;
             let [lines, said] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-            let other = lines.lines().find(|line| !line.ends_with(answer));
+            let other = lines.lines().find(|line| !line.ends_with(response));
             let is_expected = output.status.success() && other.is_none() && lines.lines().count() == cids.len();
             ensure!(is_expected, "`{command}` ended with {}: {} {}", output.status, other.unwrap_or(""), gist(&said));
         }

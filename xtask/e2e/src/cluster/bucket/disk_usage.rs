@@ -13,11 +13,11 @@ use xtask::live::wait;
 pub(crate) struct Peak(Arc<AtomicU64>);
 
 impl Peak {
-    pub(crate) fn watch(folder: PathBuf) -> Self {
+    pub(crate) fn watch(dir: PathBuf) -> Self {
         let peak = Arc::<AtomicU64>::default();
         let shared: Weak<_> = Arc::downgrade(&peak);
         thread::spawn(move || {
-            while shared.upgrade().map(|peak| peak.fetch_max(bytes(&folder), Ordering::Relaxed)).is_some() {
+            while shared.upgrade().map(|peak| peak.fetch_max(bytes(&dir), Ordering::Relaxed)).is_some() {
                 wait::pause(SAMPLE_TIME);
             }
         });
@@ -30,9 +30,9 @@ impl Peak {
 }
 
 /// The lengths of the files, without subfolders. A file that goes during the sample doesn't count.
-fn bytes(folder: &Path) -> u64 {
+fn bytes(dir: &Path) -> u64 {
     let length = |path: &PathBuf| fs::metadata(path).ok().filter(fs::Metadata::is_file).map(|file| file.len());
-    let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
     let files: Vec<_> = paths.filter_map(|path| Some((length(&path)?, path))).collect();
     files.iter().filter(|(_, path)| path.exists()).map(|(bytes, _)| bytes).sum()
 }

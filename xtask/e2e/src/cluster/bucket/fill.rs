@@ -6,90 +6,90 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use xtask::live::{wait, number_format};
+use xtask::live::{number_format, wait};
 
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::{Data, Got};
-use crate::cluster::bucket::fixture::{LEVEL_TIME_MAX, BucketFixture, mib};
+use crate::cluster::bucket::fixture::{BucketFixture, LEVEL_TIME_MAX, mib};
 use crate::proxy::Outage;
 use crate::s3::content::BLOCK_BYTES;
 
 /// Kills the leader in the middle of a command, several times. No put may fail.
-pub(crate) fn under_kills(scene: &mut BucketFixture<'_>, blocks: u64) -> Result<()> {
+pub(crate) fn under_kills(fixture: &mut BucketFixture<'_>, blocks: u64) -> Result<()> {
     for _ in 0..KILLS {
-        let (numbers, begun) = (next(scene, blocks / KILLS), Instant::now());
-        let leader = scene.members.leader(LEVEL_TIME_MAX)?;
-        let moment = numbers.start + blocks / KILLS / 4 + scene.dice.below(blocks / KILLS / 2);
+        let (numbers, begun) = (next(fixture, blocks / KILLS), Instant::now());
+        let leader = fixture.members.leader(LEVEL_TIME_MAX)?;
+        let moment = numbers.start + blocks / KILLS / 4 + fixture.rng.below(blocks / KILLS / 2);
         let kills = numbers.clone().inspect(|number| {
             if *number == moment {
-                scene.members.kill(leader);
+                fixture.members.kill(leader);
             }
         });
-        scene.data.put(kills).context("while the leader was killed")?;
+        fixture.data.put(kills).context("while the leader was killed")?;
         let pace = pace(&numbers, begun);
-        scene.members.start(leader)?;
-        scene.members.level(LEVEL_TIME_MAX)?;
-        scene.passed(&format!("{pace}; the leader, node {}, was killed on the way", leader + 1))?;
+        fixture.members.start(leader)?;
+        fixture.members.level(LEVEL_TIME_MAX)?;
+        fixture.passed(&format!("{pace}; the leader, node {}, was killed on the way", leader + 1))?;
     }
     Ok(())
 }
 
 /// Stops a follower, and starts the follower again under further puts. No put may fail.
-pub(crate) fn beside_laggard(scene: &mut BucketFixture<'_>, blocks: u64) -> Result<()> {
-    let laggard = (scene.members.leader(LEVEL_TIME_MAX)? + 1) % scene.members.count();
-    ensure!(scene.members.node(laggard).is_some(), "the follower doesn't run");
-    scene.members.stop(laggard)?;
-    let log = scene.members.log(laggard);
+pub(crate) fn beside_laggard(fixture: &mut BucketFixture<'_>, blocks: u64) -> Result<()> {
+    let laggard = (fixture.members.leader(LEVEL_TIME_MAX)? + 1) % fixture.members.count();
+    ensure!(fixture.members.node(laggard).is_some(), "the follower doesn't run");
+    fixture.members.stop(laggard)?;
+    let log = fixture.members.log(laggard);
     let snapshots = || fs::read_to_string(&log).map(|log| log.matches("installed_snapshot").count());
-    let (before, numbers, begun) = (snapshots()?, next(scene, blocks), Instant::now());
+    let (before, numbers, begun) = (snapshots()?, next(fixture, blocks), Instant::now());
     let moment = numbers.end - blocks / 8;
-    scene.data.put(numbers.start..moment).context("while a member was stopped")?;
-    scene.members.start(laggard)?;
-    scene.data.put(moment..numbers.end).context("while a member caught up")?;
+    fixture.data.put(numbers.start..moment).context("while a member was stopped")?;
+    fixture.members.start(laggard)?;
+    fixture.data.put(moment..numbers.end).context("while a member caught up")?;
     let pace = pace(&numbers, begun);
-    scene.members.level(LEVEL_TIME_MAX)?;
+    fixture.members.level(LEVEL_TIME_MAX)?;
     let snapshots = snapshots()? - before;
-    scene.passed(&format!("{pace}; node {} missed 7/8, and installed snapshots: {snapshots}", laggard + 1))?;
+    fixture.passed(&format!("{pace}; node {} missed 7/8, and installed snapshots: {snapshots}", laggard + 1))?;
     ensure!(0 < snapshots, "the stopped member needed no snapshot");
     Ok(())
 }
 
 /// Cuts the bucket off for `time`, under puts and reads. Then puts all of the `blocks` that are still missing.
-pub(crate) fn through_outage(scene: &mut BucketFixture<'_>, blocks: u64, time: Duration) -> Result<()> {
-    let (numbers, known) = (next(scene, blocks), scene.data.clone());
-    if scene.control == Some(BucketControl::DeletedBlock) {
-        scene.data.delete(&[0])?;
+pub(crate) fn through_outage(fixture: &mut BucketFixture<'_>, blocks: u64, time: Duration) -> Result<()> {
+    let (numbers, known) = (next(fixture, blocks), fixture.data.clone());
+    if fixture.control == Some(BucketControl::DeletedBlock) {
+        fixture.data.delete(&[0])?;
     }
-    let (proxy, end) = (scene.proxy, Instant::now() + time);
+    let (proxy, end) = (fixture.proxy, Instant::now() + time);
     proxy.fail_after(0, Outage::Cut);
     let (errors, reads) = thread::scope(|scope| {
         let reader = scope.spawn(|| {
             let reads = read_without_bucket(&known, end);
-            proxy.mend();
+            proxy.repair();
             reads
         });
-        let errors = scene.data.offer(IMPATIENT, numbers.clone().take_while(|_| Instant::now() < end));
+        let errors = fixture.data.offer(IMPATIENT, numbers.clone().take_while(|_| Instant::now() < end));
         (errors, reader.join())
     });
     let (errors, failed_reads) = (errors?, reads.ok().context("lost track of the reader")?.context(Check::Outage)?);
-    if let Some(error) = errors.iter().find(|error| !LACK_OF_ROOM.iter().any(|words| error.contains(words))) {
+    if let Some(error) = errors.iter().find(|error| !LACK_OF_SPACE.iter().any(|words| error.contains(words))) {
         bail!("a put failed during the outage, and not for lack of room: {error}");
     }
-    scene.data.tenant.drain()?;
-    scene.passed(&format!(
+    fixture.data.tenant.drain()?;
+    fixture.passed(&format!(
         "outage of {}: {} taken, {} puts refused for lack of room, {failed_reads} cold gets failed, all blocks present; \
          no backlog {} later",
         number_format::time(time),
-        mib(scene.data.bytes() - known.bytes()),
+        mib(fixture.data.bytes() - known.bytes()),
         errors.len(),
         number_format::time(end.elapsed()),
     ))?;
-    let missing: Vec<u64> = numbers.filter(|number| !scene.data.live.contains_key(number)).collect();
+    let missing: Vec<u64> = numbers.filter(|number| !fixture.data.live.contains_key(number)).collect();
     let begun = Instant::now();
     if !missing.is_empty() {
-        scene.data.put(missing.iter().copied()).context("without any fault")?;
+        fixture.data.put(missing.iter().copied()).context("without any fault")?;
     }
-    scene.passed(&format!("{} without faults", pace(&(0..missing.len() as u64), begun)))
+    fixture.passed(&format!("{} without faults", pace(&(0..missing.len() as u64), begun)))
 }
 
 /// Asks for all blocks, and gets the oldest and the newest until `end`. Returns the number of failed gets.
@@ -111,9 +111,9 @@ fn read_without_bucket(known: &Data, end: Instant) -> Result<u64> {
 }
 
 /// The numbers of so many new blocks.
-pub(crate) fn next(scene: &mut BucketFixture<'_>, blocks: u64) -> Range<u64> {
-    scene.fresh.start += blocks;
-    scene.fresh.start - blocks..scene.fresh.start
+pub(crate) fn next(fixture: &mut BucketFixture<'_>, blocks: u64) -> Range<u64> {
+    fixture.fresh.start += blocks;
+    fixture.fresh.start - blocks..fixture.fresh.start
 }
 
 fn pace(numbers: &Range<u64>, begun: Instant) -> String {
@@ -126,4 +126,4 @@ const KILLS: u64 = 3;
 const IMPATIENT: &str = "--timeout 10";
 
 /// The words of a refusal by a full node, and by a node with full peers.
-const LACK_OF_ROOM: [&str; 2] = ["a disk is full", "not enough members have made the block durable"];
+const LACK_OF_SPACE: [&str; 2] = ["a disk is full", "not enough members have made the block durable"];

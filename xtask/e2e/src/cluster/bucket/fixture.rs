@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
 use xtask::live::members::Members;
-use xtask::live::{wait, number_format};
+use xtask::live::{number_format, wait};
 
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::Data;
@@ -22,7 +22,7 @@ pub(crate) struct BucketFixture<'a> {
     pub(crate) proxy: &'a Proxy,
     /// Straight at the server.
     pub(crate) objects: Objects,
-    pub(crate) dice: SeededRng,
+    pub(crate) rng: SeededRng,
     /// The numbers of blocks that were never put.
     pub(crate) fresh: RangeFrom<u64>,
     pub(crate) local_bytes: u64,
@@ -46,10 +46,10 @@ impl BucketFixture<'_> {
     }
 
     /// Starts a node for the first time.
-    pub(crate) fn launch(&mut self, place: usize) -> Result<()> {
-        give_keys(&self.members.data(place), self.proxy.address())?;
-        self.peaks.push(Peak::watch(self.members.data(place).join(SEGMENTS)));
-        self.members.start(place)
+    pub(crate) fn launch(&mut self, index: usize) -> Result<()> {
+        give_keys(&self.members.data(index), self.proxy.address())?;
+        self.peaks.push(Peak::watch(self.members.data(index).join(SEGMENTS)));
+        self.members.start(index)
     }
 
     /// Ends a stage: prints the figures, and fails if a node has ended or was over the bound.
@@ -60,7 +60,7 @@ impl BucketFixture<'_> {
         match (1..).zip(&self.peaks).find(|(_, peak)| self.local_bytes < peak.bytes()) {
             Some((node, peak)) => {
                 let [held, bound] = [peak.bytes(), self.local_bytes].map(number_format::count);
-                Err(anyhow!("node {node} held {held} bytes, with a bound of {bound}").context(Check::Room))
+                Err(anyhow!("node {node} held {held} bytes, with a bound of {bound}").context(Check::DiskUsage))
             }
             None => Ok(()),
         }
@@ -69,11 +69,11 @@ impl BucketFixture<'_> {
     /// Waits until the cluster's folder has stayed the same for longer than the delay of removal.
     pub(crate) fn rest(&self) -> Result<Listing> {
         self.data.tenant.drain()?;
-        let (folder, end) = (self.data.tenant.folder()?, Instant::now() + REST_TIME_MAX);
-        let mut listing = self.objects.list(&folder)?;
+        let (dir, end) = (self.data.tenant.prefix()?, Instant::now() + REST_TIME_MAX);
+        let mut listing = self.objects.list(&dir)?;
         loop {
             wait::pause(Duration::from_secs(REMOVAL_SECONDS + 4));
-            let later = self.objects.list(&folder)?;
+            let later = self.objects.list(&dir)?;
             if later == listing {
                 return Ok(listing);
             }

@@ -7,21 +7,21 @@ use xtask::live::number_format;
 
 use crate::bench::process_table::bytes_written;
 use crate::cluster::bucket::check::Check;
-use crate::cluster::bucket::fixture::{LEVEL_TIME_MAX, BucketFixture};
+use crate::cluster::bucket::fixture::{BucketFixture, LEVEL_TIME_MAX};
 
 /// Fails unless a new voter has taken less than a twentieth of the data. All writes of the process count, also those to
 /// log and catalog, and all reads from the bucket.
-pub(crate) fn check(scene: &mut BucketFixture<'_>) -> Result<()> {
-    let (place, begun) = (scene.members.join()?, Instant::now());
-    scene.launch(place)?;
-    scene.members.promote(place, LEVEL_TIME_MAX)?;
-    scene.members.level(LEVEL_TIME_MAX)?;
-    let id = scene.members.node(place).map(|node| node.id()).context("the new node doesn't run")?;
-    let (written, read) = (bytes_written(id)?, scene.data.tenant.status(place)?.traffic.read_bytes);
-    let percent = 100.0 * (written + read) as f64 / scene.data.bytes() as f64;
-    scene.passed(&format!(
+pub(crate) fn check(fixture: &mut BucketFixture<'_>) -> Result<()> {
+    let (index, begun) = (fixture.members.join()?, Instant::now());
+    fixture.launch(index)?;
+    fixture.members.promote(index, LEVEL_TIME_MAX)?;
+    fixture.members.level(LEVEL_TIME_MAX)?;
+    let id = fixture.members.node(index).map(|node| node.id()).context("the new node doesn't run")?;
+    let (written, read) = (bytes_written(id)?, fixture.data.tenant.status(index)?.traffic.read_bytes);
+    let percent = 100.0 * (written + read) as f64 / fixture.data.bytes() as f64;
+    fixture.passed(&format!(
         "node {} became a voter in {}: wrote {} and read {} from the bucket, {percent:.2} % of the data",
-        place + 1,
+        index + 1,
         number_format::time(begun.elapsed()),
         number_format::bytes(written),
         number_format::bytes(read),
@@ -29,7 +29,7 @@ pub(crate) fn check(scene: &mut BucketFixture<'_>) -> Result<()> {
     if PERCENT_MAX <= percent {
         return Err(anyhow!("{percent:.2} % of the data, and the limit is {PERCENT_MAX} %").context(Check::Join));
     }
-    scene.data.read_through(place, READ_BLOCKS).context(Check::Reads).map(drop)
+    fixture.data.read_through(index, READ_BLOCKS).context(Check::Reads).map(drop)
 }
 
 const PERCENT_MAX: f64 = 5.0;

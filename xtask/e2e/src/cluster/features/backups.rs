@@ -18,23 +18,23 @@ fn create(case: &mut Case<'_>) -> Result<()> {
     let made = first(case.ask("backup create", |at| at.cli(&format!("backup create {TARGET}")))?);
     if case.is_under_load {
         case.took_effect();
-        case.world.records().notes.insert(NAME, (begun..Instant::now(), text(&made["id"]).to_owned()));
+        case.run_state.records().notes.insert(NAME, (begun..Instant::now(), text(&made["id"]).to_owned()));
         case.ask("backup prune", |at| at.run("backup prune --keep-last 2", &[TARGET]))?;
     }
     Ok(())
 }
 
 /// The last backup under load has a state of its own time, and a new backup equals the cluster.
-fn check(world: &RunState, facts: &Facts) -> Result<()> {
-    let (time, id) = world.records().notes.get(NAME).cloned().context("no backup succeeded under load")?;
-    model_checker::restored(world, "restored-from-load", &[TARGET, "--id", &id], |at| {
-        model_checker::read(world, at, &model_checker::facts(world, at, Some(&time))?)
+fn check(run_state: &RunState, facts: &Facts) -> Result<()> {
+    let (time, id) = run_state.records().notes.get(NAME).cloned().context("no backup succeeded under load")?;
+    model_checker::restored(run_state, "restored-from-load", &[TARGET, "--id", &id], |at| {
+        model_checker::read(run_state, at, &model_checker::facts(run_state, at, Some(&time))?)
     })?;
-    if world.control != Some(Control::StaleBackup) {
-        world.any()?.run("backup create", &[TARGET])?;
+    if run_state.control != Some(Control::StaleBackup) {
+        run_state.any()?.run("backup create", &[TARGET])?;
     }
-    world.any()?.run("backup verify", &[TARGET])?;
-    model_checker::restored(world, "restored-backup", &[TARGET], |at| model_checker::node(world, at, facts))
+    run_state.any()?.run("backup verify", &[TARGET])?;
+    model_checker::restored(run_state, "restored-backup", &[TARGET], |at| model_checker::node(run_state, at, facts))
 }
 
 const NAME: &str = "backups";

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, ensure};
 
-use crate::cluster::model::endpoint::{Endpoint, unless};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, unless};
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::run_state::{ABSENT, Case, Feature};
 
@@ -11,11 +11,11 @@ pub(crate) const FEATURE: Feature =
     Feature { name: "blocks", scripts: &[put_and_remove], key: "block", observe, ..Feature::EMPTY };
 
 fn put_and_remove(case: &mut Case<'_>) -> Result<()> {
-    let block = Dag::leaf(case.name.repeat(1 << case.dice.below(14)));
+    let block = Dag::leaf(case.name.repeat(1 << case.rng.below(14)));
     let present = (format!("block {}", block.root), PRESENT.to_owned());
     let put = |at: &Endpoint| at.upload("block/put", block.bytes());
     for _ in 0..2 {
-        if case.world.collects() {
+        if case.run_state.collects() {
             case.allow(&[&present]);
             case.ask("block/put", put)?;
         } else {

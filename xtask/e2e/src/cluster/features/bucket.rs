@@ -9,8 +9,8 @@ use xtask::live::signal::Signal;
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::model::endpoint::{first, text, unless};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{first, text, unless};
 use crate::cluster::model::history::Facts;
 use crate::cluster::model::run_state::{Case, Feature, RunState};
 use crate::cluster::model::{model_checker, pin};
@@ -27,13 +27,13 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    let (target, graph) = (case.world.bucket(), Dag::oldest());
-    if case.world.tenant.bucket.is_none() {
+    let (target, dag) = (case.run_state.bucket(), Dag::oldest());
+    if case.run_state.tenant.bucket.is_none() {
         fs::create_dir(&target)?;
     }
     case.ask("bucket attach", |at| at.run("bucket attach", &[&target]))?;
-    let pinned = case.pin(&graph, "");
-    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &graph.car())).map(drop)
+    let pinned = case.pin(&dag, "");
+    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &dag.car())).map(drop)
 }
 
 fn request(case: &mut Case<'_>, line: &str) -> Result<()> {
@@ -46,48 +46,52 @@ fn request(case: &mut Case<'_>, line: &str) -> Result<()> {
     Ok(())
 }
 
-fn check(world: &RunState, facts: &Facts) -> Result<()> {
-    let shutdowns = world.records().shutdowns.clone();
+fn check(run_state: &RunState, facts: &Facts) -> Result<()> {
+    let shutdowns = run_state.records().shutdowns.clone();
     for (name, moment) in shutdowns {
-        model_checker::serve(world, name, |at| model_checker::read(world, at, &model_checker::facts(world, at, Some(&(moment..moment)))?))?;
+        model_checker::serve(run_state, name, |at| {
+            model_checker::read(run_state, at, &model_checker::facts(run_state, at, Some(&(moment..moment)))?)
+        })?;
     }
     // A purge under way would remove the checkpoint during the restore.
-    world.any()?.cli("bucket purge")?;
-    world.any()?.cli("bucket checkpoint")?;
-    model_checker::restored(world, "restored-checkpoint", &[&world.bucket()], |at| model_checker::node(world, at, facts))
+    run_state.any()?.cli("bucket purge")?;
+    run_state.any()?.cli("bucket checkpoint")?;
+    model_checker::restored(run_state, "restored-checkpoint", &[&run_state.bucket()], |at| {
+        model_checker::node(run_state, at, facts)
+    })
 }
 
 /// Ends the cluster, and judges what the bucket has: an earlier state, and the last one.
-fn finish(world: &RunState, members: &mut Members) -> Result<()> {
-    world.any()?.cli("config set bucket_restore_period_seconds 3600")?;
+fn finish(run_state: &RunState, members: &mut Members) -> Result<()> {
+    run_state.any()?.cli("config set bucket_restore_period_seconds 3600")?;
     let mut point = None;
-    world.play("the last stops", |case| last_stops(case, members).map(|found| point = Some(found)));
+    run_state.play("the last stops", |case| last_stops(case, members).map(|found| point = Some(found)));
     // A failed case is a violation already.
     let Some((moment, mut time)) = point else { return Ok(()) };
-    if world.control == Some(Control::LatePoint) {
-        time = newest_point(world)?;
+    if run_state.control == Some(Control::LatePoint) {
+        time = newest_point(run_state)?;
     }
-    let target = world.bucket();
-    model_checker::restored(world, "restored-point", &[&target, "--at", &time], |at| {
-        model_checker::read(world, at, &model_checker::facts(world, at, Some(&(moment..moment)))?)
+    let target = run_state.bucket();
+    model_checker::restored(run_state, "restored-point", &[&target, "--at", &time], |at| {
+        model_checker::read(run_state, at, &model_checker::facts(run_state, at, Some(&(moment..moment)))?)
     })?;
-    model_checker::restored(world, "taken-over", &[&target, "--take-over", "--wait", "1"], |at| {
-        model_checker::node(world, at, &model_checker::facts(world, at, None)?)
+    model_checker::restored(run_state, "taken-over", &[&target, "--take-over", "--wait", "1"], |at| {
+        model_checker::node(run_state, at, &model_checker::facts(run_state, at, None)?)
     })
 }
 
 /// Sets a pin right before each of two stops, and deletes the first in between. Returns the moment of the first stop, and
 /// the time of its point.
 fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, String)> {
-    let (world, places) = (case.world, members.present());
+    let (run_state, indices) = (case.run_state, members.present());
     let [undone, last] = ["undone", "last before the stop"].map(Dag::leaf);
     let pinned = case.pin(&undone, "");
     case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &undone.car()))?;
-    stop(members, &places)?;
-    let point = (Instant::now(), newest_point(world)?);
+    stop(members, &indices)?;
+    let point = (Instant::now(), newest_point(run_state)?);
 
-    refuse_takeover(world, members)?;
-    world.ready()?;
+    refuse_takeover(run_state, members)?;
+    run_state.ready()?;
     case.change("pin/rm", &[], |at| pin::remove(at, &pinned.0))?;
     case.ask("block/rm", |at| at.rpc(&format!("block/rm?force=true&arg={}", undone.root)))?;
     // Afterwards only the point holds the block's pack.
@@ -97,44 +101,44 @@ fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, St
 
     let pinned = case.pin(&last, "");
     case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &last.car()))?;
-    for place in places {
-        if world.control == Some(Control::UncleanStop) {
-            members.kill(place);
+    for index in indices {
+        if run_state.control == Some(Control::UncleanStop) {
+            members.kill(index);
         } else {
-            stop(members, &[place])?;
+            stop(members, &[index])?;
         }
     }
     Ok(point)
 }
 
 /// Starts the members during a takeover. They look for its call at their start, and otherwise only twice a minute.
-fn refuse_takeover(world: &RunState, members: &mut Members) -> Result<()> {
-    let wait = if world.control == Some(Control::UnheardOriginal) { 0 } else { TIME_MAX.as_secs() };
-    let (at, target) = (world.any()?, world.bucket());
+fn refuse_takeover(run_state: &RunState, members: &mut Members) -> Result<()> {
+    let wait = if run_state.control == Some(Control::UnheardOriginal) { 0 } else { TIME_MAX.as_secs() };
+    let (at, target) = (run_state.any()?, run_state.bucket());
     let line = format!("backup restore --data ../refused --address 127.0.0.1:0 --take-over --wait {wait}");
     let takeover = thread::spawn(move || at.run(&line, &[&target]));
     wait::pause(CALL_TIME.min(Duration::from_secs(wait)));
     members.start_all()?;
-    let answer = takeover.join().ok().context("lost track of the takeover")?;
-    ensure!(unless(&["a running cluster"], answer)?.is_none(), "a takeover took the folder of a living cluster");
+    let response = takeover.join().ok().context("lost track of the takeover")?;
+    ensure!(unless(&["a running cluster"], response)?.is_none(), "a takeover took the folder of a living cluster");
     Ok(())
 }
 
-/// Stops the members at `places` together.
-fn stop(members: &mut Members, places: &[usize]) -> Result<()> {
-    for place in places {
-        members.node(*place).context("a member doesn't run")?.signal(Signal::Terminate)?;
+/// Stops the members at `indices` together.
+fn stop(members: &mut Members, indices: &[usize]) -> Result<()> {
+    for index in indices {
+        members.node(*index).context("a member doesn't run")?.signal(Signal::Terminate)?;
     }
-    for place in places {
-        let (status, said) = members.end(*place, TIME_MAX)?;
-        ensure!(status.success(), "node {} stopped with {status}: {said}", place + 1);
+    for index in indices {
+        let (status, said) = members.end(*index, TIME_MAX)?;
+        ensure!(status.success(), "node {} stopped with {status}: {said}", index + 1);
     }
     Ok(())
 }
 
 /// The time in the newest id, such as `20300131T120000Z-00000000`, as a user types it.
-fn newest_point(world: &RunState) -> Result<String> {
-    let points = world.any()?.run("backup ls --points", &[&world.bucket()])?;
+fn newest_point(run_state: &RunState) -> Result<String> {
+    let points = run_state.any()?.run("backup ls --points", &[&run_state.bucket()])?;
     let id = points.iter().map(|point| text(&point["id"])).max().context("the bucket has no restore point")?;
     let mut digits = id.chars().filter(char::is_ascii_digit);
     Ok("####-##-## ##:##:##".chars().filter_map(|sign| if sign == '#' { digits.next() } else { Some(sign) }).collect())

@@ -5,8 +5,8 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use xtask::live::wait;
 
-use crate::cluster::model::endpoint::{Endpoint, first, text};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, first, text};
 use crate::cluster::model::model_checker;
 use crate::cluster::model::run_state::{Case, Feature};
 
@@ -21,9 +21,9 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    let graph = Dag::above("unread", &(0..UNREAD_LEAVES).map(unread).collect::<Vec<_>>());
-    let pinned = case.pin(&graph, "");
-    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &graph.car()))?;
+    let dag = Dag::above("unread", &(0..UNREAD_LEAVES).map(unread).collect::<Vec<_>>());
+    let pinned = case.pin(&dag, "");
+    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &dag.car()))?;
     let mut arguments = String::new();
     for numbers in (0..BALLAST_MIB).collect::<Vec<u8>>().chunks(PUTS_AT_ONCE) {
         let puts = case.ask("put ballast", |at| {
@@ -31,7 +31,7 @@ fn prepare(case: &mut Case<'_>) -> Result<()> {
         })?;
         arguments.extend(puts.iter().flatten().map(|put| format!("&arg={}", text(&put["Key"]))));
     }
-    for at in case.world.endpoints() {
+    for at in case.run_state.endpoints() {
         let evicted = wait::until(EVICTION_TIME_MAX, || {
             wait::pause(Duration::from_millis(300));
             traffic(&at, "evicted_bytes").ok().filter(|bytes| 0 < *bytes)
@@ -45,7 +45,7 @@ fn prepare(case: &mut Case<'_>) -> Result<()> {
 
 fn read_cold(case: &mut Case<'_>) -> Result<()> {
     case.ask("dag/export", |at| at.export(&Dag::oldest().root))?;
-    let leaf = unread(case.dice.below(UNREAD_LEAVES));
+    let leaf = unread(case.rng.below(UNREAD_LEAVES));
     if 0 < case.ask("dag/export", |at| at.export(&leaf.root).and_then(|_| traffic(at, "cold_reads")))? {
         case.took_effect();
     }

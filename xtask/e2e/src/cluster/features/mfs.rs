@@ -3,8 +3,8 @@
 use anyhow::Result;
 
 use crate::cluster::control::Control;
-use crate::cluster::model::endpoint::{Endpoint, first, text};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, first, text};
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::model_checker;
 use crate::cluster::model::run_state::{Case, Fact, Feature};
@@ -20,11 +20,11 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    for folder in FOLDERS {
-        case.ask("files/mkdir", |at| at.rpc(&format!("files/mkdir?arg={folder}&parents=true")))?;
+    for dir in DIRECTORIES {
+        case.ask("files/mkdir", |at| at.rpc(&format!("files/mkdir?arg={dir}&parents=true")))?;
     }
     create(case, "/a/oldest", b"the oldest file")?;
-    if case.world.control == Some(Control::LostFile) {
+    if case.run_state.control == Some(Control::LostFile) {
         case.ask("the control", |at| at.rpc("files/rm?arg=/a/oldest"))?;
     }
     Ok(())
@@ -32,9 +32,9 @@ fn prepare(case: &mut Case<'_>) -> Result<()> {
 
 fn written(case: &mut Case<'_>) -> Result<()> {
     let [path, other] = paths(case);
-    let mut bytes = case.name.repeat([1, 1, 100, 40_000][case.dice.below(4) as usize]).into_bytes();
+    let mut bytes = case.name.repeat([1, 1, 100, 40_000][case.rng.below(4) as usize]).into_bytes();
     create(case, &path, &bytes)?;
-    let offset = case.dice.below(bytes.len() as u64 + 1) as usize;
+    let offset = case.rng.below(bytes.len() as u64 + 1) as usize;
     bytes.resize(bytes.len().max(offset + 5), 0);
     bytes[offset..offset + 5].copy_from_slice(b"patch");
     let write = format!("files/write?arg={path}&offset={offset}");
@@ -63,7 +63,9 @@ fn written_at_once(case: &mut Case<'_>) -> Result<()> {
     (1..8).for_each(|bits| case.allow(&[&file(&path, format!("{bits:03b}").as_bytes())]));
     let writers = [(0, case.endpoint()?), (1, case.endpoint()?), (2, case.endpoint()?)];
     case.change("files/write, three at once", &[&file(&path, b"111")], |_| {
-        model_checker::each(&writers, |(offset, at)| at.upload(&format!("files/write?arg={path}&offset={offset}"), b"1"))
+        model_checker::each(&writers, |(offset, at)| {
+            at.upload(&format!("files/write?arg={path}&offset={offset}"), b"1")
+        })
     })
     .map(drop)
 }
@@ -80,10 +82,10 @@ fn call(case: &mut Case<'_>, command: &str, state: &[&Fact]) -> Result<()> {
 /// Reads of the folders are linearizable, so the node isn't asked to catch up.
 fn observe(at: &Endpoint, keys: &Keys) -> Result<Facts> {
     let mut facts = Facts::new();
-    for folder in FOLDERS {
-        let listing = first(at.rpc(&format!("files/ls?arg={folder}"))?);
+    for dir in DIRECTORIES {
+        let listing = first(at.rpc(&format!("files/ls?arg={dir}"))?);
         for entry in listing["Entries"].as_array().into_iter().flatten() {
-            let path = format!("{folder}/{}", text(&entry["Name"]));
+            let path = format!("{dir}/{}", text(&entry["Name"]));
             let is_wanted = keys.contains(&format!("file {path}"));
             let bytes = if is_wanted { at.read(&format!("files/read?arg={path}"))? } else { Vec::new() };
             facts.extend([file(&path, &bytes)]);
@@ -93,7 +95,7 @@ fn observe(at: &Endpoint, keys: &Keys) -> Result<Facts> {
 }
 
 fn paths(case: &Case<'_>) -> [String; 2] {
-    FOLDERS.map(|folder| format!("{folder}/{}", case.name))
+    DIRECTORIES.map(|dir| format!("{dir}/{}", case.name))
 }
 
 fn file(path: &str, bytes: &[u8]) -> Fact {
@@ -101,4 +103,4 @@ fn file(path: &str, bytes: &[u8]) -> Fact {
     (format!("file {path}"), value)
 }
 
-const FOLDERS: [&str; 2] = ["/a", "/b/c"];
+const DIRECTORIES: [&str; 2] = ["/a", "/b/c"];

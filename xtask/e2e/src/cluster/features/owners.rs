@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::cluster::control::Control;
 use crate::cluster::features::pin_requests::poll;
-use crate::cluster::model::endpoint::{Endpoint, Unavailable, first, text, unless};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, Unavailable, first, text, unless};
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::pin;
 use crate::cluster::model::run_state::{Case, Fact, Feature, REFUSED_OWNER, RunState};
@@ -28,38 +28,36 @@ pub(crate) const FEATURE: Feature = Feature {
 /// Two owners pin one root under one name, and neither reaches the other's pins.
 fn apart(case: &mut Case<'_>) -> Result<()> {
     let (ann, bob) = (User::new(case, "ann", " --quota 1GiB")?, User::new(case, "bob", "")?);
-    let (graph, name) = (case.graph("common"), case.name.clone());
-    let (plain, ordered, twin) =
-        (ann.pin(case, &graph, ""), ann.pin(case, &graph, &name), bob.pin(case, &graph, &name));
-    ann.add(case, "dag/import", &graph.car(), &[&plain])?;
+    let (dag, name) = (case.dag("common"), case.name.clone());
+    let (plain, ordered, twin) = (ann.pin(case, &dag, ""), ann.pin(case, &dag, &name), bob.pin(case, &dag, &name));
+    ann.add(case, "dag/import", &dag.car(), &[&plain])?;
     case.allow(&[&plain, &ordered]);
-    let order = json!({ "cid": graph.root.to_string(), "name": name }).to_string();
-    let path = format!("/pins/{}", text(&ann.send(case, 202, "POST /pins", &order)?["requestid"]));
+    let pin_request = json!({ "cid": dag.root.to_string(), "name": name }).to_string();
+    let path = format!("/pins/{}", text(&ann.send(case, 202, "POST /pins", &pin_request)?["requestid"]));
     poll("the order stays incomplete", || Ok(ann.send(case, 200, &format!("GET {path}"), "")?["status"] == "pinned"))?;
 
-    for (method, body) in [("GET", ""), ("DELETE", ""), ("POST", order.as_str())] {
+    for (method, body) in [("GET", ""), ("DELETE", ""), ("POST", pin_request.as_str())] {
         bob.send(case, 404, &format!("{method} {path}"), body)?;
     }
-    let unpin = format!("pin/rm?arg={}", graph.root);
+    let unpin = format!("pin/rm?arg={}", dag.root);
     ensure!(unless(&["not pinned"], bob.call(case, &unpin))?.is_none(), "a foreign pin was removed");
     ensure!(bob.send(case, 200, "GET /pins", "")?["count"] == 0 && !bob.has_pins(case)?, "foreign pins are listed");
     // Collection has to end this charge.
     bob.add(case, "block/put", name.as_bytes(), &[&plain, &ordered])?;
-    bob.change(case, &format!("pin/add?arg={}&name={name}", graph.root), &[&plain, &ordered, &twin])?;
+    bob.change(case, &format!("pin/add?arg={}&name={name}", dag.root), &[&plain, &ordered, &twin])?;
     ann.change(case, &unpin, &[&twin])?;
-    case.ask("dag/export", |at| at.export(&graph.root)).map(drop)
+    case.ask("dag/export", |at| at.export(&dag.root)).map(drop)
 }
 
 /// A pin goes after its time, and another owner's pin of the root stays.
 fn expiring(case: &mut Case<'_>) -> Result<()> {
     let (ann, bob) = (User::new(case, "ann", "")?, User::new(case, "bob", " --quota 1GiB")?);
-    let graph = case.graph("expiring");
-    let (lasting, brief) = (ann.pin(case, &graph, ""), bob.pin(case, &graph, ""));
-    ann.add(case, "dag/import?expire-at=2200-01-01T00:00:00Z", &graph.car(), &[&lasting])?;
-    bob.add(case, "dag/import", &graph.car(), &[&lasting, &brief])?;
+    let dag = case.dag("expiring");
+    let (lasting, brief) = (ann.pin(case, &dag, ""), bob.pin(case, &dag, ""));
+    ann.add(case, "dag/import?expire-at=2200-01-01T00:00:00Z", &dag.car(), &[&lasting])?;
+    bob.add(case, "dag/import", &dag.car(), &[&lasting, &brief])?;
     case.allow(&[&lasting]);
-    let (begun, expire) =
-        (Instant::now(), format!("pin expire {}s {} --owner {}", LIFE.as_secs(), graph.root, bob.name));
+    let (begun, expire) = (Instant::now(), format!("pin expire {}s {} --owner {}", LIFE.as_secs(), dag.root, bob.name));
     case.ask(&expire, |at| at.cli(&expire))?;
     poll("an expired pin stays", || Ok(!bob.has_pins(case)?))?;
     ensure!(LIFE <= begun.elapsed(), "a pin expired early");
@@ -93,7 +91,7 @@ fn nearly_full(case: &mut Case<'_>) -> Result<()> {
     ann.renew(case)?;
     case.reach(&[&plain, &named])?;
     ann.exceed_quota(case, ADD)?;
-    let is_disturbed = case.is_under_load && case.world.has_faults;
+    let is_disturbed = case.is_under_load && case.run_state.has_faults;
     ann.add(case, ADD, small.bytes(), &[&plain, &named, &last]).map_err(|error| {
         // A fault can keep the node from refunding the refused upload.
         if is_disturbed && format!("{error:#}").contains("quota") { error.context(Unavailable) } else { error }
@@ -105,7 +103,7 @@ fn unpinned(case: &mut Case<'_>) -> Result<()> {
     let (ann, bob) = (User::new(case, REFUSED_OWNER, " --quota 10000")?, User::new(case, "bob", " --quota 1GiB")?);
     let leaves = Vec::from_iter((0..400).map(|leaf| Dag::leaf(format!("{leaf:4}{:27};", case.name))));
     let (car, import) = (Dag::above(&case.name, &leaves).car(), "dag/import?pin-roots=false");
-    case.world.records().owners.insert(ann.name.clone(), car.len());
+    case.run_state.records().owners.insert(ann.name.clone(), car.len());
     ensure!(unless(&["quota"], ann.upload(case, import, &car))?.is_none(), "the quota doesn't hold");
     ann.exceed_quota(case, &format!("{ADD}&pin=false"))?;
     bob.add(case, import, &car, &[])
@@ -113,7 +111,7 @@ fn unpinned(case: &mut Case<'_>) -> Result<()> {
 
 /// Leaves usage that the older release has counted: two pins of one root, and a refused upload.
 fn before_upgrade(case: &mut Case<'_>) -> Result<()> {
-    if !case.world.is_upgrade {
+    if !case.run_state.is_upgrade {
         return Ok(());
     }
     let ann = User::new(case, "early", " --quota 30000")?;
@@ -122,7 +120,7 @@ fn before_upgrade(case: &mut Case<'_>) -> Result<()> {
     ann.add(case, ADD, file.bytes(), &[&plain])?;
     ann.request_pin(case, &file, &[&plain, &named])?;
     ann.exceed_quota(case, ADD)?;
-    case.world.records().notes.insert(EARLY_TOKEN, (Instant::now()..Instant::now(), ann.token));
+    case.run_state.records().notes.insert(EARLY_TOKEN, (Instant::now()..Instant::now(), ann.token));
     Ok(())
 }
 
@@ -131,7 +129,7 @@ fn after_upgrade(case: &mut Case<'_>) -> Result<()> {
     if case.is_under_load {
         return Ok(());
     }
-    let note = case.world.records().notes.get(EARLY_TOKEN).cloned();
+    let note = case.run_state.records().notes.get(EARLY_TOKEN).cloned();
     note.map_or(Ok(()), |(_, token)| User { name: "early".to_owned(), token }.renew(case))
 }
 
@@ -143,14 +141,14 @@ fn deployed(case: &mut Case<'_>) -> Result<()> {
     // The reference, and then its versions from the newest on.
     let mut state: Vec<Fact> = Vec::new();
     for label in ["first", "second", "third"] {
-        let graph = case.graph(label);
-        let (root, version) = (graph.root, ann.pin(case, &graph, &format!("blockraft/ref/{site}")));
+        let dag = case.dag(label);
+        let (root, version) = (dag.root, ann.pin(case, &dag, &format!("blockraft/ref/{site}")));
         case.allow(&state.iter().chain([&version]).collect::<Vec<_>>());
         let before = state.first().map_or("none", |(_, target)| target.as_str());
         let deploy = format!("PUT /references/{site}?cid={root}&expect={before}");
         state =
             [(format!("owner {site}"), root.to_string()), version].into_iter().chain(state.get(1).cloned()).collect();
-        case.change_with(&graph, &deploy, &Vec::from_iter(&state), |at| at.expect(200, &ann.signed(&deploy), &[]))?;
+        case.change_with(&dag, &deploy, &Vec::from_iter(&state), |at| at.expect(200, &ann.signed(&deploy), &[]))?;
         let removed = ann.call(case, &format!("pin/rm?arg={root}"));
         ensure!(unless(pin::KEPT, removed)?.is_none(), "an unpin took a version");
         ensure!(
@@ -171,9 +169,9 @@ fn observe(at: &Endpoint, keys: &Keys) -> Result<Facts> {
     Ok(quotas.filter(|(key, _)| keys.contains(key)).chain(sites).collect())
 }
 
-fn check(world: &RunState, facts: &Facts) -> Result<()> {
-    let at = world.any()?;
-    if world.control == Some(Control::WrongUsage) {
+fn check(run_state: &RunState, facts: &Facts) -> Result<()> {
+    let at = run_state.any()?;
+    if run_state.control == Some(Control::WrongUsage) {
         let [root, ..] = facts.keys().find_map(|key| pin::parts(key)).context("no pin is left")?;
         at.cli("owner set control")?;
         at.cli(&format!("pin add {root} --direct --owner control"))?;
@@ -181,13 +179,16 @@ fn check(world: &RunState, facts: &Facts) -> Result<()> {
     poll("the size of an owner's pin stays unknown", || {
         Ok(at.cli("pin ls --long")?.iter().all(|pin| pin["owner"].is_null() || pin["bytes"].is_u64()))
     })?;
-    world.endpoints().iter().try_for_each(|at| recount(world, at, facts).with_context(|| format!("node {}", at.node)))
+    run_state
+        .endpoints()
+        .iter()
+        .try_for_each(|at| recount(run_state, at, facts).with_context(|| format!("node {}", at.node)))
 }
 
 /// Compares each usage with the sizes of the clients' own graphs, of which each counts once per owner. All garbage is
 /// collected, so only a broken upload may still be charged.
-fn recount(world: &RunState, at: &Endpoint, facts: &Facts) -> Result<()> {
-    let (owners, records) = (at.cli("owner ls")?, world.records());
+fn recount(run_state: &RunState, at: &Endpoint, facts: &Facts) -> Result<()> {
+    let (owners, records) = (at.cli("owner ls")?, run_state.records());
     for name in records.owners.keys() {
         ensure!(owners.iter().any(|owner| text(&owner["name"]) == name), "the owner {name} is lost");
     }
@@ -222,18 +223,18 @@ impl User {
         let name = format!("{role}-{}", case.name);
         let line = format!("token add {name} --owner {name}{options}");
         let made = first(case.ask(&line, |at| at.cli(&line))?);
-        case.world.records().owners.insert(name.clone(), 0);
+        case.run_state.records().owners.insert(name.clone(), 0);
         Ok(Self { name, token: text(&made["token"]).to_owned() })
     }
 
-    fn pin(&self, case: &Case<'_>, graph: &Dag, name: &str) -> Fact {
-        case.pin(graph, &pin::owned(name, &self.name))
+    fn pin(&self, case: &Case<'_>, dag: &Dag, name: &str) -> Fact {
+        case.pin(dag, &pin::owned(name, &self.name))
     }
 
     /// Creates a pin request with the name of the case, for blocks that are pinned already.
-    fn request_pin(&self, case: &mut Case<'_>, graph: &Dag, state: &[&Fact]) -> Result<()> {
+    fn request_pin(&self, case: &mut Case<'_>, dag: &Dag, state: &[&Fact]) -> Result<()> {
         let pin =
-            json!({ "cid": graph.root.to_string(), "name": case.name, "meta": { EXPIRES: "2100-01-01T00:00:00Z" } });
+            json!({ "cid": dag.root.to_string(), "name": case.name, "meta": { EXPIRES: "2100-01-01T00:00:00Z" } });
         case.allow(state);
         self.send(case, 202, "POST /pins", &pin.to_string())?;
         poll("the pin request stays incomplete", || Ok(self.send(case, 200, "GET /pins", "")?["count"] == 1))?;
@@ -254,7 +255,7 @@ impl User {
     /// Uploads a DAG of about 30,000 bytes. Its first batch of blocks has 8,192 bytes, and is charged before the refusal.
     fn exceed_quota(&self, case: &mut Case<'_>, add: &str) -> Result<()> {
         let file: Vec<u8> = (0..400).flat_map(|chunk| format!("{chunk:4}{:28}", case.name).into_bytes()).collect();
-        case.world.records().owners.insert(self.name.clone(), file.len());
+        case.run_state.records().owners.insert(self.name.clone(), file.len());
         let upload = self.upload(case, &format!("{add}&chunker=size-32&max-file-links=400"), &file);
         ensure!(unless(&["quota"], upload)?.is_none(), "the quota doesn't hold");
         Ok(())
@@ -272,9 +273,9 @@ impl User {
 
     fn add(&self, case: &mut Case<'_>, command: &str, file: &[u8], state: &[&Fact]) -> Result<()> {
         case.allow(state);
-        case.world.records().owners.insert(self.name.clone(), file.len());
+        case.run_state.records().owners.insert(self.name.clone(), file.len());
         self.upload(case, command, file)?;
-        case.world.records().owners.insert(self.name.clone(), 0);
+        case.run_state.records().owners.insert(self.name.clone(), 0);
         case.reach(state)
     }
 

@@ -6,8 +6,8 @@ mod requests;
 
 use anyhow::{Result, ensure};
 
-use crate::cluster::model::endpoint::unless;
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::unless;
 use crate::cluster::model::pin;
 use crate::cluster::model::run_state::{Case, Feature};
 
@@ -15,7 +15,7 @@ pub(crate) const FEATURE: Feature =
     Feature { name: "pins", scripts: &[updated, named, over_rpc, race::race], ..Feature::EMPTY };
 
 fn updated(case: &mut Case<'_>) -> Result<()> {
-    let (old, new) = (case.graph("old"), case.graph("new"));
+    let (old, new) = (case.dag("old"), case.dag("new"));
     let (before, after) = (case.pin(&old, ""), case.pin(&new, ""));
     case.change("dag/import", &[&before], |at| at.upload("dag/import", &old.car()))?;
     protected(case, &old)?;
@@ -28,31 +28,31 @@ fn updated(case: &mut Case<'_>) -> Result<()> {
 
 /// Other cases pin the same root under their names.
 fn named(case: &mut Case<'_>) -> Result<()> {
-    let graph = Dag::shared(case.shared_number());
-    let whole = case.pin(&graph, &case.name);
-    let direct = pin::fact(&graph.root, "direct", &format!("{}-root", case.name));
-    case.change_with(&graph, "pin add", &[&whole], |at| pin::add(at, &whole.0))?;
+    let dag = Dag::shared(case.shared_number());
+    let whole = case.pin(&dag, &case.name);
+    let direct = pin::fact(&dag.root, "direct", &format!("{}-root", case.name));
+    case.change_with(&dag, "pin add", &[&whole], |at| pin::add(at, &whole.0))?;
     case.change("pin add --direct", &[&whole, &direct], |at| pin::add(at, &direct.0))?;
-    protected(case, &graph)?;
+    protected(case, &dag)?;
     case.change("pin rm", &[&direct], |at| pin::remove(at, &whole.0))?;
     case.change("pin rm --direct", &[], |at| pin::remove(at, &direct.0))
 }
 
 fn over_rpc(case: &mut Case<'_>) -> Result<()> {
-    let (graph, is_recursive) = (case.graph("root"), case.dice.below(3) != 0);
-    let pinned = if is_recursive { case.pin(&graph, &case.name) } else { pin::fact(&graph.root, "direct", &case.name) };
-    let add = format!("pin/add?arg={}&recursive={is_recursive}&name={}", graph.root, case.name);
+    let (dag, is_recursive) = (case.dag("root"), case.rng.below(3) != 0);
+    let pinned = if is_recursive { case.pin(&dag, &case.name) } else { pin::fact(&dag.root, "direct", &case.name) };
+    let add = format!("pin/add?arg={}&recursive={is_recursive}&name={}", dag.root, case.name);
     for _ in 0..2 {
-        case.change_with(&graph, &add, &[&pinned], |at| at.rpc(&add))?;
-        case.change("pin/rm", &[], |at| at.rpc(&format!("pin/rm?arg={}", graph.root)))?;
+        case.change_with(&dag, &add, &[&pinned], |at| at.rpc(&add))?;
+        case.change("pin/rm", &[], |at| at.rpc(&format!("pin/rm?arg={}", dag.root)))?;
     }
     Ok(())
 }
 
 /// A pinned graph can be read, and none of its blocks can be removed.
-fn protected(case: &mut Case<'_>, graph: &Dag) -> Result<()> {
-    let block = graph.blocks.keys().nth(case.dice.below(graph.blocks.len() as u64) as usize).unwrap_or(&graph.root);
+fn protected(case: &mut Case<'_>, dag: &Dag) -> Result<()> {
+    let block = dag.blocks.keys().nth(case.rng.below(dag.blocks.len() as u64) as usize).unwrap_or(&dag.root);
     let removed = case.ask("block/rm", |at| at.rpc(&format!("block/rm?arg={block}")));
     ensure!(unless(&["pinned"], removed)?.is_none(), "the pinned block {block} was removed");
-    case.ask("dag/export", |at| at.export(&graph.root)).map(drop)
+    case.ask("dag/export", |at| at.export(&dag.root)).map(drop)
 }

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use anyhow::{Result, bail};
 use cid::Cid;
 
-use crate::cluster::model::endpoint::{Endpoint, text, unless};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, text, unless};
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::run_state::{Case, Feature};
 use crate::cluster::model::{model_checker, pin};
@@ -24,22 +24,22 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn published(case: &mut Case<'_>) -> Result<()> {
-    let (name, graph) = (case.name.clone(), case.graph("site"));
-    let target = |graph: &Dag| (format!("reference {name}"), graph.root.to_string());
-    let (pinned, root) = (case.pin(&graph, ""), graph.root);
+    let (name, dag) = (case.name.clone(), case.dag("site"));
+    let target = |dag: &Dag| (format!("reference {name}"), dag.root.to_string());
+    let (pinned, root) = (case.pin(&dag, ""), dag.root);
     case.allow(&[&pinned]);
-    case.change_with(&graph, "ref set", &[&pinned, &target(&graph)], |at| at.cli(&format!("ref set {name} {root}")))?;
+    case.change_with(&dag, "ref set", &[&pinned, &target(&dag)], |at| at.cli(&format!("ref set {name} {root}")))?;
 
     let mut rivals = Vec::new();
-    for block in graph.blocks.keys().filter(|block| **block != root).take(2) {
+    for block in dag.blocks.keys().filter(|block| **block != root).take(2) {
         let moved = (format!("reference {name}"), block.to_string());
         case.allow(&[&pinned, &moved]);
         rivals.push((case.endpoint()?, moved));
     }
     let moves = case.ask("ref set --expect, twice at once", |_| {
         model_checker::each(&rivals, |(at, moved)| {
-            let answer = at.cli(&format!("ref set {name} {} --no-pin --expect {root}", moved.1));
-            Ok(unless(race::DIFFERS, answer)?.map(|_| moved.clone()))
+            let response = at.cli(&format!("ref set {name} {} --no-pin --expect {root}", moved.1));
+            Ok(unless(race::DIFFERS, response)?.map(|_| moved.clone()))
         })
     })?;
     let ([Some(winner), None] | [None, Some(winner)]) = &moves[..] else { bail!("exactly one must win: {moves:?}") };

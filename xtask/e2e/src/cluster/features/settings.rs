@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use crate::cluster::control::Control;
-use crate::cluster::model::endpoint::{Endpoint, Unavailable, text};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, Unavailable, text};
 use crate::cluster::model::history::Facts;
 use crate::cluster::model::run_state::{Case, Feature, RunState};
 
@@ -22,10 +22,10 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn replaced(case: &mut Case<'_>) -> Result<()> {
-    let world = case.world;
+    let run_state = case.run_state;
     let (begun, path) = (Instant::now(), format!("/ipfs/{}", Dag::leaf(case.name.as_str()).root));
     // The comment spreads the list over several entries of the log.
-    fs::write(world.folder.join("denied.txt"), format!("# {}\n{path}\n", case.name.repeat(100)))?;
+    fs::write(run_state.dir.join("denied.txt"), format!("# {}\n{path}\n", case.name.repeat(100)))?;
     let is_under_load = case.is_under_load;
     case.ask("config set", |at| {
         // The late effect of a broken change can overtake this one.
@@ -34,21 +34,21 @@ fn replaced(case: &mut Case<'_>) -> Result<()> {
             if is_overtaken { error.context(Unavailable) } else { error }
         })
     })?;
-    let before = world.records().notes.insert(NAME, (begun..Instant::now(), path.clone()));
-    case.ask("read what is denied", |at| answers(at, &path, 410))?;
+    let before = run_state.records().notes.insert(NAME, (begun..Instant::now(), path.clone()));
+    case.ask("read what is denied", |at| responses(at, &path, 410))?;
     case.took_effect();
-    before.map_or(Ok(()), |(_, path)| case.ask("read what was denied", |at| answers(at, &path, 404)))
+    before.map_or(Ok(()), |(_, path)| case.ask("read what was denied", |at| responses(at, &path, 404)))
 }
 
-fn check(world: &RunState, _: &Facts) -> Result<()> {
-    if world.control == Some(Control::LostDenial) {
-        world.any()?.cli("config unset http_denylist")?;
+fn check(run_state: &RunState, _: &Facts) -> Result<()> {
+    if run_state.control == Some(Control::LostDenial) {
+        run_state.any()?.cli("config unset http_denylist")?;
     }
-    let (_, path) = world.records().notes.get(NAME).cloned().context("no list was set")?;
-    world.endpoints().iter().try_for_each(|at| answers(at, &path, 410))
+    let (_, path) = run_state.records().notes.get(NAME).cloned().context("no list was set")?;
+    run_state.endpoints().iter().try_for_each(|at| responses(at, &path, 410))
 }
 
-fn answers(at: &Endpoint, path: &str, expected: u16) -> Result<()> {
+fn responses(at: &Endpoint, path: &str, expected: u16) -> Result<()> {
     // First the port: a node that restarts after it has caught up has another.
     let overview: serde_json::Value = serde_json::from_slice(&at.expect(200, "GET /overview", &[])?)?;
     let mut gateway = at.clone();

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, ensure};
 
-use crate::cluster::model::endpoint::{Endpoint, first, text, unless};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, first, text, unless};
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::run_state::{Case, Feature};
 

@@ -10,7 +10,7 @@ use crate::bench::process_table::{forget_resident_bytes_max, resident_bytes_max}
 use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::group::Group;
 use crate::cluster::key_value::group::Route::{Direct, Relayed};
-use crate::cluster::key_value::member::{Member, PATIENCE};
+use crate::cluster::key_value::member::{Member, TIMEOUT};
 
 /// The group records the addresses of the relays, which member 1 uses in [`split`].
 pub(crate) fn growth(group: &mut Group) -> Result<String> {
@@ -49,10 +49,10 @@ pub(crate) fn behind(group: &mut Group) -> Result<String> {
     }
     for member in group.members.values() {
         let is_compacted = || member.stats(["last_applied", "log_size"]).is_ok_and(|[end, size]| missed + size < end);
-        wait::until(PATIENCE, || is_compacted().then_some(())).context("a log wasn't compacted")?;
+        wait::until(TIMEOUT, || is_compacted().then_some(())).context("a log wasn't compacted")?;
     }
     group.start(&[3], FIRST, Direct)?;
-    wait::until(PATIENCE, || group[3].has_said(INSTALLED).then_some(())).context("member 3 got no snapshot")?;
+    wait::until(TIMEOUT, || group[3].has_said(INSTALLED).then_some(())).context("member 3 got no snapshot")?;
     check_values(&group[3], STATE_MIB)?;
     Ok(format!("member 3 missed {LOG_MIB} MiB and a compaction, and caught up by a snapshot"))
 }
@@ -68,8 +68,8 @@ pub(crate) fn split(group: &mut Group) -> Result<String> {
         group[2].check("set case majority", &format!("was {}", found("large")))?;
         check_waits(&group[1], "set case founder")
     })?;
-    let answer = group[1].answer()?;
-    ensure!(answer == format!("was {}", found("majority")), "after the cut, the founder answered `{answer}`");
+    let reply = group[1].next_response()?;
+    ensure!(reply == format!("was {}", found("majority")), "after the cut, the founder answered `{reply}`");
     Ok("the restarted founder acknowledged its write only after the cut".to_owned())
 }
 
@@ -97,14 +97,14 @@ pub(crate) fn installation(group: &mut Group) -> Result<String> {
     group[1].send(&add)?;
     let begun = Instant::now();
     while !file.exists() {
-        ensure!(begun.elapsed() < PATIENCE, "no snapshot; {}", group[4].last_words());
+        ensure!(begun.elapsed() < TIMEOUT, "no snapshot; {}", group[4].last_words());
         wait::pause(Duration::from_micros(500));
     }
     group[4].kill();
     ensure!(group[4].has_said("installing_snapshot") && !group[4].has_said(INSTALLED), "the kill missed its moment");
     group.start(&[4], LATER, Direct)?;
     // The call may end while the new member is down.
-    if group[1].answer()? != "added" {
+    if group[1].next_response()? != "added" {
         group[4].ask("stats")?;
         group[1].check(&add, "added")?;
     }
@@ -122,17 +122,17 @@ pub(crate) fn join(group: &mut Group, mib: u64) -> Result<String> {
     group.start(&[5], &[LATER, &[5]].concat(), Direct)?;
     group[1].send(&format!("add 5 {}", group.address(5, Direct)))?;
     let (begun, mut writes, mut slowest) = (Instant::now(), 0, Duration::ZERO);
-    let answer = loop {
+    let reply = loop {
         let sent = Instant::now();
         writes += 1;
         group[3].check(&format!("set case {writes:04096}"), "was ")?;
         slowest = slowest.max(sent.elapsed());
-        ensure!(begun.elapsed() < PATIENCE + Duration::from_secs(mib), "member 5 doesn't catch up");
-        if let Some(answer) = group[1].answer_within(Duration::ZERO)? {
-            break answer;
+        ensure!(begun.elapsed() < TIMEOUT + Duration::from_secs(mib), "member 5 doesn't catch up");
+        if let Some(reply) = group[1].response_within(Duration::ZERO)? {
+            break reply;
         }
     };
-    ensure!(answer == "added" && group[5].has_said(INSTALLED), "no join by a snapshot: `{answer}`");
+    ensure!(reply == "added" && group[5].has_said(INSTALLED), "no join by a snapshot: `{reply}`");
     let mut seen = format!("{mib} MiB in {:.1?}, beside {writes} writes (slowest {slowest:.1?})", begun.elapsed());
     let mut most = 0;
     seen.push_str("; peak MiB beyond the values:");
@@ -152,8 +152,8 @@ pub(crate) fn join(group: &mut Group, mib: u64) -> Result<String> {
 fn check_waits(member: &Member, line: &str) -> Result<()> {
     member.ask("stats")?;
     member.send(line)?;
-    let answer = member.answer_within(SEVERAL_ELECTIONS)?;
-    ensure!(answer.is_none(), "without a majority, `{line}` got {answer:?}");
+    let reply = member.response_within(SEVERAL_ELECTIONS)?;
+    ensure!(reply.is_none(), "without a majority, `{line}` got {reply:?}");
     Ok(())
 }
 

@@ -73,13 +73,13 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_judge_agrees_with_a_search_through_all_orders() {
-        let (mut dice, mut verdicts) = (SeededRng::new(1), [0; 2]);
+    fn the_checker_agrees_with_a_search_through_all_orders() {
+        let (mut rng, mut verdicts) = (SeededRng::new(1), [0; 2]);
         for _ in 0..20_000 {
             let history = [1, 2, 3, 4, 5].map(|number| {
-                let (invoked, found) = (2 * (number + dice.below(4)), (0 < dice.below(3)).then(|| dice.below(4)));
-                let returned = found.map_or(u64::MAX, |_| invoked + 1 + 2 * dice.below(3));
-                Operation { invoked, returned, written: (dice.below(5) + 2 > number).then_some(number), found }
+                let (invoked, found) = (2 * (number + rng.below(4)), (0 < rng.below(3)).then(|| rng.below(4)));
+                let returned = found.map_or(u64::MAX, |_| invoked + 1 + 2 * rng.below(3));
+                Operation { invoked, returned, written: (rng.below(5) + 2 > number).then_some(number), found }
             });
             let is_linearizable = has_order(0, &history);
             assert_eq!(check(&history).is_ok(), is_linearizable, "{history:#?}");

@@ -14,7 +14,7 @@ use xtask::live::disk::{self, Backing, Disk, Journal};
 use xtask::live::ports::{free_address, free_addresses};
 use xtask::live::{signal, wait};
 
-use crate::cluster::key_value::member::{Member, PATIENCE};
+use crate::cluster::key_value::member::{Member, TIMEOUT};
 use crate::cluster::key_value::protocol::Protocol;
 use crate::cluster::links::Links;
 use crate::cluster::links::pairs::Pairs;
@@ -39,7 +39,7 @@ pub(crate) struct Group {
     program: PathBuf,
     /// The members that are yet to be upgraded, each with the program that it runs until then.
     pub(crate) old_programs: BTreeMap<usize, PathBuf>,
-    pub(crate) folder: PathBuf,
+    pub(crate) dir: PathBuf,
     secret: String,
 }
 
@@ -54,8 +54,8 @@ pub(crate) enum Route {
 }
 
 impl Group {
-    pub(crate) fn new(program: &Path, folder: PathBuf) -> Result<Self> {
-        fs::create_dir(&folder)?;
+    pub(crate) fn new(program: &Path, dir: PathBuf) -> Result<Self> {
+        fs::create_dir(&dir)?;
         let (mut links, mut addresses, mut secret) = (Links::default(), BTreeMap::new(), [0; 16]);
         for (id, own) in (1..).zip(free_addresses(IDS)?) {
             let relay = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
@@ -71,13 +71,13 @@ impl Group {
             backing: Backing::File,
             environment: Vec::new(),
             protocol: Protocol::Keys,
-            repair_time: PATIENCE,
+            repair_time: TIMEOUT,
             links,
             pairs: Pairs::default(),
             addresses,
             program: program.to_owned(),
             old_programs: BTreeMap::new(),
-            folder,
+            dir,
             secret,
         })
     }
@@ -128,7 +128,7 @@ impl Group {
     pub(crate) fn fail_syncs(&self) -> Result<()> {
         self.disks.values().try_for_each(Disk::fail_syncs)?;
         let exited = || self.members.values().filter(|member| member.has_exited());
-        let has_no_quorum = wait::until(PATIENCE, || (self.members.len() <= 2 * exited().count()).then_some(()));
+        let has_no_quorum = wait::until(TIMEOUT, || (self.members.len() <= 2 * exited().count()).then_some(()));
         for member in exited() {
             let is_reported = disk::reports_failed_sync(&member.output());
             ensure!(is_reported, "a member exited without reporting a failed sync; {}", member.last_words());
@@ -154,7 +154,7 @@ impl Group {
     }
 
     fn log(&self, id: usize) -> PathBuf {
-        self.folder.join(format!("{id}.log"))
+        self.dir.join(format!("{id}.log"))
     }
 
     pub(crate) fn ids(&self) -> Vec<usize> {
@@ -166,7 +166,7 @@ impl Group {
     }
 
     pub(crate) fn directory(&self, id: usize) -> PathBuf {
-        self.folder.join(id.to_string())
+        self.dir.join(id.to_string())
     }
 
     pub(crate) fn address(&self, id: usize, route: Route) -> SocketAddr {
@@ -180,7 +180,7 @@ impl Group {
                 Ok(member.ask("stats")?.contains("state: Leader").then_some(*id).or(found))
             })
         };
-        wait::until(PATIENCE, || find().transpose()).context("no leader")?
+        wait::until(TIMEOUT, || find().transpose()).context("no leader")?
     }
 
     /// Both directions of the links of `id`.
@@ -193,7 +193,7 @@ impl Group {
         let is_paired = !self.pairs.is_empty();
         directions.iter().for_each(|&way| if is_paired { self.pairs.cut(way) } else { self.links.cut(way) });
         let worked = work();
-        let heal = |&way| if is_paired { self.pairs.heal(way) } else { self.links.mend(way) };
+        let heal = |&way| if is_paired { self.pairs.heal(way) } else { self.links.heal(way) };
         let stopped: u64 = directions.iter().map(heal).sum();
         ensure!(worked.is_err() || 0 < stopped, "the cut stopped no traffic: the members bypass the relays");
         worked

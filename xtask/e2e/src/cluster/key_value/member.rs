@@ -16,7 +16,7 @@ use xtask::live::wait;
 /// Killed when dropped.
 pub(crate) struct Member {
     process: Mutex<Daemon>,
-    answers: Mutex<Receiver<String>>,
+    responses: Mutex<Receiver<String>>,
     log: PathBuf,
     /// The length of the log before this process started.
     log_start: usize,
@@ -27,7 +27,7 @@ impl Member {
         let events = File::options().create(true).append(true).open(&log)?;
         let log_start = events.metadata()?.len() as usize;
         let mut process = Daemon::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(events))?;
-        let (output, (sender, answers)) = (process.child.stdout.take().context("no output")?, mpsc::sync_channel(1));
+        let (output, (sender, responses)) = (process.child.stdout.take().context("no output")?, mpsc::sync_channel(1));
         thread::spawn(move || {
             let (mut output, mut line) = (BufReader::new(output), String::new());
             // A kill may cut the last line short.
@@ -35,7 +35,7 @@ impl Member {
                 let _unwanted = sender.send(std::mem::take(&mut line));
             }
         });
-        Ok(Self { process: Mutex::new(process), answers: Mutex::new(answers), log, log_start })
+        Ok(Self { process: Mutex::new(process), responses: Mutex::new(responses), log, log_start })
     }
 
     pub(crate) fn send(&self, line: &str) -> Result<()> {
@@ -45,26 +45,26 @@ impl Member {
     }
 
     /// `None` after `limit`. Fails if the process has ended.
-    pub(crate) fn answer_within(&self, limit: Duration) -> Result<Option<String>> {
-        match lock(&self.answers).recv_timeout(limit) {
+    pub(crate) fn response_within(&self, limit: Duration) -> Result<Option<String>> {
+        match lock(&self.responses).recv_timeout(limit) {
             Err(RecvTimeoutError::Timeout) => Ok(None),
-            answer => answer.map(Some).with_context(|| self.last_words()),
+            response => response.map(Some).with_context(|| self.last_words()),
         }
     }
 
-    pub(crate) fn answer(&self) -> Result<String> {
-        self.answer_within(PATIENCE)?.with_context(|| format!("no answer; {}", self.last_words()))
+    pub(crate) fn next_response(&self) -> Result<String> {
+        self.response_within(TIMEOUT)?.with_context(|| format!("no answer; {}", self.last_words()))
     }
 
     pub(crate) fn ask(&self, line: &str) -> Result<String> {
         self.send(line)?;
-        self.answer()
+        self.next_response()
     }
 
     /// Fails unless the answer begins with `expected`.
     pub(crate) fn check(&self, line: &str, expected: &str) -> Result<()> {
-        let (answer, log) = (self.ask(line)?, self.log.display());
-        ensure!(answer.starts_with(expected), "`{line:.40}` got `{answer:.300}`, not `{expected:.40}`; see {log}");
+        let (response, log) = (self.ask(line)?, self.log.display());
+        ensure!(response.starts_with(expected), "`{line:.40}` got `{response:.300}`, not `{expected:.40}`; see {log}");
         Ok(())
     }
 
@@ -103,7 +103,7 @@ impl Member {
     }
 
     pub(crate) fn exit_status(&self) -> Result<ExitStatus> {
-        let status = wait::until(PATIENCE, || lock(&self.process).ended());
+        let status = wait::until(TIMEOUT, || lock(&self.process).ended());
         status.with_context(|| format!("the process goes on; {}", self.last_words()))
     }
 
@@ -131,4 +131,4 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// The limit of a wait for something that has to happen.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);

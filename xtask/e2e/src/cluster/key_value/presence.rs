@@ -13,15 +13,15 @@ pub(crate) fn check(history: &[Operation]) -> Result<()> {
     let times = |(at, operation): (usize, &Operation)| [(operation.invoked, false, at), (operation.returned, true, at)];
     let events: BTreeSet<_> = history.iter().enumerate().flat_map(times).collect();
     let mut states = States::from([((0, BTreeSet::new()), [0; 2])]);
-    let (mut open, mut unanswered) = (BTreeMap::new(), [0; 2]);
+    let (mut open, mut pending) = (BTreeMap::new(), [0; 2]);
     for (_, is_return, at) in events {
         let operation = history[at];
         match (operation.found, is_return) {
-            (None, false) => operation.written.into_iter().for_each(|value| unanswered[value as usize] += 1),
+            (None, false) => operation.written.into_iter().for_each(|value| pending[value as usize] += 1),
             (None, true) => {}
             (Some(_), false) => _ = open.insert(at, operation),
             (Some(_), true) => {
-                let reached = explore(states, &open, unanswered).into_iter();
+                let reached = explore(states, &open, pending).into_iter();
                 states = reached
                     .filter_map(|((value, mut done), used)| done.remove(&at).then_some(((value, done), used)))
                     .collect();
@@ -37,8 +37,8 @@ pub(crate) fn check(history: &[Operation]) -> Result<()> {
 /// them. Deletes and puts that change the value alternate, so both numbers have their minimum in the same order.
 type States = BTreeMap<(u64, BTreeSet<usize>), [usize; 2]>;
 
-/// All states that `open` operations and `unanswered` writes can lead to.
-fn explore(states: States, open: &BTreeMap<usize, Operation>, unanswered: [usize; 2]) -> States {
+/// All states that `open` operations and `pending` writes can lead to.
+fn explore(states: States, open: &BTreeMap<usize, Operation>, pending: [usize; 2]) -> States {
     let (mut reached, mut queue) = (States::new(), Vec::from_iter(states));
     while let Some((state, used)) = queue.pop() {
         if reached.get(&state).is_some_and(|fewest| *fewest <= used) {
@@ -50,7 +50,7 @@ fn explore(states: States, open: &BTreeMap<usize, Operation>, unanswered: [usize
         }
         let (other, mut more) = (1 - *value as usize, used);
         more[other] += 1;
-        queue.extend((more[other] <= unanswered[other]).then(|| ((other as u64, done.clone()), more)));
+        queue.extend((more[other] <= pending[other]).then(|| ((other as u64, done.clone()), more)));
         reached.insert(state, used);
     }
     reached
@@ -59,17 +59,17 @@ fn explore(states: States, open: &BTreeMap<usize, Operation>, unanswered: [usize
 #[cfg(test)]
 mod tests {
     use super::{Operation, check};
-    use crate::cluster::rng::SeededRng;
     use crate::cluster::key_value::checker::tests::has_order;
+    use crate::cluster::rng::SeededRng;
 
     #[test]
     fn the_checker_agrees_with_a_search_through_all_orders() {
-        let (mut dice, mut verdicts) = (SeededRng::new(1), [0; 2]);
+        let (mut rng, mut verdicts) = (SeededRng::new(1), [0; 2]);
         for _ in 0..4_000 {
             let history = [1, 2, 3, 4, 5, 6].map(|number| {
-                let (invoked, found) = (2 * (number + dice.below(4)), (0 < dice.below(4)).then(|| dice.below(2)));
-                let returned = found.map_or(u64::MAX, |_| invoked + 1 + 2 * dice.below(3));
-                Operation { invoked, returned, written: (0 < dice.below(3)).then(|| dice.below(2)), found }
+                let (invoked, found) = (2 * (number + rng.below(4)), (0 < rng.below(4)).then(|| rng.below(2)));
+                let returned = found.map_or(u64::MAX, |_| invoked + 1 + 2 * rng.below(3));
+                Operation { invoked, returned, written: (0 < rng.below(3)).then(|| rng.below(2)), found }
             });
             let is_linearizable = has_order(0, &history);
             assert_eq!(check(&history).is_ok(), is_linearizable, "{history:#?}");

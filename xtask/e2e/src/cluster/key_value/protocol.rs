@@ -8,11 +8,11 @@ use cid::Cid;
 use multihash_codetable::{Code, MultihashDigest};
 use xtask::live::wait;
 
-use crate::cluster::rng::SeededRng;
-use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::checker::{self, Operation};
-use crate::cluster::key_value::member::{Member, PATIENCE};
+use crate::cluster::key_value::failure::Failure;
+use crate::cluster::key_value::member::{Member, TIMEOUT};
 use crate::cluster::key_value::presence;
+use crate::cluster::rng::SeededRng;
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Protocol {
@@ -92,7 +92,7 @@ impl Protocol {
         for member in all {
             member.check(&self.get(SHARED), &self.value(SHARED))?;
             // A put reaches the store in the background.
-            ensure!(wait_for_repair(member, PATIENCE)?, "`missing` doesn't return to 0 after a put");
+            ensure!(wait_for_repair(member, TIMEOUT)?, "`missing` doesn't return to 0 after a put");
             member.check(&stored(SHARED), &self.value(SHARED))?;
         }
         ["true", "false"].into_iter().try_for_each(|reply| leader.check(&delete(SHARED), reply))?;
@@ -131,7 +131,7 @@ pub(crate) fn wait_for_repair(member: &Member, limit: Duration) -> Result<bool> 
         let attempt = || member.ask("missing").map(|count| count.starts_with(prefix).then_some(())).transpose();
         wait::until(limit, attempt).transpose()
     };
-    if until(PATIENCE, "Some(")?.is_none() {
+    if until(TIMEOUT, "Some(")?.is_none() {
         bail!("`missing` returns no number; {}", member.last_words());
     }
     Ok(until(limit, "Some(0)")?.is_some())

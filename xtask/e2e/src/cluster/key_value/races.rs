@@ -11,12 +11,12 @@ use xtask::live::disk::Disk;
 use xtask::live::signal::{self, Signal};
 use xtask::live::wait;
 
-use crate::cluster::rng::SeededRng;
+use crate::cluster::key_value::checker::Operation;
 use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::group::{Group, Route};
-use crate::cluster::key_value::checker::Operation;
-use crate::cluster::key_value::member::{Member, PATIENCE};
+use crate::cluster::key_value::member::{Member, TIMEOUT};
 use crate::cluster::key_value::protocol::{self, Contents, LostWrite, Protocol};
+use crate::cluster::rng::SeededRng;
 
 /// Causes each of `faults` at least once in a running group of three, and continues for `time`.
 pub(crate) fn under_faults(
@@ -26,21 +26,21 @@ pub(crate) fn under_faults(
     seed: u64,
     time: Duration,
 ) -> Result<String> {
-    let (clients, mut dice, mut history) = (Clients::of(group), SeededRng::new(seed), Vec::new());
+    let (clients, mut rng, mut history) = (Clients::of(group), SeededRng::new(seed), Vec::new());
     let (begun, mut count) = (Instant::now(), 0);
     while count < faults.len() || begun.elapsed() < time {
         let fault = faults[count % faults.len()];
-        history.extend(under_fault(group, &clients, fault, route, &mut dice).with_context(|| format!("{fault:?}"))?);
+        history.extend(under_fault(group, &clients, fault, route, &mut rng).with_context(|| format!("{fault:?}"))?);
         count += 1;
     }
     group.leader()?;
-    let last_race = clients.race(group, &mut dice, None, || Ok(()));
+    let last_race = clients.race(group, &mut rng, None, || Ok(()));
     history.extend(last_race.map_err(|error| clients.find_lost_write(group).unwrap_or(error))?);
     let lines: Vec<String> = history.iter().map(|operation| format!("{operation:?}\n")).collect();
-    fs::write(group.folder.join("history.txt"), lines.concat())?;
+    fs::write(group.dir.join("history.txt"), lines.concat())?;
     group.ids().into_iter().try_for_each(|id| clients.check_contents(group, id))?;
     group.protocol.check_history(&history).context("not linearizable")?;
-    let answered = history.iter().filter(|operation| operation.found.is_some()).count();
+    let responded = history.iter().filter(|operation| operation.found.is_some()).count();
     let Contents { inserted, deleted, .. } = &*clients.contents();
     let errors = clients.errors.load(SeqCst);
     let contents = match group.protocol {
@@ -48,7 +48,7 @@ pub(crate) fn under_faults(
         Protocol::Blocks => format!("{} blocks in its store; {} stay deleted", inserted.len(), deleted.len()),
     };
     Ok(format!(
-        "{answered} responses under {count} faults are linearizable; every member has all {contents}; {errors} requests failed"
+        "{responded} responses under {count} faults are linearizable; every member has all {contents}; {errors} requests failed"
     ))
 }
 
@@ -58,11 +58,11 @@ fn under_fault(
     clients: &Clients,
     fault: Fault,
     route: Route,
-    dice: &mut SeededRng,
+    rng: &mut SeededRng,
 ) -> Result<Vec<Operation>> {
     let (ids, leader) = (group.ids(), group.leader()?);
     let mut followers: Vec<usize> = ids.iter().copied().filter(|id| *id != leader).collect();
-    followers.rotate_left(dice.below(2) as usize);
+    followers.rotate_left(rng.below(2) as usize);
     let [follower, bystander] = followers[..] else { bail!("the group must have three members") };
     let hits_follower = matches!(
         fault,
@@ -75,7 +75,7 @@ fn under_fault(
     );
     let victim = if fault == Fault::Upgrade {
         let old = Vec::from_iter(group.old_programs.keys().copied());
-        old.get(dice.below(old.len().max(1) as u64) as usize).copied().unwrap_or(leader)
+        old.get(rng.below(old.len().max(1) as u64) as usize).copied().unwrap_or(leader)
     } else if hits_follower {
         follower
     } else {
@@ -93,7 +93,7 @@ fn under_fault(
         Fault::KillLeader | Fault::KillFollower | Fault::KillAll | Fault::PowerCutLeader | Fault::PowerCutAll => {
             let down = if matches!(fault, Fault::KillAll | Fault::PowerCutAll) { &ids[..] } else { &[victim] };
             let unpowered = if matches!(fault, Fault::PowerCutLeader | Fault::PowerCutAll) { down } else { &[] };
-            let history = clients.race(group, dice, None, || {
+            let history = clients.race(group, rng, None, || {
                 unpowered.iter().try_for_each(|id| group.disks[id].cut_power())?;
                 down.iter().for_each(|id| group[*id].kill());
                 unpowered.iter().try_for_each(|id| group.disks[id].remount())?;
@@ -104,10 +104,10 @@ fn under_fault(
         Fault::FailedSync => {
             let compact = || (0..5).try_for_each(|_| clients.progress());
             // A log that still grows would always fail before the block store.
-            let mut history = clients.race(group, dice, None, || compact().and_then(|()| group.fail_syncs()))?;
+            let mut history = clients.race(group, rng, None, || compact().and_then(|()| group.fail_syncs()))?;
             group.start(&ids, &ids, route)?;
             group.leader().context("the restart without a remount")?;
-            history.extend(clients.race(group, dice, None, || {
+            history.extend(clients.race(group, rng, None, || {
                 compact()?;
                 group.members.values().for_each(Member::kill);
                 group.disks.values().try_for_each(Disk::remount)
@@ -118,15 +118,15 @@ fn under_fault(
             ids.iter().try_for_each(|id| clients.check_contents(group, *id)).map(|()| history)
         }
         Fault::StopLeader | Fault::StopFollower | Fault::Upgrade => {
-            let history = clients.race(group, dice, None, || group[victim].stop().and_then(|()| clients.progress()))?;
+            let history = clients.race(group, rng, None, || group[victim].stop().and_then(|()| clients.progress()))?;
             if fault == Fault::Upgrade {
                 group.old_programs.remove(&victim);
             }
             group.start(&[victim], &ids, route).map(|()| history)
         }
         Fault::PauseLeader | Fault::PauseFollower => {
-            let reader = reader.filter(|_| dice.below(2) == 0);
-            clients.race(group, dice, reader, || {
+            let reader = reader.filter(|_| rng.below(2) == 0);
+            clients.race(group, rng, reader, || {
                 signal::send(Signal::Stop, group[victim].process_id())?;
                 outage().and(signal::send(Signal::Continue, group[victim].process_id()))?;
                 clients.progress()
@@ -134,7 +134,7 @@ fn under_fault(
         }
         Fault::ReplaceLeader | Fault::ReplaceFollower => {
             let (id, member) = group.start_new()?;
-            let history = clients.race(group, dice, Some((bystander, &[])), || {
+            let history = clients.race(group, rng, Some((bystander, &[])), || {
                 group[victim].kill();
                 change_members(&group[bystander], &format!("add {id} {}", group.address(id, route)), "added")?;
                 change_members(&group[bystander], &format!("remove {victim}"), "removed")
@@ -148,7 +148,7 @@ fn under_fault(
             Ok(history)
         }
         Fault::EmptyLeader | Fault::EmptyFollower => {
-            let mut history = clients.race(group, dice, None, || {
+            let mut history = clients.race(group, rng, None, || {
                 group[victim].kill();
                 group.delete_store(victim)
             })?;
@@ -156,30 +156,30 @@ fn under_fault(
             group.leader()?;
             // The member's own client pauses, because its reads would repair blocks too.
             let refill = || protocol::wait_for_repair(&group[victim], group.repair_time).map(drop);
-            history.extend(clients.race(group, dice, Some((victim, &[])), refill)?);
+            history.extend(clients.race(group, rng, Some((victim, &[])), refill)?);
             clients.check_contents(group, victim).map(|()| history)
         }
-        Fault::CutLeader => clients.race(group, dice, None, || isolate(group, &outage)),
-        Fault::CutReadingLeader => clients.race(group, dice, reader, || isolate(group, &outage)),
+        Fault::CutLeader => clients.race(group, rng, None, || isolate(group, &outage)),
+        Fault::CutReadingLeader => clients.race(group, rng, reader, || isolate(group, &outage)),
         Fault::CutFollower => {
             let long_outage = || outage().and_then(|()| (0..4).try_for_each(|_| clients.progress()));
-            clients.race(group, dice, None, || isolate(group, &long_outage))
+            clients.race(group, rng, None, || isolate(group, &long_outage))
         }
-        Fault::CutAnswers => clients.race(group, dice, None, || group.while_cut(&[[leader, follower]], outage)),
+        Fault::CutResponses => clients.race(group, rng, None, || group.while_cut(&[[leader, follower]], outage)),
     }
 }
 
 /// A membership change may fail during an election, and is safe to repeat.
 fn change_members(member: &Member, line: &str, expected: &str) -> Result<()> {
-    let attempt = || member.ask(line).map(|answer| (answer == expected).then_some(())).transpose();
-    wait::until(PATIENCE, attempt).unwrap_or_else(|| member.check(line, expected))
+    let attempt = || member.ask(line).map(|reply| (reply == expected).then_some(())).transpose();
+    wait::until(TIMEOUT, attempt).unwrap_or_else(|| member.check(line, expected))
 }
 
 /// Two members that each bootstrap a group are two leaders that commit without a link. The checks have to notice both.
 pub(crate) fn control(mut group: Group) -> Result<String> {
     (1..=2).try_for_each(|id| group.start(&[id], &[id], Route::Direct))?;
-    let (clients, mut dice, mut history) = (Clients::of(&group), SeededRng::new(0), Vec::new());
-    let leak = || wait::until(PATIENCE, || (0 < clients.leaks.load(SeqCst)).then_some(())).context("no response");
+    let (clients, mut rng, mut history) = (Clients::of(&group), SeededRng::new(0), Vec::new());
+    let leak = || wait::until(TIMEOUT, || (0 < clients.leaks.load(SeqCst)).then_some(())).context("no response");
     let strike = || {
         let is_noticed = clients.while_isolated(1, &|| leak().or(Ok(()))).is_err();
         ensure!(is_noticed, "an isolated member's responses went unnoticed: the check has no teeth");
@@ -187,7 +187,7 @@ pub(crate) fn control(mut group: Group) -> Result<String> {
     };
     // A block has only two states, so a short history may be linearizable by chance.
     for _ in 0..CONTROL_RACES_MAX {
-        history.extend(clients.race(&group, &mut dice, None, strike)?);
+        history.extend(clients.race(&group, &mut rng, None, strike)?);
         if group.protocol.check_history(&history).is_err() {
             return Ok("the checker detects two leaders".to_owned());
         }
@@ -222,7 +222,7 @@ pub(crate) enum Fault {
     /// The leader's client only reads, since a waiting write would hide stale reads.
     CutReadingLeader,
     /// A follower's commands reach the leader, and nothing comes back.
-    CutAnswers,
+    CutResponses,
 }
 
 #[derive(Default)]
@@ -277,22 +277,22 @@ impl Clients {
     fn race(
         &self,
         group: &Group,
-        dice: &mut SeededRng,
+        rng: &mut SeededRng,
         limited: Option<(usize, &[Request])>,
         strike: impl FnOnce() -> Result<()>,
     ) -> Result<Vec<Operation>> {
         let mut history = Vec::new();
         for (&id, member) in &group.members {
-            let (operation, answer) = self.request((id, member), Request::Set);
-            ensure!(operation.found.is_some(), "a write failed without a fault: {}", answer?);
+            let (operation, reply) = self.request((id, member), Request::Set);
+            ensure!(operation.found.is_some(), "a write failed without a fault: {}", reply?);
             history.push(operation);
         }
         self.is_over.store(false, SeqCst);
         thread::scope(|scope| {
             let spawn = |(&id, member)| {
                 let requests = limited.filter(|(at, _)| *at == id).map_or(&REQUESTS[..], |(_, requests)| requests);
-                let dice = SeededRng::new(dice.below(u64::MAX));
-                scope.spawn(move || self.work((id, member), requests, dice))
+                let rng = SeededRng::new(rng.below(u64::MAX));
+                scope.spawn(move || self.work((id, member), requests, rng))
             };
             let clients: Vec<_> = group.members.iter().map(spawn).collect();
             let struck = self.progress().and_then(|()| strike());
@@ -305,19 +305,19 @@ impl Clients {
     }
 
     /// Ends early with its member. If that was no kill, the next race fails.
-    fn work(&self, member: (usize, &Member), requests: &[Request], mut dice: SeededRng) -> Vec<Operation> {
+    fn work(&self, member: (usize, &Member), requests: &[Request], mut rng: SeededRng) -> Vec<Operation> {
         let mut history = Vec::new();
-        while let Some(&request) = requests.get(dice.below(requests.len() as u64) as usize) {
+        while let Some(&request) = requests.get(rng.below(requests.len() as u64) as usize) {
             if requests.contains(&Request::Set) && history.len() % INSERT_INTERVAL == 0 && self.insert(member).is_err()
             {
                 break;
             }
-            let (operation, answer) = self.request(member, request);
+            let (operation, reply) = self.request(member, request);
             // A refused write stays out of the history, so the checker rejects any response that shows its value.
-            if !answer.as_deref().is_ok_and(is_refusal) {
+            if !reply.as_deref().is_ok_and(is_refusal) {
                 history.push(operation);
             }
-            if answer.is_err() || self.is_over.load(SeqCst) {
+            if reply.is_err() || self.is_over.load(SeqCst) {
                 break;
             }
         }
@@ -332,9 +332,9 @@ impl Clients {
             Some(failure) if failure.is_refusal() => self.contents().refused.push(key),
             Some(_unknown_outcome) => {}
         }
-        let (mut dice, mut contents) = (SeededRng::new(key), self.contents());
-        if self.protocol == Protocol::Blocks && dice.below(3) == 0 && !contents.inserted.is_empty() {
-            let at = dice.below(contents.inserted.len() as u64) as usize;
+        let (mut rng, mut contents) = (SeededRng::new(key), self.contents());
+        if self.protocol == Protocol::Blocks && rng.below(3) == 0 && !contents.inserted.is_empty() {
+            let at = rng.below(contents.inserted.len() as u64) as usize;
             let key = contents.inserted.swap_remove(at);
             drop(contents);
             match self.ask(member, &protocol::delete(key))?.as_str() {
@@ -350,13 +350,13 @@ impl Clients {
 
     fn ask(&self, (id, member): (usize, &Member), line: &str) -> Result<String> {
         let is_isolated = || self.isolated.load(SeqCst) == id;
-        let (was_isolated, answer) = (is_isolated(), member.ask(line)?);
-        if Failure::parse(&answer).is_some() {
+        let (was_isolated, reply) = (is_isolated(), member.ask(line)?);
+        if Failure::parse(&reply).is_some() {
             self.errors.fetch_add(1, SeqCst);
         } else if was_isolated && is_isolated() {
             self.leaks.fetch_add(1, SeqCst);
         }
-        Ok(answer)
+        Ok(reply)
     }
 
     fn tick(&self) -> u64 {
@@ -366,16 +366,16 @@ impl Clients {
     fn request(&self, member: (usize, &Member), request: Request) -> (Operation, Result<String>) {
         let invoked = self.tick();
         let (line, written) = (request == Request::Set).then(|| self.protocol.write_shared(invoked)).unzip();
-        let answer = self.ask(member, &line.unwrap_or_else(|| self.protocol.read_shared()));
-        let found = answer.as_deref().ok().and_then(|answer| self.protocol.found(written, answer));
+        let reply = self.ask(member, &line.unwrap_or_else(|| self.protocol.read_shared()));
+        let found = reply.as_deref().ok().and_then(|reply| self.protocol.found(written, reply));
         self.acknowledged.fetch_add(written.and(found).is_some().into(), SeqCst);
-        (Operation { invoked, returned: found.map_or(u64::MAX, |_| self.tick()), written, found }, answer)
+        (Operation { invoked, returned: found.map_or(u64::MAX, |_| self.tick()), written, found }, reply)
     }
 
     /// Waits for more writes than can have been under way.
     fn progress(&self) -> Result<()> {
         let goal = self.acknowledged.load(SeqCst) + 20;
-        wait::until(PATIENCE, || (goal <= self.acknowledged.load(SeqCst)).then_some(())).context("writes stand still")
+        wait::until(TIMEOUT, || (goal <= self.acknowledged.load(SeqCst)).then_some(())).context("writes stand still")
     }
 }
 

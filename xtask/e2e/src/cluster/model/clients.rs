@@ -11,7 +11,7 @@ use xtask::live::wait;
 
 use crate::cluster::control::Control;
 use crate::cluster::files;
-use crate::cluster::model::run_state::{Case, Feature, Script, RunState};
+use crate::cluster::model::run_state::{Case, Feature, RunState, Script};
 use crate::cluster::model::{model_checker, pin, unknowns};
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
@@ -19,24 +19,24 @@ use crate::cluster::workload::{Progress, Workload};
 
 /// Stopped when dropped.
 pub(crate) struct Clients {
-    world: Arc<RunState>,
+    run_state: Arc<RunState>,
     threads: Vec<JoinHandle<()>>,
     end: Instant,
 }
 
 impl Clients {
-    pub(crate) fn start(world: RunState, count: u32, time: Duration) -> Result<Self> {
-        world.ready()?;
-        for feature in &world.features {
-            world.play(feature.name, feature.prepare);
-            let violations = world.records().violations.join("\n");
+    pub(crate) fn start(run_state: RunState, count: u32, time: Duration) -> Result<Self> {
+        run_state.ready()?;
+        for feature in &run_state.features {
+            run_state.play(feature.name, feature.prepare);
+            let violations = run_state.records().violations.join("\n");
             ensure!(violations.is_empty(), "can't prepare the run: {violations}");
         }
-        world.records().is_under_load = true;
-        let world = Arc::new(world);
-        let mut clients = Self { world: Arc::clone(&world), threads: Vec::new(), end: Instant::now() + time };
+        run_state.records().is_under_load = true;
+        let run_state = Arc::new(run_state);
+        let mut clients = Self { run_state: Arc::clone(&run_state), threads: Vec::new(), end: Instant::now() + time };
         let mut common = Vec::new();
-        for feature in &world.features {
+        for feature in &run_state.features {
             match feature.pause {
                 Some(pause) => clients.spawn(1, &scripts(feature), pause),
                 None => common.extend(scripts(feature)),
@@ -47,18 +47,19 @@ impl Clients {
     }
 
     fn spawn(&mut self, count: u32, scripts: &[(&'static str, Script)], pause: Duration) {
-        let (turn, end) = (Arc::new(AtomicUsize::new(0)), self.end);
+        let (counter, end) = (Arc::new(AtomicUsize::new(0)), self.end);
         for _ in (0..count).filter(|_| !scripts.is_empty()) {
-            let (world, scripts, turn) = (Arc::clone(&self.world), scripts.to_vec(), Arc::clone(&turn));
+            let (run_state, scripts, counter) = (Arc::clone(&self.run_state), scripts.to_vec(), Arc::clone(&counter));
             self.threads.push(thread::spawn(move || {
-                while wait::until(pause, || (!world.records().is_under_load).then_some(())).is_none() {
-                    let next = turn.fetch_add(1, Ordering::Relaxed) % scripts.len();
+                while wait::until(pause, || (!run_state.records().is_under_load).then_some(())).is_none() {
+                    let next = counter.fetch_add(1, Ordering::Relaxed) % scripts.len();
                     // On a busy machine, a whole round of scripts can outlast the overtime.
-                    let is_overdue = |(feature, _): &&(&str, Script)| end < Instant::now() && is_idle(&world, feature);
+                    let is_overdue =
+                        |(feature, _): &&(&str, Script)| end < Instant::now() && is_idle(&run_state, feature);
                     let overdue = scripts[next..].iter().chain(&scripts).find(is_overdue);
                     let (feature, script) = *overdue.unwrap_or(&scripts[next]);
-                    let _working = world.gate.read();
-                    world.play(feature, script);
+                    let _working = run_state.gate.read();
+                    run_state.play(feature, script);
                 }
             }));
         }
@@ -66,9 +67,9 @@ impl Clients {
 
     /// The features without an effect under load. A run of `--files` must also complete both kinds of race.
     fn idle(&self) -> Vec<&'static str> {
-        let names = self.world.features.iter().map(|feature| feature.name);
-        let races = ["pin races", "reference races"].into_iter().filter(|_| self.world.has_only(&files::FEATURES));
-        names.chain(races).filter(|name| is_idle(&self.world, name)).collect()
+        let names = self.run_state.features.iter().map(|feature| feature.name);
+        let races = ["pin races", "reference races"].into_iter().filter(|_| self.run_state.has_only(&files::FEATURES));
+        names.chain(races).filter(|name| is_idle(&self.run_state, name)).collect()
     }
 }
 
@@ -79,41 +80,41 @@ impl Workload for Clients {
         if Instant::now() < self.end + overtime { Progress::Working } else { Progress::Enough }
     }
 
-    fn world(&self) -> Option<Arc<RunState>> {
-        Some(Arc::clone(&self.world))
+    fn run_state(&self) -> Option<Arc<RunState>> {
+        Some(Arc::clone(&self.run_state))
     }
 
-    fn judge(mut self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
-        self.world.records().is_under_load = false;
+    fn check(mut self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+        self.run_state.records().is_under_load = false;
         for thread in self.threads.drain(..) {
             ensure!(thread.join().is_ok(), "a client panicked");
         }
-        let world = &*self.world;
-        let judged = world.ready().and_then(|()| {
+        let run_state = &*self.run_state;
+        let checked = run_state.ready().and_then(|()| {
             // A healed cluster has to answer every request of every script.
-            model_checker::each(&world.features, |feature| {
-                feature.scripts.iter().for_each(|script| world.play(feature.name, *script));
+            model_checker::each(&run_state.features, |feature| {
+                feature.scripts.iter().for_each(|script| run_state.play(feature.name, *script));
                 Ok(())
             })?;
-            world.play("the end", last_change);
-            let summary = model_checker::cluster(world)?;
-            for feature in &world.features {
-                (feature.finish)(world, &mut stage.members).context(feature.name)?;
+            run_state.play("the end", last_change);
+            let summary = model_checker::cluster(run_state)?;
+            for feature in &run_state.features {
+                (feature.finish)(run_state, &mut stage.members).context(feature.name)?;
             }
             Ok(summary)
         });
         outcome.violations.extend(self.idle().iter().map(|name| format!("the feature `{name}` never took effect")));
-        let records = world.records();
+        let records = run_state.records();
         let effects = records.effects.iter().filter(|(_, count)| 0 < **count);
         let effects: Vec<String> = effects.map(|(name, count)| format!("{name} {count}")).collect();
         outcome.model.push(("effects", effects.join(", ")));
         outcome.model.push(("cases", format!("{}, {} ended by a fault", records.histories.len(), records.unknown)));
         outcome.violations.extend(records.violations.iter().cloned());
         // Other features and faults can delay a write until it times out.
-        if world.has_only(&files::FEATURES) && world.has_only_crashes && !world.is_upgrade {
+        if run_state.has_only(&files::FEATURES) && run_state.has_only_crashes && !run_state.is_upgrade {
             outcome.violations.extend(unknowns::unexplained(&records.writes, &outcome.outages, stage.members.count()));
         }
-        match judged {
+        match checked {
             Ok(summary) => outcome.model.push(("judged", summary)),
             Err(error) => outcome.violations.push(format!("{error:#}")),
         }
@@ -123,10 +124,10 @@ impl Workload for Clients {
 
 impl Drop for Clients {
     fn drop(&mut self) {
-        let mut records = self.world.records();
+        let mut records = self.run_state.records();
         records.is_under_load = false;
         let accounts: String = records.histories.iter().map(|history| history.account.join("\n  ") + "\n").collect();
-        if let Err(error) = fs::write(self.world.folder.join("cases.txt"), accounts) {
+        if let Err(error) = fs::write(self.run_state.dir.join("cases.txt"), accounts) {
             println!("can't write cases.txt: {error}");
         }
     }
@@ -134,17 +135,17 @@ impl Drop for Clients {
 
 /// Sets a pin that no backup has yet. A control changes the cluster without telling the model.
 fn last_change(case: &mut Case<'_>) -> Result<()> {
-    let graph = case.graph("last");
-    let pinned = case.pin(&graph, "");
-    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &graph.car()))?;
-    if case.world.control == Some(Control::LostPin) {
+    let dag = case.dag("last");
+    let pinned = case.pin(&dag, "");
+    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &dag.car()))?;
+    if case.run_state.control == Some(Control::LostPin) {
         case.ask("the control", |at| pin::remove(at, &pinned.0))?;
     }
     Ok(())
 }
 
-fn is_idle(world: &RunState, feature: &str) -> bool {
-    world.records().effects.get(feature).is_none_or(|count| *count == 0)
+fn is_idle(run_state: &RunState, feature: &str) -> bool {
+    run_state.records().effects.get(feature).is_none_or(|count| *count == 0)
 }
 
 fn scripts(feature: &Feature) -> Vec<(&'static str, Script)> {

@@ -25,9 +25,9 @@ impl Dag {
     pub(crate) fn above(label: &str, children: &[Self]) -> Self {
         let mut bytes = [head(4, children.len() + 1), head(3, label.len()), label.into()].concat();
         bytes.extend(children.iter().flat_map(|child| link(&child.root)));
-        let mut graph = Self::block(DAG_CBOR, bytes);
-        graph.blocks.extend(children.iter().flat_map(|child| child.blocks.clone()));
-        graph
+        let mut dag = Self::block(DAG_CBOR, bytes);
+        dag.blocks.extend(children.iter().flat_map(|child| child.blocks.clone()));
+        dag
     }
 
     /// The UnixFS file that `add` makes by default from 2 to 174 chunks: a CIDv0 root above DAG-PB leaves.
@@ -58,9 +58,9 @@ impl Dag {
     /// One of an endless series, in which neighbours share blocks. Some have a block under two codecs, and a few take
     /// several steps to pin.
     pub(crate) fn shared(number: u64) -> Self {
-        let mut dice = SeededRng::new(number);
+        let mut rng = SeededRng::new(number);
         let branch = |at: u64| Self::above("branch", &[at, at + 1, at].map(Self::shared_leaf));
-        let mut children = vec![branch(number), branch(number + dice.below(3))];
+        let mut children = vec![branch(number), branch(number + rng.below(3))];
         match number % 48 {
             13 => children.extend((0..1_100).map(|leaf| Self::leaf(format!("tiny {leaf}")))),
             rest if rest % 3 == 0 => children.push(Self::leaf(branch(number + 1).bytes())),

@@ -34,8 +34,8 @@ impl Endpoint {
     /// Sends a request in the form of [`Reply::send`]. A failure of the server is an error.
     pub(crate) fn http(&self, request: &str, body: &[u8]) -> Result<Reply> {
         let begun = Instant::now();
-        let reply = Reply::send(self.api, request, body, PATIENCE).and_then(whole);
-        ensure!(reply.is_ok() || begun.elapsed() < PATIENCE * 9 / 10, "the request hangs: no fault lasts so long");
+        let reply = Reply::send(self.api, request, body, TIMEOUT).and_then(whole);
+        ensure!(reply.is_ok() || begun.elapsed() < TIMEOUT * 9 / 10, "the request hangs: no fault lasts so long");
         let reply = reply.context(UnknownOutcome).context(Unavailable)?;
         if reply.status < 500 {
             return Ok(reply);
@@ -68,32 +68,32 @@ impl Endpoint {
     }
 
     /// Sends an unfinished upload to `dag/import`, which keeps an import open until the connection is dropped.
-    pub(crate) fn begin_upload(&self, graph: &Dag) -> Result<TcpStream> {
-        let body = file_form(&graph.car());
+    pub(crate) fn begin_upload(&self, dag: &Dag) -> Result<TcpStream> {
+        let body = file_form(&dag.car());
         let request = format!("POST /api/v0/dag/import | {FORM}");
         let head = request_head(self.api, &request, body.len());
         let sent = &body[..body.len() - file_form(&[]).len()];
-        let mut connection = connect(self.api, PATIENCE).context(Unavailable)?;
+        let mut connection = connect(self.api, TIMEOUT).context(Unavailable)?;
         connection.write_all(&[head.as_bytes(), sent].concat()).context(Unavailable)?;
         Ok(connection)
     }
 
     /// Stores a graph without a pin.
-    pub(crate) fn store(&self, graph: &Dag) -> Result<Vec<Value>> {
-        self.upload("dag/import?pin-roots=false", &graph.car())
+    pub(crate) fn store(&self, dag: &Dag) -> Result<Vec<Value>> {
+        self.upload("dag/import?pin-roots=false", &dag.car())
     }
 
     /// Runs a command that asks this node first, if the client folder names the node.
     pub(crate) fn cli(&self, line: &str) -> Result<Vec<Value>> {
-        let answer = self.run(&format!("{line} --node {}", self.node), &[]);
-        unless(&["is not in the client configuration"], answer)?.map_or_else(|| self.run(line, &[]), Ok)
+        let response = self.run(&format!("{line} --node {}", self.node), &[]);
+        unless(&["is not in the client configuration"], response)?.map_or_else(|| self.run(line, &[]), Ok)
     }
 
     /// Runs `blockraft` in the client folder, with the words of `line` and further arguments.
     pub(crate) fn run(&self, line: &str, arguments: &[&str]) -> Result<Vec<Value>> {
         let mut command = self.tenant.command(line);
         command.args(arguments).arg("--json");
-        let (status, output, errors) = process::outcome(&mut command, PATIENCE).context(line.to_owned())?;
+        let (status, output, errors) = process::outcome(&mut command, TIMEOUT).context(line.to_owned())?;
         if status.success() {
             return lines(output.as_bytes());
         }
@@ -199,14 +199,14 @@ const OUTAGES: &[&str] = &[
     "shutting down",
 ];
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[cfg(test)]
 mod tests {
     use super::{Unavailable, lines};
 
     #[test]
-    fn a_failure_within_an_answer_counts_and_no_fault_explains_a_missing_block() {
+    fn a_failure_within_a_response_counts_and_no_fault_explains_a_missing_block() {
         let is_excused = |body: &str| lines(body.as_bytes()).err().map(|error| error.is::<Unavailable>());
         assert_eq!(is_excused(r#"{"Root":{"PinErrorMsg":""}}"#), None);
         assert_eq!(is_excused(r#"{} {"Root":{"PinErrorMsg":"ipld: could not find it"}}"#), Some(false));

@@ -72,10 +72,10 @@ impl History {
     pub(crate) fn objection(&self, facts: &Facts, time: Option<&Range<Instant>>) -> Option<String> {
         let own = |key: String| Some((key.clone(), facts.get(&key)?.clone()));
         let found: Facts = self.keys().into_iter().filter_map(own).collect();
-        let place = |moment: Instant| self.past.partition_point(|(_, end)| *end < moment);
-        let places = time.map_or(self.past.len()..=self.past.len(), |time| place(time.start)..=place(time.end));
+        let index = |moment: Instant| self.past.partition_point(|(_, end)| *end < moment);
+        let indices = time.map_or(self.past.len()..=self.past.len(), |time| index(time.start)..=index(time.end));
         let allowed: BTreeSet<&Facts> =
-            places.flat_map(|place| self.past.get(place).map_or(&self.allowed, |(states, _)| states)).collect();
+            indices.flat_map(|index| self.past.get(index).map_or(&self.allowed, |(states, _)| states)).collect();
         (!allowed.contains(&found)).then(|| format!("found {found:?}, expected one of {:?}", Vec::from_iter(allowed)))
     }
 

@@ -11,31 +11,31 @@ use xtask::live::ports::free_address;
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
 use crate::cluster::model::dag::{Dag, raw};
+use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
 use crate::cluster::model::history::{self, Facts, History};
 use crate::cluster::model::pin;
 use crate::cluster::model::run_state::{REFUSED_OWNER, RunState};
 use crate::s3::tenant::Tenant;
 
 /// Judges all nodes, and returns a summary.
-pub(crate) fn cluster(world: &RunState) -> Result<String> {
-    let at = &world.any()?;
-    facts(world, at, None)?;
-    let incomplete = world.remove_open_pins(at)?;
+pub(crate) fn cluster(run_state: &RunState) -> Result<String> {
+    let at = &run_state.any()?;
+    facts(run_state, at, None)?;
+    let incomplete = run_state.remove_open_pins(at)?;
     ensure!(incomplete.is_empty(), "no request explains these incomplete pins: {incomplete:?}");
-    refunds(world, at)?;
+    refunds(run_state, at)?;
     at.cli("imports end --all")?;
-    for history in &mut world.records().histories {
+    for history in &mut run_state.records().histories {
         history.keys().iter().filter(|key| key.starts_with("block ")).for_each(|key| history.allow_without(key));
     }
-    let found = collect(world, at)?;
-    if world.control == Some(Control::KeptGarbage) {
+    let found = collect(run_state, at)?;
+    if run_state.control == Some(Control::KeptGarbage) {
         at.store(&Dag::leaf("garbage"))?;
     }
-    each(&world.endpoints(), |at| node(world, at, &found).with_context(|| format!("node {}", at.node)))?;
-    replicas(at, world.endpoints().len())?;
-    each(&world.features, |feature| (feature.check)(world, &found).context(feature.name))?;
+    each(&run_state.endpoints(), |at| node(run_state, at, &found).with_context(|| format!("node {}", at.node)))?;
+    replicas(at, run_state.endpoints().len())?;
+    each(&run_state.features, |feature| (feature.check)(run_state, &found).context(feature.name))?;
     Ok(format!(
         "{} facts and exactly {} blocks at every node, with equal digests and correct holds",
         found.len(),
@@ -44,9 +44,9 @@ pub(crate) fn cluster(world: &RunState) -> Result<String> {
 }
 
 /// Refused and interrupted uploads must be refunded without GC, which would remove their charges anyway.
-fn refunds(world: &RunState, at: &Endpoint) -> Result<()> {
+fn refunds(run_state: &RunState, at: &Endpoint) -> Result<()> {
     // That feature also ends the imports of stopped nodes, which leaves their refunds to a sweep minutes later.
-    if world.collects() || !world.records().owners.keys().any(|name| name.starts_with(REFUSED_OWNER)) {
+    if run_state.collects() || !run_state.records().owners.keys().any(|name| name.starts_with(REFUSED_OWNER)) {
         return Ok(());
     }
     let end = Instant::now() + REFUND_TIME_MAX;
@@ -62,66 +62,69 @@ fn refunds(world: &RunState, at: &Endpoint) -> Result<()> {
 }
 
 /// The node must have exactly the `expected` facts, and exactly the blocks that these reach.
-pub(crate) fn node(world: &RunState, at: &Endpoint, expected: &Facts) -> Result<()> {
-    let found = facts(world, at, None)?;
+pub(crate) fn node(run_state: &RunState, at: &Endpoint, expected: &Facts) -> Result<()> {
+    let found = facts(run_state, at, None)?;
     let differing: Vec<_> =
         found.keys().chain(expected.keys()).filter(|key| found.get(*key) != expected.get(*key)).collect();
     ensure!(differing.is_empty(), "the nodes differ in {differing:?}");
-    read(world, at, &found)?;
-    let garbage = garbage(world, at, &found)?;
+    read(run_state, at, &found)?;
+    let garbage = garbage(run_state, at, &found)?;
     ensure!(garbage.is_empty(), "{GARBAGE}: {}", some(&garbage));
     Ok(())
 }
 
 /// The facts at a node, if the model allows them now, or for a moment within `time`.
-pub(crate) fn facts(world: &RunState, at: &Endpoint, time: Option<&Range<Instant>>) -> Result<Facts> {
-    let keys = world.records().histories.iter().flat_map(History::keys).collect();
-    let facts = world.observe(at, &keys)?;
-    let objections = history::objections(&world.records().histories, &facts, time);
+pub(crate) fn facts(run_state: &RunState, at: &Endpoint, time: Option<&Range<Instant>>) -> Result<Facts> {
+    let keys = run_state.records().histories.iter().flat_map(History::keys).collect();
+    let facts = run_state.observe(at, &keys)?;
+    let objections = history::objections(&run_state.records().histories, &facts, time);
     let shown = &objections[..objections.len().min(EXAMPLES_MAX)];
     ensure!(shown.is_empty(), "wrong facts ({}): {}", objections.len(), shown.join("\n    "));
     Ok(facts)
 }
 
 /// Reads every byte below the pins.
-pub(crate) fn read(world: &RunState, at: &Endpoint, facts: &Facts) -> Result<()> {
+pub(crate) fn read(run_state: &RunState, at: &Endpoint, facts: &Facts) -> Result<()> {
     for [root, kind, _] in facts.keys().filter_map(|key| pin::parts(key)) {
         let found = match kind {
             "direct" => [Dag::leaf(at.read(&format!("block/get?arg={root}"))?).root].into(),
             _ => at.export(&root.parse()?)?,
         };
-        ensure!(found == covered(world, root, kind)?, "wrong blocks below {root}");
+        ensure!(found == covered(run_state, root, kind)?, "wrong blocks below {root}");
     }
     Ok(())
 }
 
 /// Restores a lone node into the folder `name`, and has it judged. `source` has the arguments that choose the backup.
 pub(crate) fn restored(
-    world: &RunState,
+    run_state: &RunState,
     name: &str,
     source: &[&str],
-    judge: impl FnOnce(&Endpoint) -> Result<()>,
+    check: impl FnOnce(&Endpoint) -> Result<()>,
 ) -> Result<()> {
-    restore(world, name, source)?;
-    serve(world, name, judge)
+    restore(run_state, name, source)?;
+    serve(run_state, name, check)
 }
 
 /// The first half of [`restored`].
-pub(crate) fn restore(world: &RunState, name: &str, source: &[&str]) -> Result<()> {
+pub(crate) fn restore(run_state: &RunState, name: &str, source: &[&str]) -> Result<()> {
     let address = free_address()?;
-    world.any()?.run(&format!("backup restore --with-tokens --data ../{name} --address {address}"), source).map(drop)
+    run_state
+        .any()?
+        .run(&format!("backup restore --with-tokens --data ../{name} --address {address}"), source)
+        .map(drop)
 }
 
 /// The second half of [`restored`].
-pub(crate) fn serve(world: &RunState, name: &str, judge: impl FnOnce(&Endpoint) -> Result<()>) -> Result<()> {
-    let (folder, api) = (world.folder.join(name), free_address()?);
-    let tenant = Tenant { client: folder.join("client"), ..world.tenant.clone() };
+pub(crate) fn serve(run_state: &RunState, name: &str, check: impl FnOnce(&Endpoint) -> Result<()>) -> Result<()> {
+    let (dir, api) = (run_state.dir.join(name), free_address()?);
+    let tenant = Tenant { client: dir.join("client"), ..run_state.tenant.clone() };
     let at = Endpoint { node: 1, api, tenant };
-    let log = world.folder.join(format!("logs/{name}.log"));
+    let log = run_state.dir.join(format!("logs/{name}.log"));
     // The backup may have tokens, and the checks send none.
-    let mut daemon = at.tenant.serve(&folder, &format!("http_api = \"{api}\"\nhttp_insecure = true\n"), log)?;
+    let mut daemon = at.tenant.serve(&dir, &format!("http_api = \"{api}\"\nhttp_insecure = true\n"), log)?;
     daemon.until(|_| at.ready().ok())?;
-    judge(&at).and_then(|()| replicas(&at, 1)).context(name.to_owned())
+    check(&at).and_then(|()| replicas(&at, 1)).context(name.to_owned())
 }
 
 /// Works on all items at once.
@@ -139,15 +142,15 @@ pub(crate) fn each_of_race<T: Sync>(clients: &[T], work: impl Fn(&T) -> Result<(
 }
 
 /// Waits until the garbage is gone, and late effects have ended. Continuous collection gets no help.
-fn collect(world: &RunState, at: &Endpoint) -> Result<Facts> {
-    let end = Instant::now() + COLLECTION_TIME_MAX;
+fn collect(run_state: &RunState, at: &Endpoint) -> Result<Facts> {
+    let end = Instant::now() + GC_TIME_MAX;
     let mut before = Facts::new();
     loop {
-        if !world.collects() {
+        if !run_state.collects() {
             unless(PAUSED, at.rpc("repo/gc"))?;
         }
-        let left = garbage(world, at, &before);
-        let found = facts(world, at, None)?;
+        let left = garbage(run_state, at, &before);
+        let found = facts(run_state, at, None)?;
         if found == before {
             let left = left?;
             if left.is_empty() {
@@ -163,12 +166,12 @@ fn collect(world: &RunState, at: &Endpoint) -> Result<Facts> {
 }
 
 /// The stored blocks that nothing reaches. A reachable block that isn't stored is an error.
-fn garbage(world: &RunState, at: &Endpoint, facts: &Facts) -> Result<BTreeSet<Cid>> {
+fn garbage(run_state: &RunState, at: &Endpoint, facts: &Facts) -> Result<BTreeSet<Cid>> {
     let mut reachable = BTreeSet::new();
     for [root, kind, _] in facts.keys().filter_map(|key| pin::parts(key)) {
-        reachable.extend(covered(world, root, kind)?);
+        reachable.extend(covered(run_state, root, kind)?);
     }
-    for feature in &world.features {
+    for feature in &run_state.features {
         reachable.extend((feature.keeps)(at)?);
     }
     at.catch_up()?;
@@ -177,19 +180,19 @@ fn garbage(world: &RunState, at: &Endpoint, facts: &Facts) -> Result<BTreeSet<Ci
     Ok(&stored - &reachable)
 }
 
-fn covered(world: &RunState, root: &str, kind: &str) -> Result<BTreeSet<Cid>> {
+fn covered(run_state: &RunState, root: &str, kind: &str) -> Result<BTreeSet<Cid>> {
     let root = root.parse()?;
     if kind == "direct" {
         return Ok([raw(&root)].into());
     }
-    world.records().graphs.get(&root).cloned().with_context(|| format!("no client made {root}"))
+    run_state.records().dags.get(&root).cloned().with_context(|| format!("no client made {root}"))
 }
 
 /// Has the cluster check its copies, compare its catalogs and recount its holds.
 fn replicas(at: &Endpoint, count: usize) -> Result<()> {
     let members = at.run("scrub --holds", &[])?;
-    let sound = members.iter().filter(|told| told["catalog"]["state"] == "equal" && told["catalog"]["faults"] == 0);
-    ensure!(sound.count() == count, "expected {count} equal catalogs without faults: {members:?}");
+    let intact = members.iter().filter(|told| told["catalog"]["state"] == "equal" && told["catalog"]["faults"] == 0);
+    ensure!(intact.count() == count, "expected {count} equal catalogs without faults: {members:?}");
     Ok(())
 }
 
@@ -203,7 +206,7 @@ const GARBAGE: &str = "garbage stays";
 pub(crate) const PAUSED: &[&str] = &["being pinned", "being imported or pinned", "an import is open"];
 
 const EXAMPLES_MAX: usize = 3;
-const COLLECTION_TIME_MAX: Duration = Duration::from_secs(90);
+const GC_TIME_MAX: Duration = Duration::from_secs(90);
 
 /// Three times the lease of a node's import.
 const REFUND_TIME_MAX: Duration = Duration::from_secs(90);

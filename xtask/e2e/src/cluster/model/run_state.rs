@@ -13,13 +13,13 @@ use xtask::live::members::Members;
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::rng::SeededRng;
-use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
 use crate::cluster::model::dag::{Dag, raw};
+use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
 use crate::cluster::model::history::{Facts, History, Keys};
 use crate::cluster::model::pin;
 use crate::cluster::model::unknowns::Write;
 use crate::cluster::operator::unix_ms;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::stage::Apis;
 use crate::s3::tenant::{self, Tenant};
 
@@ -56,7 +56,7 @@ pub(crate) struct RunState {
     pub(crate) seed: u64,
     pub(crate) features: Vec<&'static Feature>,
     pub(crate) control: Option<Control>,
-    pub(crate) folder: PathBuf,
+    pub(crate) dir: PathBuf,
     pub(crate) tenant: Tenant,
     pub(crate) apis: Apis,
     pub(crate) has_faults: bool,
@@ -75,7 +75,7 @@ pub(crate) struct Records {
     /// Of the cases that have ended.
     pub(crate) histories: Vec<History>,
     /// The raw names of the blocks below each root.
-    pub(crate) graphs: BTreeMap<Cid, BTreeSet<Cid>>,
+    pub(crate) dags: BTreeMap<Cid, BTreeSet<Cid>>,
     /// The bytes of those blocks.
     pub(crate) sizes: BTreeMap<String, usize>,
     /// The owners, each with the length of its upload without an answer.
@@ -98,8 +98,8 @@ pub(crate) struct Records {
 
 /// A script under way.
 pub(crate) struct Case<'a> {
-    pub(crate) world: &'a RunState,
-    pub(crate) dice: SeededRng,
+    pub(crate) run_state: &'a RunState,
+    pub(crate) rng: SeededRng,
     /// Unique within the run.
     pub(crate) name: String,
     pub(crate) history: History,
@@ -167,7 +167,7 @@ impl RunState {
     pub(crate) fn bucket(&self) -> String {
         match self.tenant.bucket {
             Some(_) => tenant::target(),
-            None => self.folder.join("bucket").to_string_lossy().into_owned(),
+            None => self.dir.join("bucket").to_string_lossy().into_owned(),
         }
     }
 
@@ -183,23 +183,23 @@ impl RunState {
         self.gate.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Pins a new block for the rest of the run. Returns it if the node at `place` has acknowledged and applied the pin.
-    pub(crate) fn pin_marker(&self, place: usize) -> Option<Dag> {
-        let (at, mut marker) = (self.endpoints().into_iter().find(|at| at.node == place + 1)?, None);
+    /// Pins a new block for the rest of the run. Returns it if the node at `index` has acknowledged and applied the pin.
+    pub(crate) fn pin_marker(&self, index: usize) -> Option<Dag> {
+        let (at, mut marker) = (self.endpoints().into_iter().find(|at| at.node == index + 1)?, None);
         self.play("a fault", |case| {
-            let graph = Dag::leaf(format!("the marker of {};", case.name));
-            let pinned = case.pin(&graph, "");
+            let dag = Dag::leaf(format!("the marker of {};", case.name));
+            let pinned = case.pin(&dag, "");
             case.allow(&[&pinned]);
-            case.ask_at(&at, "dag/import", |at| at.upload("dag/import", &graph.car()))?;
+            case.ask_at(&at, "dag/import", |at| at.upload("dag/import", &dag.car()))?;
             case.history.settle([pinned].into());
-            at.catch_up().map(|()| marker = Some(graph))
+            at.catch_up().map(|()| marker = Some(dag))
         });
         marker
     }
 
     pub(crate) fn endpoints(&self) -> Vec<Endpoint> {
         let endpoint =
-            |(place, api): (&usize, &_)| Endpoint { node: place + 1, api: *api, tenant: self.tenant.clone() };
+            |(index, api): (&usize, &_)| Endpoint { node: index + 1, api: *api, tenant: self.tenant.clone() };
         self.apis.lock().iter().map(endpoint).collect()
     }
 
@@ -229,9 +229,9 @@ impl RunState {
         records.cases += 1;
         let (number, is_under_load, excuses) = (records.cases, records.is_under_load, records.excuses);
         drop(records);
-        let (name, dice) = (format!("case-{number}"), SeededRng::new(self.seed << 32 ^ number));
+        let (name, rng) = (format!("case-{number}"), SeededRng::new(self.seed << 32 ^ number));
         let history = History::new(format!("{name} of {feature}"));
-        let mut case = Case { world: self, dice, name, history, is_under_load, number, feature };
+        let mut case = Case { run_state: self, rng, name, history, is_under_load, number, feature };
         let error = script(&mut case).err().filter(|error| !error.is::<Left>());
         let mut records = self.records();
         if let Some(error) = error {
@@ -277,23 +277,23 @@ impl Case<'_> {
 
     fn ask_at<T>(&mut self, at: &Endpoint, what: &str, request: impl FnOnce(&Endpoint) -> Result<T>) -> Result<T> {
         let (begun, time) = (Instant::now(), unix_ms() % 86_400_000);
-        self.world.records().requests.insert(self.number, begun);
-        let answer = request(at);
-        self.world.records().requests.remove(&self.number);
-        let told = answer.as_ref().map_or_else(|error| format!("{error:#}"), |_| "answered".to_owned());
+        self.run_state.records().requests.insert(self.number, begun);
+        let result = request(at);
+        self.run_state.records().requests.remove(&self.number);
+        let told = result.as_ref().map_or_else(|error| format!("{error:#}"), |_| "answered".to_owned());
         let time = format!("{:02}:{:02}:{:06.3}", time / 3_600_000, time / 60_000 % 60, (time % 60_000) as f64 / 1e3);
         self.history.account.push(format!(
             "{time} node {}, {} ms: {what}: {told}",
             at.node,
             begun.elapsed().as_millis()
         ));
-        answer
+        result
     }
 
     pub(crate) fn endpoint(&mut self) -> Result<Endpoint> {
         let found = wait::until(Duration::from_secs(30), || {
-            let all = self.world.endpoints();
-            all.get(self.dice.below(all.len() as u64) as usize).filter(|at| at.is_alive()).cloned()
+            let all = self.run_state.endpoints();
+            all.get(self.rng.below(all.len() as u64) as usize).filter(|at| at.is_alive()).cloned()
         });
         found.context("no node answers").context(Unavailable)
     }
@@ -306,21 +306,21 @@ impl Case<'_> {
         request: impl FnOnce(&Endpoint) -> Result<T>,
     ) -> Result<T> {
         self.allow(state);
-        let answer = self.ask(what, request)?;
-        self.reach(state).map(|()| answer)
+        let result = self.ask(what, request)?;
+        self.reach(state).map(|()| result)
     }
 
-    /// Stores `graph` without a pin, and then sends a request that needs the blocks. Collection may come in between.
+    /// Stores `dag` without a pin, and then sends a request that needs the blocks. Collection may come in between.
     pub(crate) fn change_with<T>(
         &mut self,
-        graph: &Dag,
+        dag: &Dag,
         what: &str,
         state: &[&Fact],
         request: impl FnOnce(&Endpoint) -> Result<T>,
     ) -> Result<()> {
-        self.ask("store the blocks", |at| at.store(graph))?;
+        self.ask("store the blocks", |at| at.store(dag))?;
         self.allow(state);
-        let excuses = if self.world.collects() { ABSENT } else { &[] };
+        let excuses = if self.run_state.collects() { ABSENT } else { &[] };
         if unless(excuses, self.ask(what, request))?.is_none() {
             self.history.is_open = true;
             bail!(Left);
@@ -340,13 +340,13 @@ impl Case<'_> {
         if !self.is_under_load {
             return Ok(());
         }
-        let world = self.world;
-        if self.dice.below(6) == 0 || !world.records().is_under_load {
+        let run_state = self.run_state;
+        if self.rng.below(6) == 0 || !run_state.records().is_under_load {
             bail!(Left);
         }
-        if self.dice.below(2) == 0 {
+        if self.rng.below(2) == 0 {
             let keys = self.history.keys();
-            let facts = self.ask("look", |at| world.observe(at, &keys))?;
+            let facts = self.ask("look", |at| run_state.observe(at, &keys))?;
             return self.history.objection(&facts, None).map_or(Ok(()), |objection| Err(anyhow!(objection)));
         }
         Ok(())
@@ -358,26 +358,26 @@ impl Case<'_> {
 
     /// Counts an effect under load for the report.
     pub(crate) fn count(&self, effect: &'static str) {
-        *self.world.records().effects.entry(effect).or_default() += u64::from(self.is_under_load);
+        *self.run_state.records().effects.entry(effect).or_default() += u64::from(self.is_under_load);
     }
 
     /// A number that concurrent cases draw too, and later cases don't.
     pub(crate) fn shared_number(&mut self) -> u64 {
-        self.number / 3 + self.dice.below(3)
+        self.number / 3 + self.rng.below(3)
     }
 
     /// A root of this case alone, above blocks that other cases use.
-    pub(crate) fn graph(&mut self, label: &str) -> Dag {
+    pub(crate) fn dag(&mut self, label: &str) -> Dag {
         let label = format!("{} {label}", self.name);
         Dag::above(&label, &[Dag::shared(self.shared_number()), Dag::leaf(label.as_str())])
     }
 
     /// The fact of a complete recursive pin.
-    pub(crate) fn pin(&self, graph: &Dag, name: &str) -> Fact {
-        let lengths: BTreeMap<_, _> = graph.blocks.iter().map(|(cid, bytes)| (raw(cid), bytes.len())).collect();
-        self.world.records().sizes.insert(graph.root.to_string(), lengths.values().sum());
-        self.world.records().graphs.insert(graph.root, lengths.into_keys().collect());
-        pin::fact(&graph.root, "recursive", name)
+    pub(crate) fn pin(&self, dag: &Dag, name: &str) -> Fact {
+        let lengths: BTreeMap<_, _> = dag.blocks.iter().map(|(cid, bytes)| (raw(cid), bytes.len())).collect();
+        self.run_state.records().sizes.insert(dag.root.to_string(), lengths.values().sum());
+        self.run_state.records().dags.insert(dag.root, lengths.into_keys().collect());
+        pin::fact(&dag.root, "recursive", name)
     }
 }
 

@@ -1,7 +1,7 @@
 use super::search_all;
+use crate::checker::{Fault, FinalState};
 use crate::history::story::HistoryBuilder;
 use crate::history::{Consistency, Observation};
-use crate::checker::{Fault, FinalState};
 
 fn faults(story: &HistoryBuilder) -> Vec<Fault> {
     search_all(&story.operations).findings.into_iter().map(|finding| finding.fault).collect()
@@ -23,8 +23,9 @@ fn a_stale_linearizable_read_is_flagged() {
 
 #[test]
 fn an_absence_that_was_said_to_be_confirmed_is_held_to_it() {
-    let absent =
-        |consistency| HistoryBuilder::default().put("a", Observation::Created).get("a", consistency, Observation::Absent);
+    let absent = |consistency| {
+        HistoryBuilder::default().put("a", Observation::Created).get("a", consistency, Observation::Absent)
+    };
     assert_eq!(faults(&absent(Consistency::Confirmed)), [Fault::NotLinearizable]);
     assert_eq!(faults(&absent(Consistency::Local)), []);
 }
@@ -48,7 +49,7 @@ fn a_refused_put_that_shows_is_flagged() {
 }
 
 #[test]
-fn blocks_are_judged_one_by_one() {
+fn blocks_are_checked_one_by_one() {
     let story = HistoryBuilder::default()
         .put("a", Observation::Created)
         .put("b", Observation::Created)

@@ -32,7 +32,7 @@ fn a_block_is_not_created_twice() {
 }
 
 #[test]
-fn concurrent_answers_may_take_any_order() {
+fn concurrent_responses_may_take_any_order() {
     assert_eq!(ends(&[step(0, 9, Create), step(1, 2, SeeAbsent), step(3, 4, SeePresent)]), FinalState::Present);
     assert_eq!(
         search(&[step(0, 9, Create), step(1, 2, SeePresent), step(3, 4, SeeAbsent)]),

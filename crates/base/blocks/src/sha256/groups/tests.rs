@@ -1,11 +1,11 @@
-use super::{ScalarHasher, SimdSupport, are_sound, in_lanes};
+use super::{ScalarHasher, SimdSupport, are_correct, in_lanes};
 use crate::sha256::library::of;
 use crate::sha256::of_many;
 
 #[test]
-fn the_lanes_of_this_processor_are_sound() {
+fn the_lanes_of_this_processor_are_correct() {
     for lanes in SimdSupport::available() {
-        assert!(are_sound(lanes.count(), |group| lanes.of_group(group)), "{lanes:?}");
+        assert!(are_correct(lanes.count(), |group| lanes.of_group(group)), "{lanes:?}");
         // A lane that is wrong for a single length, in groups of a single width, has to be noticed.
         for width in [lanes.count() / 2, lanes.count()] {
             let wrong = |group: &[&[u8]]| {
@@ -17,11 +17,11 @@ fn the_lanes_of_this_processor_are_sound() {
                     .for_each(|(digest, _)| digest[31] ^= 1);
                 digests
             };
-            assert!(!are_sound(lanes.count(), wrong), "{width} of {lanes:?}");
+            assert!(!are_correct(lanes.count(), wrong), "{width} of {lanes:?}");
             // So has a mistake in the blocks that all messages share.
             let shares = |group: &[&[u8]]| group.len() == width && group.iter().all(|message| 128 <= message.len());
             let wrong = |group: &[&[u8]]| if shares(group) { vec![[0; 32]; width] } else { lanes.of_group(group) };
-            assert!(!are_sound(lanes.count(), wrong), "{width} of {lanes:?}");
+            assert!(!are_correct(lanes.count(), wrong), "{width} of {lanes:?}");
         }
     }
 }
@@ -31,15 +31,15 @@ fn each_lane_counts_for_itself_whatever_the_others_hold() {
     let bytes: Vec<u8> = (0..5_000_u32).map(|number| (number.wrapping_mul(2_654_435_761) >> 24) as u8).collect();
     let lengths = (0..300).chain([4_999, 64, 63, 4_000, 4_032]);
     let messages: Vec<&[u8]> = lengths.map(|length| &bytes[bytes.len() - length..]).collect();
-    let alone: Vec<_> = messages.iter().map(|message| of(message)).collect();
-    assert_eq!(of_many(&messages), alone);
+    let scalar: Vec<_> = messages.iter().map(|message| of(message)).collect();
+    assert_eq!(of_many(&messages), scalar);
     for lanes in SimdSupport::available() {
         for single in [ScalarHasher::InSoftware, ScalarHasher::InHardware] {
-            assert!(in_lanes(lanes, single, &messages) == alone, "{lanes:?}, {single:?}");
+            assert!(in_lanes(lanes, single, &messages) == scalar, "{lanes:?}, {single:?}");
         }
         for width in 1..=lanes.count() {
             let together: Vec<_> = messages.chunks(width).flat_map(|group| lanes.of_group(group)).collect();
-            assert!(together == alone, "{width} of {lanes:?}");
+            assert!(together == scalar, "{width} of {lanes:?}");
         }
     }
 }

@@ -25,7 +25,7 @@ fn the_longest_stage_and_the_write_that_it_waits_for_are_named() {
         (&[("block_write", 9), ("log_write", 9)], &[("block_write", 60), ("log_write", 60)]);
     let cases = [
         (nodes([&[("put", 10), ("entry", 9)], fast, fast]), Bottleneck::Client),
-        (nodes([&[("put", 100), ("room", 70), ("copies", 20), ("entry", 10)], fast, fast]), Bottleneck::Room),
+        (nodes([&[("put", 100), ("room", 70), ("copies", 20), ("entry", 10)], fast, fast]), Bottleneck::Capacity),
         (nodes([&[("hash", 90), ("put", 10), ("entry", 9)], fast, fast]), Bottleneck::Hash),
         (nodes([copies, fast, fast]), Bottleneck::Copies),
         (nodes([copies, slow, slow]), Bottleneck::BlockDisk(NodeId(2))),

@@ -5,8 +5,8 @@ use super::*;
 /// The offsets of the pieces of a file of `bytes` bytes, batch by batch, if no batch is taken before the reader is
 /// stuck or done.
 fn batches_of(bytes: usize, chunk: u64) -> Vec<Vec<u64>> {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("file");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("file");
     fs::write(&path, vec![7; bytes]).unwrap();
     let files = pieces::find(&[path], false).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();

@@ -11,8 +11,8 @@ fn pieces(files: InputFiles, chunk: Option<u64>) -> Vec<Result<FilePiece, PieceE
 }
 
 fn cut(bytes: &[u8], chunk: Option<u64>) -> Vec<(u64, Vec<u8>)> {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("file");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("file");
     fs::write(&path, bytes).unwrap();
     let pieces = pieces(find(&[path], false).unwrap(), chunk);
     pieces.into_iter().map(Result::unwrap).map(|piece| (piece.offset, piece.block.bytes().to_vec())).collect()
@@ -31,13 +31,13 @@ fn a_file_is_cut_without_a_rest_of_nothing() {
 }
 
 #[test]
-fn a_folder_needs_the_word_and_is_walked_in_order() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::create_dir(folder.path().join("b")).unwrap();
+fn a_directory_needs_the_word_and_is_walked_in_order() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("b")).unwrap();
     for name in ["c", "a", "b/2", "b/1"] {
-        fs::write(folder.path().join(name), name).unwrap();
+        fs::write(dir.path().join(name), name).unwrap();
     }
-    let path = folder.path().to_owned();
+    let path = dir.path().to_owned();
     let refused = find(std::slice::from_ref(&path), false).unwrap_err();
     assert_eq!(refused.exit, crate::exit::Exit::Usage);
     let found = pieces(find(&[path], true).unwrap(), None);
@@ -52,19 +52,19 @@ fn a_missing_file_is_named() {
 }
 
 #[test]
-fn below_a_folder_links_to_files_are_followed_and_what_is_left_out_is_named() {
+fn below_a_directory_links_to_files_are_followed_and_what_is_left_out_is_named() {
     use std::os::unix::fs::symlink;
-    let folder = tempfile::tempdir().unwrap();
-    let album = folder.path().join("album");
+    let dir = tempfile::tempdir().unwrap();
+    let album = dir.path().join("album");
     fs::create_dir(&album).unwrap();
-    fs::write(folder.path().join("photo"), b"photo").unwrap();
+    fs::write(dir.path().join("photo"), b"photo").unwrap();
     symlink("../photo", album.join("a")).unwrap();
     symlink("nowhere", album.join("b")).unwrap();
     symlink(".", album.join("c")).unwrap();
     let found = pieces(find(&[album], true).unwrap(), None);
-    let [photo, broken, folder] = found.try_into().unwrap();
+    let [photo, broken, dir] = found.try_into().unwrap();
     assert_eq!(photo.unwrap().block.bytes().as_ref(), b"photo");
-    for (left_out, name) in [(broken, "album/b"), (folder, "album/c")] {
+    for (left_out, name) in [(broken, "album/b"), (dir, "album/c")] {
         let Err(error @ PieceError::NoFile { .. }) = left_out else { panic!("{name} was put") };
         assert!(error.source_name().ends_with(name), "{error:?}");
     }

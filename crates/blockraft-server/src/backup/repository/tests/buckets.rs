@@ -14,7 +14,9 @@ use futures::stream::BoxStream;
 use parking_lot::Mutex;
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository};
-use crate::backup::repository::{BackupManifest, BackupError, VerifyDepth, OnMissingBlocks, Repository, RetentionPolicy};
+use crate::backup::repository::{
+    BackupError, BackupManifest, OnMissingBlocks, Repository, RetentionPolicy, VerifyDepth,
+};
 
 /// Refuses writes, and removes the `doomed` objects before a chosen read.
 #[derive(Debug)]
@@ -42,8 +44,8 @@ impl ObjectStore for Living {
         self.store.get(key, range).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        self.store.list(folder)
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        self.store.list(prefix)
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {
@@ -52,7 +54,7 @@ impl ObjectStore for Living {
 }
 
 /// A folder with two checkpoints. Returns the newer one, and the objects that it doesn't need.
-async fn folder() -> (MemoryObjects, BackupManifest, Vec<String>) {
+async fn prefix() -> (MemoryObjects, BackupManifest, Vec<String>) {
     let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(1..4));
     repository(&store).create(&mut cluster).await.unwrap();
     let mut doomed: Vec<String> = objects(&store, "").await.into_keys().collect();
@@ -70,15 +72,15 @@ async fn folder() -> (MemoryObjects, BackupManifest, Vec<String>) {
 }
 
 #[tokio::test]
-async fn no_writer_enters_the_folder_of_a_cluster() {
-    let (unmarked, mut checkpoint, _) = folder().await;
+async fn no_writer_enters_the_prefix_of_a_cluster() {
+    let (unmarked, mut checkpoint, _) = prefix().await;
     checkpoint.is_checkpoint = true;
     unmarked.put(&manifest::key(&checkpoint.id), checkpoint.encode()).await.unwrap();
     unmarked.delete(CLUSTER_MARKER).await.unwrap();
-    let taken = folder().await.0;
+    let taken = prefix().await.0;
     taken.put("holders/heir", "mine".into()).await.unwrap();
     taken.delete(CLUSTER_MARKER).await.unwrap();
-    for store in [folder().await.0, unmarked, taken] {
+    for store in [prefix().await.0, unmarked, taken] {
         let living = Living { store, doomed: Vec::new(), reads_left: Mutex::new(0) };
         let (repository, rule) = (Repository::new(Arc::new(living)), RetentionPolicy::default().keep_last(1));
         for refused in [
@@ -94,7 +96,7 @@ async fn no_writer_enters_the_folder_of_a_cluster() {
 
 #[tokio::test]
 async fn objects_that_the_cluster_removes_at_any_moment_are_no_damage() {
-    let (store, newer, doomed) = folder().await;
+    let (store, newer, doomed) = prefix().await;
     for depth in [Some(VerifyDepth::Names), Some(VerifyDepth::Blocks), None] {
         for reads in 0.. {
             let (store, doomed) = (copy_of(&store).await, doomed.clone());
@@ -119,7 +121,7 @@ async fn objects_that_the_cluster_removes_at_any_moment_are_no_damage() {
 
 #[tokio::test]
 async fn a_pack_that_a_checkpoint_needs_is_missed() {
-    let (store, ..) = folder().await;
+    let (store, ..) = prefix().await;
     let doomed: Vec<String> = objects(&store, "packs").await.into_keys().collect();
     let living = Living { store, doomed, reads_left: Mutex::new(0) };
     let verified = Repository::new(Arc::new(living)).verify(VerifyDepth::Blocks).await.unwrap();
@@ -128,10 +130,10 @@ async fn a_pack_that_a_checkpoint_needs_is_missed() {
 }
 
 #[tokio::test]
-async fn the_only_folder_with_a_checkpoint_stands_for_a_store_without_backups() {
+async fn the_only_prefix_with_a_checkpoint_stands_for_a_store_without_backups() {
     let store = MemoryObjects::new();
-    let put = async |folder: &str, key: &str| store.put(&format!("{folder}/{key}"), "?".into()).await.unwrap();
-    let find = async || repository(&store).find_cluster_folder().await;
+    let put = async |prefix: &str, key: &str| store.put(&format!("{prefix}/{key}"), "?".into()).await.unwrap();
+    let find = async || repository(&store).find_cluster_prefix().await;
     let [first, second] =
         [2, 1].map(|number| format!("{}-{number:016x}", blockraft_types::ClusterId::from_bytes([7; 16])));
     let id = |day: u8| format!("2026010{day}T000000Z-00000000");
@@ -143,9 +145,9 @@ async fn the_only_folder_with_a_checkpoint_stands_for_a_store_without_backups() 
     }
     assert_eq!(find().await.unwrap(), Some(first.clone()));
     put(&second, &format!("manifests/{}", id(3))).await;
-    let Err(BackupError::SeveralFolders { folders }) = find().await else { panic!("one was chosen") };
-    assert_eq!(folders, [(first, id(2)), (second, id(3))]);
+    let Err(BackupError::SeveralPrefixes { prefixes }) = find().await else { panic!("one was chosen") };
+    assert_eq!(prefixes, [(first, id(2)), (second, id(3))]);
     put("manifests", &id(4)).await;
     assert_eq!(find().await.unwrap(), None);
-    assert_eq!(repository(&store).cluster_folders().await.unwrap(), folders);
+    assert_eq!(repository(&store).cluster_prefixes().await.unwrap(), prefixes);
 }

@@ -17,7 +17,9 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::backup::repository::source::SwarmKey;
-use crate::backup::repository::{BackupManifest, BackupError, ErrorSource, OnMissingBlocks, Repository, BackupSource, SourcePage};
+use crate::backup::repository::{
+    BackupError, BackupManifest, BackupSource, ErrorSource, OnMissingBlocks, Repository, SourcePage,
+};
 
 pub(super) struct Cluster {
     pub(super) id: u8,
@@ -140,17 +142,20 @@ pub(super) fn repository(store: &MemoryObjects) -> Repository {
 }
 
 /// The names of the blocks that a restore yields.
-pub(super) async fn restored(store: &MemoryObjects, BackupManifest { id, .. }: &BackupManifest) -> Result<Vec<Multihash>, BackupError> {
+pub(super) async fn restored(
+    store: &MemoryObjects,
+    BackupManifest { id, .. }: &BackupManifest,
+) -> Result<Vec<Multihash>, BackupError> {
     let (repository, blocks) = (repository(store), StoreAccess(Arc::new(MemoryStore::new())));
     repository.restore_blocks(&repository.find(Some(id)).await?, &blocks, OnMissingBlocks::Fail).await?;
     let page = BlockStore::list(&*blocks.0, None, 1_000).await.unwrap();
     Ok(page.entries.iter().map(|listed| listed.multihash).collect())
 }
 
-pub(super) async fn objects(store: &MemoryObjects, folder: &str) -> BTreeMap<String, Bytes> {
+pub(super) async fn objects(store: &MemoryObjects, prefix: &str) -> BTreeMap<String, Bytes> {
     let read =
         async |info: blockraft_objects::ObjectInfo| Ok((info.key.clone(), store.get(&info.key, 0..info.len).await?));
-    store.list(folder).and_then(read).try_collect().await.unwrap()
+    store.list(prefix).and_then(read).try_collect().await.unwrap()
 }
 
 pub(super) async fn copy_of(store: &MemoryObjects) -> MemoryObjects {

@@ -9,23 +9,23 @@ use blockraft_objects::{MemoryObjects, ObjectStore};
 use bytes::Bytes;
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository, restored};
-use crate::backup::repository::{BackupError, VerifyDepth, OnMissingBlocks, RetentionPolicy};
+use crate::backup::repository::{BackupError, OnMissingBlocks, RetentionPolicy, VerifyDepth};
 
 fn flipped(bytes: &[u8]) -> Bytes {
     let mut bytes = bytes.to_vec();
-    let place = bytes.len().saturating_sub(9);
-    bytes[place] ^= 1;
+    let index = bytes.len().saturating_sub(9);
+    bytes[index] ^= 1;
     bytes.into()
 }
 
 #[tokio::test]
 async fn verify_foresees_each_restore_and_the_next_backup_heals_packs_and_indexes() {
-    let (sound, mut cluster) = (MemoryObjects::new(), Cluster::with(0..20));
-    let first = repository(&sound).create(&mut cluster).await.unwrap().backup;
-    let other = repository(&sound).create(&mut cluster).await.unwrap().backup;
-    for (key, bytes) in objects(&sound, "").await.into_iter().filter(|(key, _)| !key.contains(&other.id)) {
+    let (intact, mut cluster) = (MemoryObjects::new(), Cluster::with(0..20));
+    let first = repository(&intact).create(&mut cluster).await.unwrap().backup;
+    let other = repository(&intact).create(&mut cluster).await.unwrap().backup;
+    for (key, bytes) in objects(&intact, "").await.into_iter().filter(|(key, _)| !key.contains(&other.id)) {
         for damaged in [Some(flipped(&bytes)), Some(bytes.slice(..bytes.len() / 2)), Some(Bytes::new()), None] {
-            let store = copy_of(&sound).await;
+            let store = copy_of(&intact).await;
             match damaged {
                 Some(bytes) => store.put(&key, bytes).await.unwrap(),
                 None => store.delete(&key).await.unwrap(),
@@ -46,14 +46,14 @@ async fn verify_foresees_each_restore_and_the_next_backup_heals_packs_and_indexe
 
 #[tokio::test]
 async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
-    let (sound, mut cluster) = (MemoryObjects::new(), Cluster::with([1]));
-    let first = repository(&sound).create(&mut cluster).await.unwrap().backup;
-    let older = objects(&sound, "").await;
+    let (intact, mut cluster) = (MemoryObjects::new(), Cluster::with([1]));
+    let first = repository(&intact).create(&mut cluster).await.unwrap().backup;
+    let older = objects(&intact, "").await;
     cluster.put([2]);
-    let newest = repository(&sound).create(&mut cluster).await.unwrap().backup;
-    for key in objects(&sound, "").await.keys().filter(|key| !older.contains_key(*key) && !key.starts_with("indexes/"))
+    let newest = repository(&intact).create(&mut cluster).await.unwrap().backup;
+    for key in objects(&intact, "").await.keys().filter(|key| !older.contains_key(*key) && !key.starts_with("indexes/"))
     {
-        let store = copy_of(&sound).await;
+        let store = copy_of(&intact).await;
         store.put(key, "?".into()).await.unwrap();
         let (before, rule) = (objects(&store, "").await, RetentionPolicy::default().keep_last(1));
         assert!(repository(&store).preview_prune(&rule).await.is_err(), "{key}");
@@ -65,7 +65,7 @@ async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
 }
 
 #[tokio::test]
-async fn of_two_copies_the_sound_one_is_read_and_kept() {
+async fn of_two_copies_the_intact_one_is_read_and_kept() {
     for twin in [PackId(0), PackId(u128::MAX)] {
         let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(1..4));
         let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
@@ -73,8 +73,8 @@ async fn of_two_copies_the_sound_one_is_read_and_kept() {
         store.put(&key, flipped(&pack)).await.unwrap();
         assert!(matches!(restored(&store, &backup).await, Err(BackupError::Incomplete { blocks: 1, .. })));
         let others = StoreAccess(Arc::new(MemoryStore::new()));
-        let lack = repository(&store).restore_blocks(&backup, &others, OnMissingBlocks::GoOn).await.unwrap();
-        assert_eq!((lack.blocks, others.0.count().await.unwrap()), (1, 2));
+        let missing_blocks = repository(&store).restore_blocks(&backup, &others, OnMissingBlocks::GoOn).await.unwrap();
+        assert_eq!((missing_blocks.blocks, others.0.count().await.unwrap()), (1, 2));
 
         store.put(&twin.pack_key(), pack).await.unwrap();
         assert_eq!(restored(&store, &backup).await.unwrap(), cluster.names());

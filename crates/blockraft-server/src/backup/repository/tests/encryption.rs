@@ -10,7 +10,7 @@ use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use bytes::Bytes;
 
 use crate::backup::repository::tests::cluster::{Cluster, SECRET, copy_of, objects, repository};
-use crate::backup::repository::{BackupError, VerifyDepth, OnMissingBlocks, Repository, RetentionPolicy};
+use crate::backup::repository::{BackupError, OnMissingBlocks, Repository, RetentionPolicy, VerifyDepth};
 
 async fn opened(store: &MemoryObjects, key: &EncryptionKey) -> Repository {
     repository(store).with_key(Some(key.clone())).await.unwrap()
@@ -32,9 +32,9 @@ async fn restores(repository: &Repository, id: &str, cluster: &Cluster) -> bool 
     is_restored
 }
 
-fn flipped(bytes: &[u8], place: usize) -> Bytes {
+fn flipped(bytes: &[u8], index: usize) -> Bytes {
     let mut bytes = bytes.to_vec();
-    bytes[place] ^= 1;
+    bytes[index] ^= 1;
     bytes.into()
 }
 

@@ -21,15 +21,15 @@ async fn packs_are_car_files() {
 
 #[tokio::test]
 async fn a_newer_format_is_not_taken_for_damage() {
-    let sound = MemoryObjects::new();
-    let backup = repository(&sound).create(&mut Cluster::with([1])).await.unwrap().backup;
-    let index = objects(&sound, "indexes").await.pop_first().unwrap().0;
+    let intact = MemoryObjects::new();
+    let backup = repository(&intact).create(&mut Cluster::with([1])).await.unwrap().backup;
+    let index = objects(&intact, "indexes").await.pop_first().unwrap().0;
     let newer_index = [&[2], Multihash::of(HashCode::Sha2_256, &[2]).digest()].concat();
     let line =
         str::from_utf8(&backup.encode()).unwrap().lines().next().unwrap().replace(r#""format":1"#, r#""format":3"#);
     let newer_manifest = format!("{line}\n{}\n", manifest::digest(line.as_bytes()));
     for (key, bytes) in [(index, newer_index.into()), (manifest::key(&backup.id), newer_manifest.into())] {
-        let store = copy_of(&sound).await;
+        let store = copy_of(&intact).await;
         store.put(&key, bytes).await.unwrap();
         let pruned = repository(&store).prune(&RetentionPolicy::default()).await;
         assert!(matches!(&pruned, Err(BackupError::Newer { key: found }) if *found == key), "{pruned:?}");

@@ -6,7 +6,7 @@ use blockraft_objects::{MemoryObjects, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, repository};
 use crate::backup::repository::tests::intact::store_catalog;
-use crate::backup::repository::{VerifyDepth, IntactSearchOptions};
+use crate::backup::repository::{IntactSearchOptions, VerifyDepth};
 
 /// A prefix with a state for each time and epoch, and a notice for each continued state and new epoch. States with even
 /// times are checkpoints, and the others are restore points.

@@ -4,10 +4,18 @@ use blockraft_node_core::packs::{chunk, manifest};
 use blockraft_objects::{MemoryObjects, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, objects, repository};
-use crate::backup::repository::{BackupManifest, BackupError, VerifyDepth, OnMissingBlocks, RetentionPolicy, IntactSearchOptions, BackupSource, SourcePage};
+use crate::backup::repository::{
+    BackupError, BackupManifest, BackupSource, IntactSearchOptions, OnMissingBlocks, RetentionPolicy, SourcePage,
+    VerifyDepth,
+};
 
 /// Stores the cluster's catalog without checking it, and returns the manifest: `like`, with another id.
-pub(super) async fn store_catalog(store: &MemoryObjects, cluster: &mut Cluster, like: &BackupManifest, id: String) -> BackupManifest {
+pub(super) async fn store_catalog(
+    store: &MemoryObjects,
+    cluster: &mut Cluster,
+    like: &BackupManifest,
+    id: String,
+) -> BackupManifest {
     let mut state = like.clone();
     (state.id, state.chunks) = (id, Vec::new());
     while let SourcePage::Next(page) = cluster.page(state.chunks.len() as u64).await.unwrap() {
@@ -58,7 +66,7 @@ async fn a_search_skips_exactly_the_points_that_need_a_corrupted_block() {
     for (search, found, skipped) in [
         (IntactSearchOptions::default(), points.last(), 0),
         (thorough(), points.get(1), 2),
-        (IntactSearchOptions { on_lack: OnMissingBlocks::GoOn, ..thorough() }, points.last(), 0),
+        (IntactSearchOptions { on_missing: OnMissingBlocks::GoOn, ..thorough() }, points.last(), 0),
         (IntactSearchOptions { up_to: Some(points[2].id.clone()), ..thorough() }, points.get(1), 1),
         (IntactSearchOptions { beyond: Some(points[1].position), ..thorough() }, None, 2),
     ] {

@@ -6,7 +6,7 @@ use blockraft_objects::{FaultyObjects, MemoryObjects};
 
 use crate::backup::repository::inventory::{IndexAccess, PackInventory};
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository, restored};
-use crate::backup::repository::{VerifyDepth, Repository, RetentionPolicy};
+use crate::backup::repository::{Repository, RetentionPolicy, VerifyDepth};
 
 /// The stores that `run` leaves after a cut at each request, and without a cut.
 async fn after_each_cut(before: &MemoryObjects, mut run: impl AsyncFnMut(Repository)) -> Vec<MemoryObjects> {

@@ -5,7 +5,7 @@ use blockraft_files::StoreAccess;
 use blockraft_objects::MemoryObjects;
 
 use crate::backup::repository::tests::cluster::{Cluster, block, repository, restored};
-use crate::backup::repository::{BackupError, VerifyDepth, OnMissingBlocks, RetentionPolicy};
+use crate::backup::repository::{BackupError, OnMissingBlocks, RetentionPolicy, VerifyDepth};
 
 #[tokio::test]
 async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_cluster() {
@@ -22,8 +22,8 @@ async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_clust
     assert!(matches!(verified.backups[..], [(_, Err(BackupError::Lost { blocks: 1, .. }))]));
     assert!(matches!(restored(&store, &created.backup).await, Err(BackupError::Lost { .. })));
     let blocks = StoreAccess(std::sync::Arc::new(MemoryStore::new()));
-    let lack = repository.restore_blocks(&created.backup, &blocks, OnMissingBlocks::GoOn).await.unwrap();
-    assert_eq!((lack.blocks, blockraft_blocks::BlockStore::count(&*blocks.0).await.unwrap()), (1, 19));
+    let missing_blocks = repository.restore_blocks(&created.backup, &blocks, OnMissingBlocks::GoOn).await.unwrap();
+    assert_eq!((missing_blocks.blocks, blockraft_blocks::BlockStore::count(&*blocks.0).await.unwrap()), (1, 19));
 
     cluster.put([4]);
     repository.create(&mut cluster).await.unwrap();

@@ -104,11 +104,11 @@ fn mutated_keys_of_locks_and_checkpoints_are_reported_as_they_are_stored() {
             if store.put(&key, "\n".into()).await.is_err() {
                 return false;
             }
-            let folders = repository(&store).cluster_folders().await.unwrap();
-            assert!(folders.iter().all(|(folder, id)| key.starts_with(folder) && key.ends_with(id)));
+            let prefixes = repository(&store).cluster_prefixes().await.unwrap();
+            assert!(prefixes.iter().all(|(prefix, id)| key.starts_with(prefix) && key.ends_with(id)));
             let lock = require_unlocked(&store, Duration::MAX).await.err();
             assert!(lock.iter().all(|lock| matches!(lock, BackupError::Locked { key: found, .. } if *found == key)));
-            lock.is_some() || !folders.is_empty()
+            lock.is_some() || !prefixes.is_empty()
         })
     });
 }

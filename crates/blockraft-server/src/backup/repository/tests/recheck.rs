@@ -11,7 +11,7 @@ use blockraft_types::Position;
 use crate::backup::repository::inventory::StoredPack;
 use crate::backup::repository::recheck::{DAY_SECONDS, SHARE_BYTES_MIN, share};
 use crate::backup::repository::tests::cluster::{Cluster, objects, repository, restored};
-use crate::backup::repository::{BackupError, VerifyDepth, RetentionPolicy};
+use crate::backup::repository::{BackupError, RetentionPolicy, VerifyDepth};
 
 /// Changes the last byte of each pack, and returns their number.
 async fn damage_packs(store: &MemoryObjects) -> usize {

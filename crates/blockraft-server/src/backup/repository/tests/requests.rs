@@ -14,7 +14,7 @@ use tokio::time::{Instant, advance};
 
 use crate::backup::repository::clock::now;
 use crate::backup::repository::tests::cluster::{Cluster, block, objects, repository, restored};
-use crate::backup::repository::{BackupError, VerifyDepth, OutageRetry, Repository, RetentionPolicy};
+use crate::backup::repository::{BackupError, OutageRetry, Repository, RetentionPolicy, VerifyDepth};
 
 #[tokio::test(start_paused = true)]
 async fn jobs_and_their_locks_outlast_an_outage_at_any_request_and_say_so() {
@@ -25,12 +25,13 @@ async fn jobs_and_their_locks_outlast_an_outage_at_any_request_and_say_so() {
             let is_out = Some(first) <= numbers.next() && since.get_or_insert_with(Instant::now).elapsed() < 5 * MINUTE;
             is_out.then(|| ObjectError::outage("busy"))
         });
-        let patient = Repository::new(line).with_patience(OutageRetry::new(15 * MINUTE, move |_, _| *said.lock() += 1));
-        patient.create(&mut cluster).await.unwrap();
+        let retrying =
+            Repository::new(line).with_outage_retry(OutageRetry::new(15 * MINUTE, move |_, _| *said.lock() += 1));
+        retrying.create(&mut cluster).await.unwrap();
         cluster.delete([1]);
-        let backup = patient.create(&mut cluster).await.unwrap().backup;
-        assert_eq!(patient.prune(&RetentionPolicy::default().keep_last(1)).await.unwrap().removed.len(), 1);
-        patient.verify(VerifyDepth::Blocks).await.unwrap();
+        let backup = retrying.create(&mut cluster).await.unwrap().backup;
+        assert_eq!(retrying.prune(&RetentionPolicy::default().keep_last(1)).await.unwrap().removed.len(), 1);
+        retrying.verify(VerifyDepth::Blocks).await.unwrap();
         assert_eq!(restored(&store, &backup).await.unwrap(), cluster.names());
         assert!(objects(&store, "locks").await.is_empty() && *reports.lock() <= 11);
         if *reports.lock() == 0 {
@@ -69,8 +70,8 @@ async fn a_prune_that_loses_its_lock_in_an_outage_repeats_no_delete() {
         "get" if is_broken && key.starts_with("locks") => Some(ObjectError::new(ErrorKind::NotFound, "gone")),
         _ => None,
     });
-    let patient = Repository::new(line).with_patience(OutageRetry::new(MINUTE, |_, _| ()));
-    assert!(matches!(patient.prune(&RetentionPolicy::default().remove(id)).await, Err(BackupError::LockLost)));
+    let retrying = Repository::new(line).with_outage_retry(OutageRetry::new(MINUTE, |_, _| ()));
+    assert!(matches!(retrying.prune(&RetentionPolicy::default().remove(id)).await, Err(BackupError::LockLost)));
     assert_eq!(objects(&store, "manifests").await.len(), 1);
 }
 
@@ -164,9 +165,9 @@ impl ObjectStore for Line {
         self.pass("get", key)?.get(key, range).await
     }
 
-    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
         let line = self.clone();
-        self.0.list(folder).map(move |object| line.pass("list", "").and(object)).boxed()
+        self.0.list(prefix).map(move |object| line.pass("list", "").and(object)).boxed()
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {

@@ -98,7 +98,7 @@ async fn the_last_backup_with_a_key_stays_until_a_later_one_lacks_no_key() {
         cluster.keys = (keys.iter().map(|key| vec![*key]).collect(), Vec::from_iter(misses_keys.then(String::new)));
         ids.push(repository.create(&mut cluster).await.unwrap().backup.id);
         let pruned = repository.prune(&RetentionPolicy::default().keep_last(1)).await.unwrap();
-        assert_eq!(pruned.kept_for_keys, Vec::from_iter(stay.iter().map(|place| ids[*place].clone())), "{number}");
+        assert_eq!(pruned.kept_for_keys, Vec::from_iter(stay.iter().map(|index| ids[*index].clone())), "{number}");
         assert_eq!(repository.list().await.unwrap().backups.len(), 1 + stay.len());
     }
     cluster.put([20]);

@@ -78,7 +78,7 @@ async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects(
     for (rule, expected) in rules {
         let later = crate::backup::repository::clock::now() + 2 * day.as_secs();
         let (_, removed) = rule.split(repository(&store).list().await.unwrap(), later).unwrap();
-        assert_eq!((0..4).filter(|place| removed.contains(&ids[*place])).collect::<Vec<_>>(), expected, "{rule:?}");
+        assert_eq!((0..4).filter(|index| removed.contains(&ids[*index])).collect::<Vec<_>>(), expected, "{rule:?}");
     }
     let foreign =
         ["catalogs/2024.1", "indexes/ab", "locks/create-2024-notes.txt", "locks/door", "manifests/ship", "packs/1.car"];
@@ -148,7 +148,7 @@ async fn a_backup_of_a_cluster_that_went_back_is_neither_pruned_nor_passed_over(
 }
 
 #[tokio::test]
-async fn a_new_formation_neither_prunes_nor_hides_the_backups_before_it() {
+async fn a_new_bootstrap_neither_prunes_nor_hides_the_backups_before_it() {
     // The first backup has the time 100.
     for (old, new, is_one_history) in [
         (Some(1), Some(2), false),
@@ -159,14 +159,17 @@ async fn a_new_formation_neither_prunes_nor_hides_the_backups_before_it() {
         (None, Some(1 << 52), false),
     ] {
         let (store, mut cluster, mut ids) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
-        for (time, formation) in [(100, old), (101, new), (102, new)] {
+        for (time, bootstrap) in [(100, old), (101, new), (102, new)] {
             cluster.put([time]);
             let mut backup = repository(&store).create(&mut cluster).await.unwrap().backup;
-            (backup.time, backup.formation) = (time.into(), formation);
+            (backup.time, backup.formation) = (time.into(), bootstrap);
             store.put(&blockraft_node_core::packs::manifest::key(&backup.id), backup.encode()).await.unwrap();
             ids.push(backup.id);
         }
-        assert_eq!(repository(&store).prune(&RetentionPolicy::default().keep_last(1)).await.unwrap().removed, ids[1..2]);
+        assert_eq!(
+            repository(&store).prune(&RetentionPolicy::default().keep_last(1)).await.unwrap().removed,
+            ids[1..2]
+        );
         match repository(&store).find(None).await {
             Ok(newest) => assert!(is_one_history && newest.id == ids[2]),
             Err(error) => assert!(!is_one_history && matches!(error, BackupError::Ambiguous)),

@@ -30,8 +30,8 @@ fn commands() -> Vec<Command> {
 fn each_outcome_is_some_commands_or_says_that_none_was_carried_out() {
     for number in 1..=u8::MAX {
         let Ok(outcome) = Outcome::try_from(number) else { continue };
-        let is_answer = commands().iter().any(|command| command.may_come_to(outcome));
-        assert_ne!(is_answer, outcome.turn_refusal().is_some(), "{outcome:?}");
+        let is_command_outcome = commands().iter().any(|command| command.may_come_to(outcome));
+        assert_ne!(is_command_outcome, outcome.session_rejection().is_some(), "{outcome:?}");
     }
 }
 

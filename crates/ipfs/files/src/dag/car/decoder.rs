@@ -51,7 +51,7 @@ use crate::dag::value::{DecodeValueError, Value};
 pub struct CarDecoder {
     options: CarOptions,
     input: InputBuffer,
-    place: DecoderState,
+    state: DecoderState,
     /// Where the sections end: version 2 says so, version 1 goes on to the end of the file.
     data_end: Option<u64>,
     varint: PartialVarint,
@@ -276,8 +276,15 @@ impl CarDecoder {
     /// A decoder at the beginning of a file.
     #[must_use]
     pub fn new(options: CarOptions) -> Self {
-        let place = DecoderState::HeaderLength { container: HeaderContainer::File };
-        Self { options, input: InputBuffer::default(), place, data_end: None, varint: PartialVarint::default(), failed: None }
+        let state = DecoderState::HeaderLength { container: HeaderContainer::File };
+        Self {
+            options,
+            input: InputBuffer::default(),
+            state,
+            data_end: None,
+            varint: PartialVarint::default(),
+            failed: None,
+        }
     }
 
     /// Takes the next bytes of the file. Call [`next_item`](Self::next_item) until no item comes before
@@ -313,7 +320,7 @@ impl CarDecoder {
         if self.next_item()?.is_some() {
             return Err(at(offset, CarProblem::Unread));
         }
-        let inside = match self.place {
+        let inside = match self.state {
             DecoderState::HeaderLength { .. } | DecoderState::Header { .. } => CarPart::Header,
             DecoderState::Frame { .. } => CarPart::Frame,
             DecoderState::Gap { .. } => CarPart::Gap,
@@ -333,21 +340,21 @@ impl CarDecoder {
 
     fn advance(&mut self) -> Result<Option<CarItem>, CarError> {
         loop {
-            match self.place {
+            match self.state {
                 DecoderState::HeaderLength { container } => {
                     let start = self.input.offset() - u64::from(self.varint.bytes);
                     let Some(bytes) = self.length(start, CarPart::Header)? else { return Ok(None) };
                     let bytes_max = self.options.header_bytes_max;
                     let length = usize::try_from(bytes).ok().filter(|length| *length <= bytes_max);
                     let too_long = at(start, CarProblem::HeaderTooLong { bytes, bytes_max });
-                    self.place = DecoderState::Header { container, start, length: length.ok_or(too_long)? };
+                    self.state = DecoderState::Header { container, start, length: length.ok_or(too_long)? };
                     self.check_data_end(start, bytes, CarPart::Header)?;
                 }
                 DecoderState::Header { container, start, length } => {
                     let Some(header) = self.input.take(length) else { return Ok(None) };
                     match read_header(&header).map_err(|problem| at(start, problem))? {
                         DecodedHeader::V1 { roots } => {
-                            self.place = DecoderState::SectionLength;
+                            self.state = DecoderState::SectionLength;
                             let version = match container {
                                 HeaderContainer::File => CarVersion::V1,
                                 HeaderContainer::V2 => CarVersion::V2,
@@ -357,7 +364,7 @@ impl CarDecoder {
                         DecodedHeader::V2 if container == HeaderContainer::V2 => {
                             return Err(at(start, CarProblem::Version { version: 2 }));
                         }
-                        DecodedHeader::V2 => self.place = DecoderState::Frame { start: self.input.offset() },
+                        DecodedHeader::V2 => self.state = DecoderState::Frame { start: self.input.offset() },
                     }
                 }
                 DecoderState::Frame { start } => {
@@ -366,36 +373,36 @@ impl CarDecoder {
                     let data_end =
                         data_start.checked_add(size).filter(|_| self.input.offset() <= data_start && size != 0);
                     self.data_end = Some(data_end.ok_or(at(start, CarProblem::Frame { start: data_start, size }))?);
-                    self.place = DecoderState::Gap { data_start };
+                    self.state = DecoderState::Gap { data_start };
                 }
                 DecoderState::Gap { data_start } => match data_start - self.input.offset() {
-                    0 => self.place = DecoderState::HeaderLength { container: HeaderContainer::V2 },
+                    0 => self.state = DecoderState::HeaderLength { container: HeaderContainer::V2 },
                     missing if self.input.take_some(missing).is_none() => return Ok(None),
                     _ => {}
                 },
                 DecoderState::SectionLength => {
                     let start = self.input.offset() - u64::from(self.varint.bytes);
                     if self.data_end == Some(start) {
-                        self.place = DecoderState::Behind;
+                        self.state = DecoderState::Behind;
                         continue;
                     }
                     let Some(bytes) = self.length(start, CarPart::Section)? else { return Ok(None) };
                     if bytes == 0 {
                         match self.options.padding {
                             CarPadding::Refused => return Err(at(start, CarProblem::EmptySection)),
-                            CarPadding::Accepted => self.place = DecoderState::Padding,
+                            CarPadding::Accepted => self.state = DecoderState::Padding,
                         }
                         continue;
                     }
                     let bytes_max = self.options.block_bytes_max.saturating_add(CID_BYTES_MAX);
                     let length = usize::try_from(bytes).ok().filter(|length| *length <= bytes_max);
                     let too_long = at(start, CarProblem::SectionTooLong { bytes, bytes_max });
-                    self.place = DecoderState::Section { start, length: length.ok_or(too_long)? };
+                    self.state = DecoderState::Section { start, length: length.ok_or(too_long)? };
                     self.check_data_end(start, bytes, CarPart::Section)?;
                 }
                 DecoderState::Section { start, length } => {
                     let Some(mut section) = self.input.take(length) else { return Ok(None) };
-                    self.place = DecoderState::SectionLength;
+                    self.state = DecoderState::SectionLength;
                     let cid = read_cid(&section).map_err(|source| at(start, CarProblem::Cid(source)))?;
                     let bytes = section.split_off(cid.length);
                     return Ok(Some(CarItem::Section(CarSection { cid: cid.cid, bytes, offset: start })));
@@ -404,12 +411,12 @@ impl CarDecoder {
                     let start = self.input.offset();
                     let left = self.data_end.map_or(u64::MAX, |end| end.saturating_sub(start));
                     if left == 0 {
-                        self.place = DecoderState::Behind;
+                        self.state = DecoderState::Behind;
                         continue;
                     }
                     let Some(zeros) = self.input.take_some(left) else { return Ok(None) };
-                    if let Some(place) = zeros.iter().position(|byte| *byte != 0) {
-                        return Err(at(start + place as u64, CarProblem::BehindPadding));
+                    if let Some(state) = zeros.iter().position(|byte| *byte != 0) {
+                        return Err(at(start + state as u64, CarProblem::BehindPadding));
                     }
                 }
                 DecoderState::Behind => {

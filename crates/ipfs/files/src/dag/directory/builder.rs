@@ -11,8 +11,8 @@ use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::hamt::{HamtBuilder, TrieRoot};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{DirectoryMeasure, NamedBlock, Profile};
-use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::unixfs_options::UnixFsOptions;
 
 /// Makes the blocks of a directory. Without entries the result is the empty directory.
 ///
@@ -32,7 +32,7 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 /// ```
 #[derive(Clone, Debug)]
 pub struct DirectoryBuilder {
-    recipe: UnixFsOptions,
+    unixfs_options: UnixFsOptions,
     metadata: Metadata,
     entries: BTreeMap<Bytes, (Cid, u64)>,
 }
@@ -64,13 +64,13 @@ impl DirectoryBuilder {
     /// A directory without entries.
     #[must_use]
     pub const fn new(profile: Profile) -> Self {
-        Self::with_recipe(UnixFsOptions::new(profile))
+        Self::with_unixfs_options(UnixFsOptions::new(profile))
     }
 
     /// A directory without entries, with further choices.
     #[must_use]
-    pub const fn with_recipe(recipe: UnixFsOptions) -> Self {
-        Self { recipe, metadata: Metadata::NONE, entries: BTreeMap::new() }
+    pub const fn with_unixfs_options(unixfs_options: UnixFsOptions) -> Self {
+        Self { unixfs_options, metadata: Metadata::NONE, entries: BTreeMap::new() }
     }
 
     /// Stores a mode and a time in the root.
@@ -100,9 +100,9 @@ impl DirectoryBuilder {
     ///
     /// [`BuildDirectoryError`] for names made to collide.
     pub fn finish(self) -> Result<BuiltNode, BuildDirectoryError> {
-        let Self { recipe, metadata, entries } = self;
-        let profile = recipe.profile;
-        let has_few = recipe.directory_links_max.is_none_or(|links_max| entries.len() <= links_max);
+        let Self { unixfs_options, metadata, entries } = self;
+        let profile = unixfs_options.profile;
+        let has_few = unixfs_options.directory_links_max.is_none_or(|links_max| entries.len() <= links_max);
         let names_and_cids = |(name, (cid, _)): (&Bytes, &(Cid, u64))| name.len() + cid.to_bytes().len();
         let measure: usize = entries.iter().map(names_and_cids).sum();
         // Names and CIDs are a part of the block: alone above the limit, names and CIDs decide under either measure.
@@ -121,12 +121,12 @@ impl DirectoryBuilder {
             if fits {
                 // Sizes may be claims from outside: a sum above 64 bits must not panic.
                 let below = entries.values().fold(0_u64, |sum, (_, size)| sum.saturating_add(*size));
-                return Ok(BuiltNode::single(&recipe, bytes, below));
+                return Ok(BuiltNode::single(&unixfs_options, bytes, below));
             }
         }
         let mut blocks = Vec::new();
         let entries = entries.into_iter().map(|(name, (cid, total_size))| Entry { name, cid, total_size });
-        let TrieRoot { cid, total_size } = HamtBuilder::build(&recipe, metadata, entries, &mut blocks)
+        let TrieRoot { cid, total_size } = HamtBuilder::build(&unixfs_options, metadata, entries, &mut blocks)
             .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
         Ok(BuiltNode { blocks, cid, total_size })
     }
@@ -140,10 +140,10 @@ pub fn symlink(profile: &Profile, target: impl Into<Bytes>) -> BuiltNode {
 
 /// As [`symlink`], with further choices and a time. As in Kubo, a link has no mode.
 #[must_use]
-pub fn symlink_with(recipe: &UnixFsOptions, target: impl Into<Bytes>, metadata: Metadata) -> BuiltNode {
+pub fn symlink_with(unixfs_options: &UnixFsOptions, target: impl Into<Bytes>, metadata: Metadata) -> BuiltNode {
     let message = UnixFs { data: Some(target.into()), modified: metadata.modified, ..UnixFs::new(UnixFsKind::Symlink) };
     let node = PbNode { links: Vec::new(), data: Some(message.encode().into()) };
-    BuiltNode::single(recipe, node.encode(), 0)
+    BuiltNode::single(unixfs_options, node.encode(), 0)
 }
 
 impl BuiltNode {
@@ -153,10 +153,10 @@ impl BuiltNode {
         Entry { name: name.into(), cid: self.cid, total_size: self.total_size }
     }
 
-    pub(super) fn single(recipe: &UnixFsOptions, bytes: Vec<u8>, below: u64) -> Self {
+    pub(super) fn single(unixfs_options: &UnixFsOptions, bytes: Vec<u8>, below: u64) -> Self {
         let total_size = below.saturating_add(bytes.len() as u64);
         let mut blocks = Vec::new();
-        let cid = recipe.name_node(bytes).put_into(&mut blocks);
+        let cid = unixfs_options.name_node(bytes).put_into(&mut blocks);
         Self { blocks, cid, total_size }
     }
 }

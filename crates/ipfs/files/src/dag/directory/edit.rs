@@ -6,13 +6,13 @@ use thiserror::Error;
 
 use crate::dag::dag_pb::{NodeWriter, visit_links};
 use crate::dag::directory::builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder};
-use crate::dag::directory::reader::{Listing, DecodedDirectory, ReadDirectoryError, entry, plain_metadata};
+use crate::dag::directory::reader::{DecodedDirectory, Listing, ReadDirectoryError, entry, plain_metadata};
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
-use crate::dag::hamt::{HamtBucket, ShardPosition, Shard, HamtBuilder, TrieRoot};
+use crate::dag::hamt::{HamtBucket, HamtBuilder, Shard, ShardPosition, TrieRoot};
 use crate::dag::metadata::Metadata;
-use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::step::{Step, WantedBlock};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::unixfs_options::UnixFsOptions;
 
 /// Sets or removes an entry. The result is what [`DirectoryBuilder`] makes of the new entries.
 ///
@@ -24,7 +24,7 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 /// use blockraft_files::dag::step::Step;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let empty = DirectoryBuilder::with_recipe(UnixFsOptions::default()).finish()?;
+/// let empty = DirectoryBuilder::with_unixfs_options(UnixFsOptions::default()).finish()?;
 /// let mut edit = DirectoryEdit::set(empty.cid.clone(), UnixFsOptions::default(), empty.clone().into_entry("inner"));
 /// assert_eq!(edit.step()?, Step::Need(vec![empty.cid.clone()]));
 /// edit.give(&empty.blocks[0].block);
@@ -35,7 +35,7 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 #[derive(Clone, Debug)]
 pub struct DirectoryEdit {
     directory: Cid,
-    recipe: UnixFsOptions,
+    unixfs_options: UnixFsOptions,
     name: Bytes,
     /// `None` for a removal.
     entry: Option<Entry>,
@@ -66,15 +66,24 @@ pub enum EditDirectoryError {
 impl DirectoryEdit {
     /// Adds `entry`, in place of an entry with the same name.
     #[must_use]
-    pub fn set(directory: Cid, recipe: UnixFsOptions, entry: Entry) -> Self {
-        Self { entry: Some(entry.clone()), ..Self::remove(directory, recipe, entry.name) }
+    pub fn set(directory: Cid, unixfs_options: UnixFsOptions, entry: Entry) -> Self {
+        Self { entry: Some(entry.clone()), ..Self::remove(directory, unixfs_options, entry.name) }
     }
 
     /// Removes the entry `name`, if there is one.
     #[must_use]
-    pub fn remove(directory: Cid, recipe: UnixFsOptions, name: Bytes) -> Self {
+    pub fn remove(directory: Cid, unixfs_options: UnixFsOptions, name: Bytes) -> Self {
         let next = Some((WantedBlock::new(directory.clone()), ShardPosition::ROOT));
-        Self { directory, recipe, name, entry: None, metadata: Metadata::NONE, way: Vec::new(), next, rest: None }
+        Self {
+            directory,
+            unixfs_options,
+            name,
+            entry: None,
+            metadata: Metadata::NONE,
+            way: Vec::new(),
+            next,
+            rest: None,
+        }
     }
 
     /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
@@ -96,20 +105,22 @@ impl DirectoryEdit {
         if self.entry.is_some() && !is_safe_name(&self.name) {
             return Err(UnsafeName { name: self.name.clone() }.into());
         }
-        while let Some((node, place)) = &self.next {
+        while let Some((node, position)) = &self.next {
             let Some(bytes) = node.bytes() else { return Ok(Step::Need(vec![node.cid().clone()])) };
-            if let Some(metadata) = plain_metadata(node.cid(), bytes, *place)
+            if let Some(metadata) = plain_metadata(node.cid(), bytes, *position)
                 && let Some(built) = self.copy_plain(bytes, metadata)
             {
                 return Ok(Step::Ready(built));
             }
-            let (opened, metadata) = DecodedDirectory::open(node.cid(), bytes, *place)?;
+            let (opened, metadata) = DecodedDirectory::open(node.cid(), bytes, *position)?;
             if self.way.is_empty() {
                 self.metadata = metadata;
             }
             match opened {
                 // Of equal names, the first counts.
-                DecodedDirectory::Plain(links) => return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready),
+                DecodedDirectory::Plain(links) => {
+                    return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready);
+                }
                 DecodedDirectory::Shard(shard) => self.descend(shard),
             }
         }
@@ -124,7 +135,7 @@ impl DirectoryEdit {
                 Step::Ready(Some(entry)) => {
                     *measure += measure_of(&entry);
                     entries.push(entry);
-                    if self.recipe.profile.directory_bytes_max < *measure {
+                    if self.unixfs_options.profile.directory_bytes_max < *measure {
                         self.rest = None;
                     }
                 }
@@ -135,7 +146,7 @@ impl DirectoryEdit {
 
     fn descend(&mut self, shard: Shard) {
         self.next = match shard.find(&self.name) {
-            Some(HamtBucket::Shard(cid, place)) => Some((WantedBlock::new(cid), place)),
+            Some(HamtBucket::Shard(cid, position)) => Some((WantedBlock::new(cid), position)),
             Some(HamtBucket::Entry(_)) | None => None,
         };
         self.way.push(shard);
@@ -148,7 +159,7 @@ impl DirectoryEdit {
     fn is_surely_large(&self) -> bool {
         let [root, sample, ..] = self.way.as_slice() else { return false };
         let measure: usize = sample.slots().map(measure_of).sum();
-        measure.saturating_mul(root.slots().count()) / MARGIN > self.recipe.profile.directory_bytes_max
+        measure.saturating_mul(root.slots().count()) / MARGIN > self.unixfs_options.profile.directory_bytes_max
     }
 
     /// Copies the links with the change in one pass, which saves collecting, sorting and measuring them. `None` unless they
@@ -177,14 +188,14 @@ impl DirectoryEdit {
         }
         let bytes = writer.finish(Some(&metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode()));
         // No measure of a directory exceeds the length of its block.
-        let fits = bytes.len() <= self.recipe.profile.directory_bytes_max
-            && self.recipe.directory_links_max.is_none_or(|links_max| links <= links_max);
-        (visited.is_ok() && is_usual && fits).then(|| BuiltNode::single(&self.recipe, bytes, below))
+        let fits = bytes.len() <= self.unixfs_options.profile.directory_bytes_max
+            && self.unixfs_options.directory_links_max.is_none_or(|links_max| links <= links_max);
+        (visited.is_ok() && is_usual && fits).then(|| BuiltNode::single(&self.unixfs_options, bytes, below))
     }
 
     /// The directory of `entries` with the change.
     fn anew(&self, entries: impl Iterator<Item = Entry>) -> Result<BuiltNode, EditDirectoryError> {
-        let mut builder = DirectoryBuilder::with_recipe(self.recipe).with_metadata(self.metadata);
+        let mut builder = DirectoryBuilder::with_unixfs_options(self.unixfs_options).with_metadata(self.metadata);
         for entry in entries.filter(|entry| entry.name != self.name).chain(self.entry.clone()) {
             builder.add(entry)?;
         }
@@ -193,9 +204,15 @@ impl DirectoryEdit {
 
     fn along_the_way(&self) -> Result<BuiltNode, EditDirectoryError> {
         let mut blocks = Vec::new();
-        let TrieRoot { cid, total_size } =
-            HamtBuilder::change(&self.recipe, self.metadata, self.way.clone(), &self.name, self.entry.clone(), &mut blocks)
-                .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
+        let TrieRoot { cid, total_size } = HamtBuilder::change(
+            &self.unixfs_options,
+            self.metadata,
+            self.way.clone(),
+            &self.name,
+            self.entry.clone(),
+            &mut blocks,
+        )
+        .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
         Ok(BuiltNode { blocks, cid, total_size })
     }
 }

@@ -28,7 +28,7 @@ pub struct DirectoryIndex {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DirectoryNode {
     cid: Cid,
-    place: ShardPosition,
+    position: ShardPosition,
 }
 
 /// Where a name leads from one block.
@@ -57,10 +57,10 @@ impl DirectoryIndex {
     ///
     /// [`ReadDirectoryError`] if the block is not valid in that role.
     pub fn decode(node: &DirectoryNode, block: &Bytes) -> Result<Self, ReadDirectoryError> {
-        let DirectoryNode { cid, place } = node;
-        let (shard, metadata) = match plain_metadata(cid, block, *place) {
+        let DirectoryNode { cid, position } = node;
+        let (shard, metadata) = match plain_metadata(cid, block, *position) {
             Some(metadata) => (None, metadata),
-            None => match DecodedDirectory::open(cid, block, *place)? {
+            None => match DecodedDirectory::open(cid, block, *position)? {
                 (DecodedDirectory::Shard(shard), metadata) => (Some(shard), metadata),
                 (DecodedDirectory::Plain(_), metadata) => (None, metadata),
             },
@@ -84,7 +84,7 @@ impl DirectoryIndex {
         links.sort_by_key(|link| (link.bucket, link.name(&bytes)));
         bytes.shrink_to_fit();
         links.shrink_to_fit();
-        let shard = shard.map(|shard| (*place, shard.bits));
+        let shard = shard.map(|shard| (*position, shard.bits));
         Ok(Self { bytes, links, shard, metadata, block_bytes: block.len() })
     }
 
@@ -93,12 +93,12 @@ impl DirectoryIndex {
     pub fn find(&self, name: &[u8]) -> Option<LinkTarget> {
         let first = match self.shard {
             None => self.links.partition_point(|link| link.name(&self.bytes) < name),
-            Some((place, bits)) => {
-                let bucket = place.index(hash(name), bits)?;
+            Some((position, bits)) => {
+                let bucket = position.index(hash(name), bits)?;
                 let found = self.links.binary_search_by_key(&bucket, |link| link.bucket as usize).ok()?;
                 let link = self.links.get(found)?;
                 if link.name(&self.bytes).is_empty() {
-                    let below = DirectoryNode { cid: link.cid(&self.bytes)?, place: place.below(bucket, bits) };
+                    let below = DirectoryNode { cid: link.cid(&self.bytes)?, position: position.below(bucket, bits) };
                     return Some(LinkTarget::Shard(below));
                 }
                 found
@@ -131,7 +131,7 @@ impl DirectoryNode {
     /// The first block of a directory.
     #[must_use]
     pub const fn root(cid: Cid) -> Self {
-        Self { cid, place: ShardPosition::ROOT }
+        Self { cid, position: ShardPosition::ROOT }
     }
 
     /// The block.

@@ -8,7 +8,7 @@ use thiserror::Error;
 
 use crate::dag::dag_pb::{PbLink, peek_data, visit_links};
 use crate::dag::entry::Entry;
-use crate::dag::hamt::{HamtBucket, ShardPosition, Shard};
+use crate::dag::hamt::{HamtBucket, Shard, ShardPosition};
 use crate::dag::metadata::Metadata;
 use crate::dag::node::{ReadNodeError, UnixFsNode};
 use crate::dag::step::{Step, WantedBlock};
@@ -34,7 +34,7 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 pub struct DirectoryLookup {
     name: Bytes,
     node: WantedBlock,
-    place: ShardPosition,
+    position: ShardPosition,
 }
 
 /// Lists a directory: by name if plain, by the hashes of the names if sharded.
@@ -80,7 +80,7 @@ impl DirectoryLookup {
     /// Looks for `name` in `directory`.
     #[must_use]
     pub fn new(directory: Cid, name: impl Into<Bytes>) -> Self {
-        Self { name: name.into(), node: WantedBlock::new(directory), place: ShardPosition::ROOT }
+        Self { name: name.into(), node: WantedBlock::new(directory), position: ShardPosition::ROOT }
     }
 
     /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
@@ -96,16 +96,20 @@ impl DirectoryLookup {
     pub fn step(&mut self) -> Result<Step<Option<Entry>>, ReadDirectoryError> {
         loop {
             let Some(bytes) = self.node.bytes() else { return Ok(Step::Need(vec![self.node.cid().clone()])) };
-            let found = if plain_metadata(self.node.cid(), bytes, self.place).is_none()
-                && let DecodedDirectory::Shard(shard) = DecodedDirectory::open(self.node.cid(), bytes, self.place)?.0
+            let found = if plain_metadata(self.node.cid(), bytes, self.position).is_none()
+                && let DecodedDirectory::Shard(shard) = DecodedDirectory::open(self.node.cid(), bytes, self.position)?.0
             {
                 shard.find(&self.name)
             } else {
                 self.find_plain(bytes)?.map(HamtBucket::Entry)
             };
             match found {
-                Some(HamtBucket::Shard(cid, place)) => (self.node, self.place) = (WantedBlock::new(cid), place),
-                Some(HamtBucket::Entry(entry)) => return Ok(Step::Ready(Some(entry).filter(|it| it.name == self.name))),
+                Some(HamtBucket::Shard(cid, position)) => {
+                    (self.node, self.position) = (WantedBlock::new(cid), position)
+                }
+                Some(HamtBucket::Entry(entry)) => {
+                    return Ok(Step::Ready(Some(entry).filter(|it| it.name == self.name)));
+                }
                 None => return Ok(Step::Ready(None)),
             }
         }
@@ -155,16 +159,16 @@ impl Listing {
     /// [`ReadDirectoryError`] at the first bad node.
     pub fn step(&mut self) -> Result<Step<Option<Entry>>, ReadDirectoryError> {
         loop {
-            let (node, place) = match self.stack.pop() {
+            let (node, position) = match self.stack.pop() {
                 None => return Ok(Step::Ready(None)),
                 Some(Item::Entry(entry)) => return Ok(Step::Ready(Some(entry))),
-                Some(Item::Node(node, place)) => (node, place),
+                Some(Item::Node(node, position)) => (node, position),
             };
             let Some(bytes) = node.bytes() else {
-                self.stack.push(Item::Node(node, place));
+                self.stack.push(Item::Node(node, position));
                 return Ok(Step::Need(self.missing()));
             };
-            match DecodedDirectory::open(node.cid(), bytes, place)?.0 {
+            match DecodedDirectory::open(node.cid(), bytes, position)?.0 {
                 DecodedDirectory::Plain(links) => {
                     let mut names = BTreeSet::new();
                     let mut entries: Vec<Item> = Vec::with_capacity(links.len());
@@ -172,10 +176,12 @@ impl Listing {
                     entries.extend(unique.map(Item::Entry));
                     self.stack.extend(entries.into_iter().rev());
                 }
-                DecodedDirectory::Shard(shard) => self.stack.extend(shard.into_buckets().rev().map(|bucket| match bucket {
-                    HamtBucket::Entry(entry) => Item::Entry(entry),
-                    HamtBucket::Shard(cid, place) => Item::Node(WantedBlock::new(cid), place),
-                })),
+                DecodedDirectory::Shard(shard) => {
+                    self.stack.extend(shard.into_buckets().rev().map(|bucket| match bucket {
+                        HamtBucket::Entry(entry) => Item::Entry(entry),
+                        HamtBucket::Shard(cid, position) => Item::Node(WantedBlock::new(cid), position),
+                    }))
+                }
             }
         }
     }
@@ -203,11 +209,17 @@ pub(super) enum DecodedDirectory {
 }
 
 impl DecodedDirectory {
-    pub(super) fn open(cid: &Cid, bytes: &Bytes, place: ShardPosition) -> Result<(Self, Metadata), ReadDirectoryError> {
+    pub(super) fn open(
+        cid: &Cid,
+        bytes: &Bytes,
+        position: ShardPosition,
+    ) -> Result<(Self, Metadata), ReadDirectoryError> {
         let UnixFsNode { links, message } = UnixFsNode::read(cid, bytes)?;
         match message.kind {
-            UnixFsKind::Directory if place == ShardPosition::ROOT => Ok((Self::Plain(links), Metadata::of(&message))),
-            UnixFsKind::HamtShard => Shard::open(links, &message, place)
+            UnixFsKind::Directory if position == ShardPosition::ROOT => {
+                Ok((Self::Plain(links), Metadata::of(&message)))
+            }
+            UnixFsKind::HamtShard => Shard::open(links, &message, position)
                 .map(|shard| (Self::Shard(shard), Metadata::of(&message)))
                 .ok_or_else(|| ReadDirectoryError::Shard { cid: cid.clone() }),
             kind @ (UnixFsKind::Directory
@@ -220,8 +232,8 @@ impl DecodedDirectory {
 }
 
 /// The metadata of a node that [opens](DecodedDirectory::open) as a plain directory if it is valid dag-pb. Decodes no link.
-pub(super) fn plain_metadata(cid: &Cid, bytes: &Bytes, place: ShardPosition) -> Option<Metadata> {
-    if place != ShardPosition::ROOT || cid.codec() != Codec::DAG_PB {
+pub(super) fn plain_metadata(cid: &Cid, bytes: &Bytes, position: ShardPosition) -> Option<Metadata> {
+    if position != ShardPosition::ROOT || cid.codec() != Codec::DAG_PB {
         return None;
     }
     let message = UnixFs::decode(&peek_data(bytes)?).ok()?;

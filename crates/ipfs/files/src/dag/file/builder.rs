@@ -10,8 +10,8 @@ use crate::dag::entry::Entry;
 use crate::dag::file::tree::{ChildLink, PartialFileTree};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{LeafFormat, NamedBlock, Profile};
-use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 
 /// Makes the blocks of a file while the bytes arrive.
 ///
@@ -32,7 +32,7 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 /// ```
 #[derive(Clone, Debug)]
 pub struct FileBuilder {
-    recipe: UnixFsOptions,
+    unixfs_options: UnixFsOptions,
     metadata: Metadata,
     chunks_per_batch: usize,
     cutter: ChunkSplitter,
@@ -57,7 +57,7 @@ pub struct BuiltFile {
 /// Chunks from [`FileBuilder::cut`], which any thread can hash.
 #[derive(Clone, Debug)]
 pub struct ChunkBatch {
-    recipe: UnixFsOptions,
+    unixfs_options: UnixFsOptions,
     chunks: Vec<Bytes>,
 }
 
@@ -73,14 +73,21 @@ impl FileBuilder {
     /// A builder for a file.
     #[must_use]
     pub const fn new(profile: Profile) -> Self {
-        Self::with_recipe(UnixFsOptions::new(profile))
+        Self::with_unixfs_options(UnixFsOptions::new(profile))
     }
 
     /// A builder for a file, with further choices.
     #[must_use]
-    pub const fn with_recipe(recipe: UnixFsOptions) -> Self {
-        let cutter = ChunkSplitter::new(recipe.chunker, recipe.profile.chunk_bytes);
-        Self { recipe, metadata: Metadata::NONE, chunks_per_batch: 1, cutter, batch: Vec::new(), tree: PartialFileTree::new() }
+    pub const fn with_unixfs_options(unixfs_options: UnixFsOptions) -> Self {
+        let cutter = ChunkSplitter::new(unixfs_options.chunker, unixfs_options.profile.chunk_bytes);
+        Self {
+            unixfs_options,
+            metadata: Metadata::NONE,
+            chunks_per_batch: 1,
+            cutter,
+            batch: Vec::new(),
+            tree: PartialFileTree::new(),
+        }
     }
 
     /// Stores a mode and a time in the root, which is then a dag-pb node even under raw leaves. As in Kubo, the mode 0 is
@@ -125,10 +132,10 @@ impl FileBuilder {
     pub fn append(&mut self, batch: LeafBatch) -> Vec<NamedBlock> {
         let mut blocks = Vec::new();
         for (size, block) in batch.leaves {
-            self.tree.add(&self.recipe, self.recipe.name(batch.codec, block), size as u64, &mut blocks);
+            self.tree.add(&self.unixfs_options, self.unixfs_options.name(batch.codec, block), size as u64, &mut blocks);
         }
         if self.metadata.is_empty() {
-            self.tree.finish_full_nodes(&self.recipe, &mut blocks);
+            self.tree.finish_full_nodes(&self.unixfs_options, &mut blocks);
         }
         blocks
     }
@@ -138,19 +145,20 @@ impl FileBuilder {
     pub fn finish(mut self) -> BuiltFile {
         let mut blocks = Vec::new();
         let rest = self.cutter.rest();
-        let needs_leaf = self.recipe.layout == DagLayout::Balanced && self.tree.is_empty() && self.batch.is_empty();
+        let needs_leaf =
+            self.unixfs_options.layout == DagLayout::Balanced && self.tree.is_empty() && self.batch.is_empty();
         if !rest.is_empty() || needs_leaf {
             self.batch.push(rest);
         }
         let ChildLink { cid, file_size, total_size } = if self.may_be_root_with_metadata() {
             let chunk = self.batch.pop().unwrap_or_default();
             let file_size = chunk.len() as u64;
-            let named = self.recipe.name_node(wrapped_leaf(chunk, DagLayout::Balanced, self.metadata));
+            let named = self.unixfs_options.name_node(wrapped_leaf(chunk, DagLayout::Balanced, self.metadata));
             ChildLink::leaf(named, file_size, &mut blocks)
         } else {
             let last = self.take_batch().hash();
             blocks = self.append(last);
-            self.tree.finish(&self.recipe, self.metadata, &mut blocks)
+            self.tree.finish(&self.unixfs_options, self.metadata, &mut blocks)
         };
         BuiltFile { blocks, cid, file_size, total_size }
     }
@@ -158,7 +166,7 @@ impl FileBuilder {
     /// Whether the file is a single chunk so far, whose leaf would get the metadata.
     fn may_be_root_with_metadata(&self) -> bool {
         let is_alone = self.batch.len() == 1 && self.tree.is_empty();
-        is_alone && self.recipe.layout == DagLayout::Balanced && !self.metadata.is_empty()
+        is_alone && self.unixfs_options.layout == DagLayout::Balanced && !self.metadata.is_empty()
     }
 
     fn next_batch(&mut self, piece: &mut Bytes) -> Option<ChunkBatch> {
@@ -171,7 +179,7 @@ impl FileBuilder {
     }
 
     fn take_batch(&mut self) -> ChunkBatch {
-        ChunkBatch { recipe: self.recipe, chunks: mem::take(&mut self.batch) }
+        ChunkBatch { unixfs_options: self.unixfs_options, chunks: mem::take(&mut self.batch) }
     }
 }
 
@@ -185,14 +193,14 @@ impl ChunkBatch {
     /// Encodes the chunks as leaves, and hashes them together.
     #[must_use]
     pub fn hash(self) -> LeafBatch {
-        let Self { recipe, chunks } = self;
+        let Self { unixfs_options, chunks } = self;
         let sizes: Vec<usize> = chunks.iter().map(Bytes::len).collect();
-        let wrap = |chunk| wrapped_leaf(chunk, recipe.layout, Metadata::NONE).into();
-        let (codec, bodies) = match recipe.profile.leaves {
+        let wrap = |chunk| wrapped_leaf(chunk, unixfs_options.layout, Metadata::NONE).into();
+        let (codec, bodies) = match unixfs_options.profile.leaves {
             LeafFormat::Raw => (Codec::RAW, chunks),
             LeafFormat::DagPb => (Codec::DAG_PB, chunks.into_iter().map(wrap).collect()),
         };
-        LeafBatch { codec, leaves: sizes.into_iter().zip(Block::hash_many(recipe.hash, bodies)).collect() }
+        LeafBatch { codec, leaves: sizes.into_iter().zip(Block::hash_many(unixfs_options.hash, bodies)).collect() }
     }
 }
 

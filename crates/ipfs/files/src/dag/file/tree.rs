@@ -6,8 +6,8 @@ use bytes::Bytes;
 use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::NamedBlock;
-use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 
 /// The unfinished nodes, from the root to the parent of the last leaf.
 ///
@@ -42,10 +42,16 @@ impl PartialFileTree {
     }
 
     /// Places the next leaf.
-    pub(super) fn add(&mut self, recipe: &UnixFsOptions, leaf: NamedBlock, file_size: u64, blocks: &mut Vec<NamedBlock>) {
-        self.finish_full_nodes(recipe, blocks);
-        let mut node = self.path.pop().unwrap_or_else(|| OpenNode::first(recipe.layout));
-        while let Some(height @ 1..) = node.next_height(recipe) {
+    pub(super) fn add(
+        &mut self,
+        unixfs_options: &UnixFsOptions,
+        leaf: NamedBlock,
+        file_size: u64,
+        blocks: &mut Vec<NamedBlock>,
+    ) {
+        self.finish_full_nodes(unixfs_options, blocks);
+        let mut node = self.path.pop().unwrap_or_else(|| OpenNode::first(unixfs_options.layout));
+        while let Some(height @ 1..) = node.next_height(unixfs_options) {
             self.path.push(node);
             node = OpenNode::new(height);
         }
@@ -54,25 +60,30 @@ impl PartialFileTree {
     }
 
     /// Finishes the nodes without room for another leaf. None of them gets the metadata.
-    pub(super) fn finish_full_nodes(&mut self, recipe: &UnixFsOptions, blocks: &mut Vec<NamedBlock>) {
-        while let Some(node) = self.path.pop_if(|node| node.next_height(recipe).is_none()) {
+    pub(super) fn finish_full_nodes(&mut self, unixfs_options: &UnixFsOptions, blocks: &mut Vec<NamedBlock>) {
+        while let Some(node) = self.path.pop_if(|node| node.next_height(unixfs_options).is_none()) {
             // A full root becomes the first child of a higher one.
             let mut parent = self.path.pop().unwrap_or_else(|| OpenNode::new(node.height.saturating_add(1)));
-            parent.children.push(node.finish(recipe, Metadata::NONE, blocks));
+            parent.children.push(node.finish(unixfs_options, Metadata::NONE, blocks));
             self.path.push(parent);
         }
     }
 
     /// Finishes all nodes, and returns the root.
-    pub(super) fn finish(mut self, recipe: &UnixFsOptions, metadata: Metadata, blocks: &mut Vec<NamedBlock>) -> ChildLink {
-        let mut node = self.path.pop().unwrap_or_else(|| OpenNode::first(recipe.layout));
+    pub(super) fn finish(
+        mut self,
+        unixfs_options: &UnixFsOptions,
+        metadata: Metadata,
+        blocks: &mut Vec<NamedBlock>,
+    ) -> ChildLink {
+        let mut node = self.path.pop().unwrap_or_else(|| OpenNode::first(unixfs_options.layout));
         while let Some(mut parent) = self.path.pop() {
-            parent.children.push(node.finish(recipe, Metadata::NONE, blocks));
+            parent.children.push(node.finish(unixfs_options, Metadata::NONE, blocks));
             node = parent;
         }
         match node.children.as_slice() {
-            [only] if recipe.layout == DagLayout::Balanced && metadata.is_empty() => only.clone(),
-            _ => node.finish(recipe, metadata, blocks),
+            [only] if unixfs_options.layout == DagLayout::Balanced && metadata.is_empty() => only.clone(),
+            _ => node.finish(unixfs_options, metadata, blocks),
         }
     }
 }
@@ -91,17 +102,19 @@ impl OpenNode {
     }
 
     /// The height of the next child, 0 for a leaf; `None` if the node is full.
-    fn next_height(&self, recipe: &UnixFsOptions) -> Option<usize> {
-        let beyond_links = self.children.len().checked_sub(recipe.profile.links_per_node.max(2));
-        match (recipe.layout, beyond_links) {
+    fn next_height(&self, unixfs_options: &UnixFsOptions) -> Option<usize> {
+        let beyond_links = self.children.len().checked_sub(unixfs_options.profile.links_per_node.max(2));
+        match (unixfs_options.layout, beyond_links) {
             (DagLayout::Balanced, None) => Some(self.height - 1),
             (DagLayout::Balanced, Some(_)) => None,
             (DagLayout::Trickle, None) => Some(0),
-            (DagLayout::Trickle, Some(trees)) => Some(1 + trees / TREES_PER_HEIGHT).filter(|height| *height < self.height),
+            (DagLayout::Trickle, Some(trees)) => {
+                Some(1 + trees / TREES_PER_HEIGHT).filter(|height| *height < self.height)
+            }
         }
     }
 
-    fn finish(self, recipe: &UnixFsOptions, metadata: Metadata, blocks: &mut Vec<NamedBlock>) -> ChildLink {
+    fn finish(self, unixfs_options: &UnixFsOptions, metadata: Metadata, blocks: &mut Vec<NamedBlock>) -> ChildLink {
         let row = self.children;
         let file_size = row.iter().map(|child| child.file_size).sum();
         let children_size: u64 = row.iter().map(|child| child.total_size).sum();
@@ -111,7 +124,7 @@ impl OpenNode {
         let links = row.into_iter().map(link).collect();
         let bytes = PbNode { links, data: Some(metadata.onto(message).encode().into()) }.encode();
         let total_size = children_size + bytes.len() as u64;
-        ChildLink { cid: recipe.name_node(bytes).put_into(blocks), file_size, total_size }
+        ChildLink { cid: unixfs_options.name_node(bytes).put_into(blocks), file_size, total_size }
     }
 }
 

@@ -4,8 +4,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::dag::car::{
-    CarDecoder, CarEncoder, CarError, CarHeader, CarItem, CarOptions, CarPart, CarProblem, CarSection, CarVersion,
-    CarPadding, verify_sections,
+    CarDecoder, CarEncoder, CarError, CarHeader, CarItem, CarOptions, CarPadding, CarPart, CarProblem, CarSection,
+    CarVersion, verify_sections,
 };
 
 const V1: &[u8] = include_bytes!("../../../golden/carv1-basic.car");
@@ -138,10 +138,10 @@ proptest! {
     }
 
     #[test]
-    fn damaged_files_give_items_or_an_error(place in 0..V1.len(), byte in any::<u8>()) {
+    fn damaged_files_give_items_or_an_error(position in 0..V1.len(), byte in any::<u8>()) {
         for file in [V1, V2] {
             let mut file = file.to_vec();
-            file[place] = byte;
+            file[position] = byte;
             if let Ok(items) = read(&file, &[], CarOptions::default()) {
                 prop_assert!(items.len() <= 9);
             }
@@ -161,7 +161,7 @@ fn sections_within_a_piece_are_slices() {
 }
 
 #[test]
-fn each_error_has_its_place() {
+fn each_error_has_its_position() {
     let head = header(&[]);
     let start = head.len() as u64;
     let with = |section: &[u8]| error(&[&head, section].concat());
@@ -237,10 +237,10 @@ fn identity_cids_are_checked_and_left_out() {
 }
 
 #[test]
-fn wrong_bytes_are_found_with_their_place() {
+fn wrong_bytes_are_found_with_their_position() {
     let mut file = file(&[raw(b"one"), raw(b"two"), raw(b"six")]);
-    let place = file.len() - 41;
-    file[place] ^= 1;
+    let position = file.len() - 41;
+    file[position] ^= 1;
     let error = verify_sections(sections(&read(&file, &[], CarOptions::default()).unwrap())).unwrap_err();
     assert_eq!((error.offset, *error.cid), ((file.len() - 80) as u64, raw(b"two").0));
 }

@@ -19,7 +19,7 @@ fn dag_pb_nodes_come_back_with_everything_that_is_there() {
         links: vec![link(None, None), PbLink { name: Some(b"\xff"[..].into()), ..link(None, None) }],
         data: None,
     };
-    assert_eq!(decode(Codec::DAG_PB, &name.encode()), Err(DecodeBlockError::LinkName { place: 1 }));
+    assert_eq!(decode(Codec::DAG_PB, &name.encode()), Err(DecodeBlockError::LinkName { index: 1 }));
 }
 
 #[test]

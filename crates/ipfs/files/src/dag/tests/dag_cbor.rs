@@ -43,7 +43,7 @@ fn old_byte_forms_are_read() {
 }
 
 #[test]
-fn everything_else_is_refused_with_its_place() {
+fn everything_else_is_refused_with_its_position() {
     let link = "a link's bytes, with a zero in front";
     let forbidden = |at, found| Error::Forbidden { at, found };
     let cases: [(&[u8], Error); 16] = [

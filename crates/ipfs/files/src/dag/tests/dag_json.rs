@@ -59,7 +59,7 @@ fn floats_look_as_in_javascript() {
 }
 
 #[test]
-fn everything_else_is_refused_with_its_place() {
+fn everything_else_is_refused_with_its_position() {
     let comma = "a comma, or the end of the list or map";
     let unexpected = |at, expected| Error::Unexpected { at, expected };
     let cases = [

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use crate::dag::dag_pb::PbLink;
 use crate::dag::directory::index::{DirectoryIndex, DirectoryNode, LinkTarget};
 use crate::dag::directory::{
-    BuildDirectoryError, BuiltNode, DirectoryBuilder, Listing, DirectoryLookup, ReadDirectoryError, symlink,
+    BuildDirectoryError, BuiltNode, DirectoryBuilder, DirectoryLookup, Listing, ReadDirectoryError, symlink,
 };
 use crate::dag::entry::{Entry, is_safe_name};
 use crate::dag::hamt;
@@ -41,7 +41,8 @@ fn list(store: &mut Store, cid: &Cid, ahead: usize) -> Result<Vec<Entry>, ReadDi
 /// Also checks that indexes give the same result.
 fn find(store: &mut Store, cid: &Cid, name: impl Into<Bytes>) -> Result<Option<Entry>, ReadDirectoryError> {
     let name: Bytes = name.into();
-    let found = store.drive(&mut DirectoryLookup::new(cid.clone(), name.clone()), DirectoryLookup::step, DirectoryLookup::give);
+    let found =
+        store.drive(&mut DirectoryLookup::new(cid.clone(), name.clone()), DirectoryLookup::step, DirectoryLookup::give);
     let by_index = find_by_index(store, &DirectoryNode::root(cid.clone()), &name);
     assert_eq!(by_index, found.clone().map(|entry| entry.map(|entry| entry.cid)));
     found

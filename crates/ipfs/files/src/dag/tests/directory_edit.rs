@@ -9,16 +9,17 @@ use proptest::prelude::*;
 use crate::dag::directory::{BuiltNode, DirectoryBuilder, DirectoryEdit, EditDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::metadata::Metadata;
-use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::tests::store::Store;
+use crate::dag::unixfs_options::UnixFsOptions;
 
 fn entry(name: usize, content: u8) -> Entry {
     let cid = Block::hash(HashCode::Sha2_256, vec![content]).cid(Codec::RAW);
     Entry { name: format!("file-{name}").into(), cid, total_size: content.into() }
 }
 
-fn build(recipe: UnixFsOptions, entries: impl IntoIterator<Item = Entry>) -> BuiltNode {
-    let mut builder = DirectoryBuilder::with_recipe(recipe).with_metadata(Metadata::new(Some(0o700), None));
+fn build(unixfs_options: UnixFsOptions, entries: impl IntoIterator<Item = Entry>) -> BuiltNode {
+    let mut builder =
+        DirectoryBuilder::with_unixfs_options(unixfs_options).with_metadata(Metadata::new(Some(0o700), None));
     entries.into_iter().for_each(|entry| drop(builder.add(entry).unwrap()));
     builder.finish().unwrap()
 }
@@ -29,8 +30,8 @@ fn run(store: &mut Store, mut edit: DirectoryEdit) -> Result<BuiltNode, EditDire
     Ok(built)
 }
 
-fn remove(directory: &Cid, recipe: UnixFsOptions, name: usize) -> DirectoryEdit {
-    DirectoryEdit::remove(directory.clone(), recipe, entry(name, 0).name)
+fn remove(directory: &Cid, unixfs_options: UnixFsOptions, name: usize) -> DirectoryEdit {
+    DirectoryEdit::remove(directory.clone(), unixfs_options, entry(name, 0).name)
 }
 
 proptest! {
@@ -41,18 +42,18 @@ proptest! {
     fn every_change_gives_the_directory_of_the_new_entries(
         changes in prop::collection::vec((0_usize..44, prop::option::of(any::<u8>())), 1..200),
     ) {
-        let mut recipe = UnixFsOptions { shard_fanout: 8, ..UnixFsOptions::default() };
-        recipe.profile.directory_bytes_max = 850;
-        let (mut entries, mut directory) = (BTreeMap::new(), build(recipe, []));
+        let mut unixfs_options = UnixFsOptions { shard_fanout: 8, ..UnixFsOptions::default() };
+        unixfs_options.profile.directory_bytes_max = 850;
+        let (mut entries, mut directory) = (BTreeMap::new(), build(unixfs_options, []));
         let mut store = Store::of(directory.blocks.clone());
         for (name, content) in changes {
             let edit = match content {
-                Some(content) => DirectoryEdit::set(directory.cid.clone(), recipe, entry(name, content)),
-                None => remove(&directory.cid, recipe, name),
+                Some(content) => DirectoryEdit::set(directory.cid.clone(), unixfs_options, entry(name, content)),
+                None => remove(&directory.cid, unixfs_options, name),
             };
             entries.insert(name, content.map(|content| entry(name, content)));
             directory = run(&mut store, edit).unwrap();
-            let expected = build(recipe, entries.values().flatten().cloned());
+            let expected = build(unixfs_options, entries.values().flatten().cloned());
             prop_assert_eq!((&directory.cid, directory.total_size), (&expected.cid, expected.total_size));
         }
     }
@@ -60,12 +61,12 @@ proptest! {
 
 #[test]
 fn a_change_of_a_large_directory_reads_and_makes_only_the_shards_on_its_way() {
-    let (recipe, all) = (UnixFsOptions::default(), || (0..60_000).map(|name| entry(name, 1)));
-    let large = build(recipe, all());
+    let (unixfs_options, all) = (UnixFsOptions::default(), || (0..60_000).map(|name| entry(name, 1)));
+    let large = build(unixfs_options, all());
     assert!(10_000 < large.blocks.len());
     let mut store = Store::of(large.blocks);
-    let added = run(&mut store, DirectoryEdit::set(large.cid.clone(), recipe, entry(60_000, 1))).unwrap();
-    let removed = run(&mut store, remove(&added.cid, recipe, 60_000)).unwrap();
+    let added = run(&mut store, DirectoryEdit::set(large.cid.clone(), unixfs_options, entry(60_000, 1))).unwrap();
+    let removed = run(&mut store, remove(&added.cid, unixfs_options, 60_000)).unwrap();
     assert_eq!(removed.cid, large.cid);
     assert!(store.reads <= 8 && added.blocks.len() + removed.blocks.len() <= 8, "{} reads", store.reads);
 }

@@ -4,7 +4,7 @@ use blockraft_blocks::{Block, Cid};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use crate::dag::directory::{Listing, DirectoryLookup};
+use crate::dag::directory::{DirectoryLookup, Listing};
 use crate::dag::file::FileReader;
 use crate::dag::hamt;
 use crate::dag::path::{ContentPath, PathResolver};

@@ -13,10 +13,10 @@ use crate::dag::entry::Entry;
 use crate::dag::file::{FileBuilder, FileReader};
 use crate::dag::links::{LinksLimits, links};
 use crate::dag::path::ContentPath;
-use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::step::Step;
 use crate::dag::tests::values::cid;
 use crate::dag::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
+use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::value::{EncodeValueError, Value};
 use crate::dag::{dag_jose, dag_json};
 
@@ -95,10 +95,10 @@ fn mutated_unixfs_messages_round_trip() {
 
 #[test]
 fn mutated_file_roots_yield_as_many_bytes_as_they_claim() {
-    let mut recipe = UnixFsOptions::default();
-    recipe.set_chunker("size-4", 1 << 20).unwrap();
-    recipe.set_file_links(2).unwrap();
-    let mut builder = FileBuilder::with_recipe(recipe);
+    let mut unixfs_options = UnixFsOptions::default();
+    unixfs_options.set_chunker("size-4", 1 << 20).unwrap();
+    unixfs_options.set_file_links(2).unwrap();
+    let mut builder = FileBuilder::with_unixfs_options(unixfs_options);
     let mut blocks = builder.push(b"three leaves".to_vec());
     let file = builder.finish();
     blocks.extend(file.blocks);
@@ -115,8 +115,11 @@ fn mutated_file_roots_yield_as_many_bytes_as_they_claim() {
 
 #[test]
 fn mutated_directory_shards_list_no_entry_twice() {
-    let mut builder =
-        DirectoryBuilder::with_recipe(UnixFsOptions { shard_fanout: 8, directory_links_max: Some(1), ..UnixFsOptions::default() });
+    let mut builder = DirectoryBuilder::with_unixfs_options(UnixFsOptions {
+        shard_fanout: 8,
+        directory_links_max: Some(1),
+        ..UnixFsOptions::default()
+    });
     for name in ["a", "b", "c", "d", "e"] {
         builder.add(Entry { name: name.into(), cid: cid(1), total_size: 1 }).unwrap();
     }
@@ -148,12 +151,12 @@ fn mutated_paths_stay_below_their_root() {
 #[test]
 fn mutated_chunker_names_give_chunks_that_fit_a_block() {
     check_parser(&["size-1024", "buzhash", "rabin", "rabin-48", "rabin-min:16-avg:32-max:64"], |bytes| {
-        let mut recipe = UnixFsOptions::default();
-        if recipe.set_chunker(&String::from_utf8_lossy(bytes), 1 << 20).is_err() {
-            assert_eq!(recipe, UnixFsOptions::default());
+        let mut unixfs_options = UnixFsOptions::default();
+        if unixfs_options.set_chunker(&String::from_utf8_lossy(bytes), 1 << 20).is_err() {
+            assert_eq!(unixfs_options, UnixFsOptions::default());
             return false;
         }
-        let lengths = recipe.chunker.lengths(recipe.profile.chunk_bytes);
+        let lengths = unixfs_options.chunker.lengths(unixfs_options.profile.chunk_bytes);
         assert!(0 < *lengths.start() && !lengths.is_empty() && *lengths.end() < 1 << 20);
         true
     });

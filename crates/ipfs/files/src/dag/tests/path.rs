@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use crate::dag::directory::{DirectoryBuilder, ReadDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::node::ReadNodeError;
-use crate::dag::path::{ContentPath, ParsePathError, ResolveError, PathResolver};
+use crate::dag::path::{ContentPath, ParsePathError, PathResolver, ResolveError};
 use crate::dag::profile::Profile;
 use crate::dag::tests::store::Store;
 
@@ -15,8 +15,8 @@ fn parse(path: &str) -> Result<ContentPath, ParsePathError> {
 }
 
 #[test]
-fn every_spelling_of_a_path_is_read() {
-    let spellings = [
+fn every_form_of_a_path_is_read() {
+    let forms = [
         "/ipfs/CID/a b/c",
         "CID/a b/c/",
         "/ipfs/CID//a b//c",
@@ -29,9 +29,9 @@ fn every_spelling_of_a_path_is_read() {
         "https://CID.ipfs.example.org/a%20b/c#top",
         "http://CID.ipfs.localhost:8080/a%20b/c",
     ];
-    for spelling in spellings {
-        let path = parse(spelling).unwrap();
-        assert_eq!(path.to_string(), format!("/ipfs/{CID}/a b/c"), "{spelling}");
+    for form in forms {
+        let path = parse(form).unwrap();
+        assert_eq!(path.to_string(), format!("/ipfs/{CID}/a b/c"), "{form}");
     }
     for root in ["CID", "/ipfs/CID", "/ipfs/CID/", "ipfs://CID", "https://CID.ipfs.example.org", "ipfs://CID?a#b"] {
         assert_eq!(parse(root).unwrap().names.len(), 0, "{root}");

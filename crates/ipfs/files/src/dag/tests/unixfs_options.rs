@@ -8,12 +8,12 @@ use crate::dag::entry::Entry;
 use crate::dag::file::{BuiltFile, FileBuilder, FileReader};
 use crate::dag::metadata::Metadata;
 use crate::dag::node::UnixFsNode;
-use crate::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use crate::dag::tests::store::Store;
+use crate::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 
 fn with_chunker(text: &str) -> Result<UnixFsOptions, UnixFsOptionsError> {
-    let mut recipe = UnixFsOptions::default();
-    recipe.set_chunker(text, 2 << 20).map(|()| recipe)
+    let mut unixfs_options = UnixFsOptions::default();
+    unixfs_options.set_chunker(text, 2 << 20).map(|()| unixfs_options)
 }
 
 /// The file with all of its blocks.
@@ -34,7 +34,7 @@ fn versions_of_a_file_share_their_blocks_only_if_cut_by_content() {
     let old = noise(6 << 20);
     let new = [&old[..300_000], b"an insertion", &old[300_000..]].concat();
     for (chunker, shares) in [("buzhash", true), ("rabin", true), ("size-262144", false)] {
-        let builder = FileBuilder::with_recipe(with_chunker(chunker).unwrap());
+        let builder = FileBuilder::with_unixfs_options(with_chunker(chunker).unwrap());
         let cids = |content| build(builder.clone(), content, 1 << 20).blocks.into_iter().map(|named| named.cid);
         let (old, new): (HashSet<_>, HashSet<_>) = (cids(&old).collect(), cids(&new).collect());
         let fresh = new.difference(&old).count();
@@ -60,10 +60,10 @@ fn chunker_texts_are_checked() {
 
 #[test]
 fn shards_of_every_fanout_are_readable() {
-    let cid = FileBuilder::with_recipe(UnixFsOptions::default()).finish().cid;
+    let cid = FileBuilder::with_unixfs_options(UnixFsOptions::default()).finish().cid;
     for shard_fanout in [0, 8, 16, 100, 512, 1024, usize::MAX] {
-        let recipe = UnixFsOptions { shard_fanout, directory_links_max: Some(1), ..UnixFsOptions::default() };
-        let mut builder = DirectoryBuilder::with_recipe(recipe);
+        let unixfs_options = UnixFsOptions { shard_fanout, directory_links_max: Some(1), ..UnixFsOptions::default() };
+        let mut builder = DirectoryBuilder::with_unixfs_options(unixfs_options);
         for name in 0..100 {
             builder.add(Entry { name: name.to_string().into(), cid: cid.clone(), total_size: 0 }).unwrap();
         }
@@ -71,14 +71,17 @@ fn shards_of_every_fanout_are_readable() {
         let mut store = Store::of(built.blocks);
         for name in 0..100 {
             let mut lookup = DirectoryLookup::new(built.cid.clone(), name.to_string());
-            assert!(store.drive(&mut lookup, DirectoryLookup::step, DirectoryLookup::give).unwrap().is_some(), "{shard_fanout}");
+            assert!(
+                store.drive(&mut lookup, DirectoryLookup::step, DirectoryLookup::give).unwrap().is_some(),
+                "{shard_fanout}"
+            );
         }
     }
 }
 
 proptest! {
     #[test]
-    fn a_file_of_any_recipe_reads_back_and_ignores_how_its_bytes_arrive(
+    fn a_file_of_any_unixfs_options_reads_back_and_ignores_how_its_bytes_arrive(
         length in prop_oneof![0..40_usize, 0..1_500_usize],
         chunker in prop::sample::select(&["size-4", "size-9", "rabin-16-17-40", "rabin-48"][..]),
         layout in prop::sample::select(&[DagLayout::Balanced, DagLayout::Trickle][..]),
@@ -87,9 +90,9 @@ proptest! {
         mode in prop::option::of(1..0o777_u32),
         (piece_bytes, batch) in (1..100_usize, 1..10_usize),
     ) {
-        let mut recipe = UnixFsOptions { layout, inline_bytes_max, ..with_chunker(chunker).unwrap() };
-        recipe.set_file_links(links).unwrap();
-        let (content, builder) = (noise(length), FileBuilder::with_recipe(recipe).with_metadata(Metadata::new(mode, None)));
+        let mut unixfs_options = UnixFsOptions { layout, inline_bytes_max, ..with_chunker(chunker).unwrap() };
+        unixfs_options.set_file_links(links).unwrap();
+        let (content, builder) = (noise(length), FileBuilder::with_unixfs_options(unixfs_options).with_metadata(Metadata::new(mode, None)));
         let file = build(builder.clone().with_batches_of(batch), &content, piece_bytes);
         prop_assert_eq!(&file, &build(builder, &content, usize::MAX));
         prop_assert!(file.blocks.iter().all(|named| named.cid.multihash().is_some()));

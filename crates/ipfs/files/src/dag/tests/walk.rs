@@ -8,7 +8,9 @@ use proptest::prelude::*;
 use crate::dag::dag_cbor;
 use crate::dag::links::{LinksError, links};
 use crate::dag::value::Value;
-use crate::dag::walk::{WalkLimits, DuplicatePolicy, DagScope, UnknownCodecs, WalkVisit, DagWalk, WalkError, WalkOptions};
+use crate::dag::walk::{
+    DagScope, DagWalk, DuplicatePolicy, UnknownCodecs, WalkError, WalkLimits, WalkOptions, WalkVisit,
+};
 
 type Store = BTreeMap<Multihash, Block>;
 
@@ -21,16 +23,16 @@ fn node(store: &mut Store, name: u8, children: &[Cid]) -> Cid {
     block.cid(Codec::DAG_CBOR)
 }
 
-/// Walks with answers in an order of chance: `turns` tells which of the outstanding blocks comes next.
-fn walk(store: &Store, roots: &[Cid], options: WalkOptions, turns: &[usize]) -> Result<Vec<Cid>, WalkError> {
+/// Walks with answers in an order of chance: `schedule` tells which of the outstanding blocks comes next.
+fn walk(store: &Store, roots: &[Cid], options: WalkOptions, schedule: &[usize]) -> Result<Vec<Cid>, WalkError> {
     let mut walk = DagWalk::new(roots.to_vec(), options);
     let (mut outstanding, mut visited) = (Vec::new(), Vec::new());
-    let mut turns = turns.iter().copied().cycle();
+    let mut schedule = schedule.iter().copied().cycle();
     while !walk.is_done() {
         outstanding.extend(walk.wanted());
         assert!(outstanding.len() <= options.parallel + 1);
         if !outstanding.is_empty() {
-            let multihash = outstanding.swap_remove(turns.next().unwrap_or_default() % outstanding.len());
+            let multihash = outstanding.swap_remove(schedule.next().unwrap_or_default() % outstanding.len());
             match store.get(&multihash) {
                 Some(block) => walk.supply(block.clone()),
                 None => walk.lack(multihash),
@@ -68,7 +70,7 @@ proptest! {
     fn the_order_depends_on_the_graph_alone(
         graph in vec(vec(any::<prop::sample::Index>(), 0..5), 1..14),
         lost in any::<prop::sample::Index>(),
-        turns in vec(any::<usize>(), 1..20),
+        schedule in vec(any::<usize>(), 1..20),
         parallel in 1..8usize,
         ahead_bytes in 0..2000usize,
     ) {
@@ -84,7 +86,7 @@ proptest! {
             expected(&store, root, repeats, &mut order);
             prop_assume!(order.len() < 5000);
             let options = WalkOptions { repeats, parallel, ahead_bytes, ..WalkOptions::default() };
-            prop_assert_eq!(walk(&store, from_ref(root), options, &turns).unwrap(), order);
+            prop_assert_eq!(walk(&store, from_ref(root), options, &schedule).unwrap(), order);
         }
     }
 }

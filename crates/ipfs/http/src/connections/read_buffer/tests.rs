@@ -12,8 +12,8 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-use crate::connections::timeouts::HEADER_BYTES_MAX;
 use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
+use crate::connections::timeouts::HEADER_BYTES_MAX;
 
 /// The pieces in which 4 MiB arrive, and the reserved bytes behind the last one.
 async fn upload(budget: &MemoryBudget) -> (usize, usize) {

@@ -10,10 +10,14 @@ use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::site::Site;
 
 #[tokio::test]
-async fn a_new_order_is_queued_for_some_seconds_on_a_node_that_fetches() {
+async fn a_new_pin_request_is_queued_for_some_seconds_on_a_node_that_fetches() {
     let (site, body) = (Site::new().await, json!({ "cid": remote("far").to_string() }).to_string());
     let node = &site.access.node;
-    let id = node.pin_set().place(ParsedPinRequest::parse(body.as_bytes(), node, &Caller::Local).unwrap().order).await.unwrap();
+    let id = node
+        .pin_set()
+        .submit_pin_request(ParsedPinRequest::parse(body.as_bytes(), node, &Caller::Local).unwrap().pin_request)
+        .await
+        .unwrap();
     // The step that another client's request causes.
     assert!(matches!(node.pin_set().fill(id).await, Err(PinError::Incomplete { .. })));
     let pin = node.pin_set().get(id, Consistency::Linearizable).await.unwrap().unwrap();

@@ -4,17 +4,17 @@ use axum::body::{Body, to_bytes};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue};
 use blockraft_files::TreeOptions;
-use blockraft_node::{QuotaAccount, Consistency, Owner, OwnerUpdate, PinExtent};
+use blockraft_node::{Consistency, Owner, OwnerUpdate, PinExtent, QuotaAccount};
 
 use super::AddOperation;
-use crate::connections::timeouts::UPLOAD_PATIENCE;
+use crate::connections::timeouts::UPLOAD_TIMEOUT;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::error::RpcError;
-use crate::rpc::output::{StreamFormat, LateFailure, stream};
-use crate::rpc::upload_factory::UploadFactory;
+use crate::rpc::output::{LateFailure, StreamFormat, stream};
 use crate::rpc::pins;
 use crate::rpc::query::RpcQuery;
 use crate::rpc::upload::{BodyChunks, MultipartUpload};
+use crate::rpc::upload_factory::UploadFactory;
 use crate::tests::site::Site;
 
 #[tokio::test]
@@ -22,7 +22,8 @@ async fn reported_files_do_not_become_garbage_when_the_response_breaks_off() {
     let (site, owner) = (Site::new().await, Owner::new("alice").unwrap());
     let node = &site.access.node;
     node.set_owner(None, owner.clone(), OwnerUpdate::default()).await.unwrap();
-    let payer = UploadFactory { pins: node.pin_set(), account: Some(QuotaAccount::of_owner(node, owner.clone())) };
+    let upload_factory =
+        UploadFactory { pins: node.pin_set(), account: Some(QuotaAccount::of_owner(node, owner.clone())) };
     let adding = AddOperation {
         node: node.clone(),
         options: TreeOptions::default(),
@@ -37,10 +38,10 @@ async fn reported_files_do_not_become_garbage_when_the_response_breaks_off() {
     };
     let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("multipart/form-data; boundary=b"))]);
     let body = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\ntext\r\n--b--\r\n";
-    let mut upload = MultipartUpload::of(&headers, BodyChunks::of(Body::from(body), UPLOAD_PATIENCE)).unwrap();
+    let mut upload = MultipartUpload::of(&headers, BodyChunks::of(Body::from(body), UPLOAD_TIMEOUT)).unwrap();
     let response = stream(LateFailure::Break, StreamFormat::Lines, |output| {
         Box::pin(async move {
-            adding.run(payer, None, &mut upload, output).await?;
+            adding.run(upload_factory, None, &mut upload, output).await?;
             Err(RpcError::new("the client is gone"))
         })
     });

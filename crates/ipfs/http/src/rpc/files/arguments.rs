@@ -4,17 +4,17 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::{Cid, HashCode};
 use blockraft_files::dag::unixfs::UnixFsTime;
-use blockraft_files::mfs::{MfsPath, CidFormat};
+use blockraft_files::mfs::{CidFormat, MfsPath};
 
 use crate::rpc::call::RpcCall;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::block_at;
 use crate::rpc::query::RpcQuery;
 
-/// The argument at `place` as a path. Names may be any bytes.
-pub(crate) fn path_at(query: &RpcQuery, place: usize) -> Result<MfsPath, RpcError> {
+/// The argument at `index` as a path. Names may be any bytes.
+pub(crate) fn path_at(query: &RpcQuery, index: usize) -> Result<MfsPath, RpcError> {
     let required = || RpcError::bad_request("argument \"path\" is required");
-    Ok(MfsPath::parse(query.bytes("arg").nth(place).ok_or_else(required)?)?)
+    Ok(MfsPath::parse(query.bytes("arg").nth(index).ok_or_else(required)?)?)
 }
 
 /// The only argument as a path; by default, the root.

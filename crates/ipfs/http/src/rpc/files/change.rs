@@ -4,7 +4,7 @@ use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::FetchError;
 use blockraft_files::dag::unixfs::UnixFsTime;
-use blockraft_files::mfs::{Change, MfsError, MfsPath, CopySource, MfsStat, WriteOptions};
+use blockraft_files::mfs::{Change, CopySource, MfsError, MfsPath, MfsStat, WriteOptions};
 use blockraft_node::{ErrorKind, NodeMfsError, ReadError};
 use serde_json::json;
 use tokio::io::AsyncReadExt;
@@ -21,7 +21,7 @@ use crate::token::TokenScope;
 
 pub(crate) async fn mkdir(call: RpcCall) -> Result<Response, RpcError> {
     let (path, parents) = (path_at(&call.query, 0)?, call.query.flag("parents", false)?);
-    apply(&call, Change::MakeFolder { path, parents, naming: naming(&call.query)? }).await
+    apply(&call, Change::MakeDirectory { path, parents, cid_format: naming(&call.query)? }).await
 }
 
 pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
@@ -44,7 +44,7 @@ pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
         Err(NodeMfsError::Change(error @ (MfsError::Absent | MfsError::Taken))) => {
             // Kubo's words tell which of the paths is at fault.
             if is_inside {
-                editor.folders().draft(&editor.access).await?.stat(&source).await.map_err(refusal).map_err(unread)?;
+                editor.mfs().draft(&editor.access).await?.stat(&source).await.map_err(refusal).map_err(unread)?;
             }
             Err(refusal(error).about(&format!("cp: cannot put node in path {to}")))
         }
@@ -66,7 +66,7 @@ pub(crate) async fn mv(call: RpcCall) -> Result<Response, RpcError> {
 
 pub(crate) async fn chcid(call: RpcCall) -> Result<Response, RpcError> {
     let required = || RpcError::bad_request("name the new kind of CID with the option cid-version or hash");
-    apply(&call, Change::SetNaming(path_or_root(&call.query)?, naming(&call.query)?.ok_or_else(required)?)).await
+    apply(&call, Change::SetCidFormat(path_or_root(&call.query)?, naming(&call.query)?.ok_or_else(required)?)).await
 }
 
 pub(crate) async fn chmod(call: RpcCall) -> Result<Response, RpcError> {
@@ -106,7 +106,11 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
         for failure in &failures {
             output.line(&failure.message()).await?;
         }
-        if failures.is_empty() { Ok(()) } else { output.line(&RpcError::new("can't remove some files").to_json()).await }
+        if failures.is_empty() {
+            Ok(())
+        } else {
+            output.line(&RpcError::new("can't remove some files").to_json()).await
+        }
     })
     .await
 }
@@ -129,7 +133,7 @@ pub(crate) async fn write(call: RpcCall) -> Result<Response, RpcError> {
     options.parents = query.flag("parents", false)?;
     options.truncate = query.flag("truncate", false)?;
     options.raw_leaves = query.text("raw-leaves").map(|_| query.flag("raw-leaves", false)).transpose()?;
-    (options.naming, options.now) = (naming(query)?, Some(now()));
+    (options.cid_format, options.now) = (naming(query)?, Some(now()));
     let editor = MfsEditor::of(&call);
     call.receive(|mut upload, _| async move {
         let one_file = || RpcError::bad_request("the command needs an upload of exactly one file");
@@ -141,15 +145,15 @@ pub(crate) async fn write(call: RpcCall) -> Result<Response, RpcError> {
             if count == u64::MAX && upload.next().await?.is_some() {
                 return Err(one_file());
             }
-            return editor.folders().write(&editor.access, path, options, head.into()).await.map_err(failure);
+            return editor.mfs().write(&editor.access, path, options, head.into()).await.map_err(failure);
         }
-        let (folders, input) = (editor.open().await.map_err(failure)?, head.as_slice().chain(input));
-        let written = folders.draft(&editor.access).await?.write(path, options, input).await.map_err(with_cure)?;
+        let (mfs, input) = (editor.open().await.map_err(failure)?, head.as_slice().chain(input));
+        let written = mfs.draft(&editor.access).await?.write(path, options, input).await.map_err(with_advice)?;
         if count == u64::MAX && upload.next().await?.is_some() {
             return Err(one_file());
         }
-        let changed = folders.change(&editor.access, &Change::Write(written)).await;
-        folders.close().await;
+        let changed = mfs.change(&editor.access, &Change::Write(written)).await;
+        mfs.close().await;
         changed.map_err(failure)
     })
     .await
@@ -159,10 +163,12 @@ pub(crate) async fn chroot(call: RpcCall) -> Result<Response, RpcError> {
     let root = call.query.arguments().next().map(str::parse::<Cid>).transpose();
     let root = root.map_err(|error| RpcError::bad_request(format!("the new root is not a valid CID: {error}")))?;
     if !call.query.flag("confirm", false)? {
-        return Err(RpcError::bad_request("the current MFS content could be garbage collected; add the option confirm"));
+        return Err(RpcError::bad_request(
+            "the current MFS content could be garbage collected; add the option confirm",
+        ));
     }
     let (editor, text) = (MfsEditor::of(&call), call.cid_text()?);
-    let replaced = editor.folders().replace_root(&editor.access, root).await;
+    let replaced = editor.mfs().replace_root(&editor.access, root).await;
     let root = replaced.map_err(|error| match error {
         NodeMfsError::Change(error) => refusal(error),
         error => failure(error),
@@ -177,14 +183,14 @@ async fn apply(call: &RpcCall, change: Change) -> Result<Response, RpcError> {
 
 pub(crate) fn failure(error: NodeMfsError) -> RpcError {
     match error {
-        NodeMfsError::Change(error) => with_cure(error),
+        NodeMfsError::Change(error) => with_advice(error),
         NodeMfsError::Pin(error) => error.into(),
         error => error.into(),
     }
 }
 
 /// Like [`refusal`], for an error inside the folders: a block that may be lost comes with the ways out.
-pub(crate) fn with_cure(error: MfsError) -> RpcError {
+pub(crate) fn with_advice(error: MfsError) -> RpcError {
     let may_be_lost = match &error {
         MfsError::Fetch(FetchError::Access(access)) => {
             matches!(access.source.downcast_ref(), Some(ReadError::NoCopy { .. } | ReadError::Bucket { .. }))
@@ -192,19 +198,21 @@ pub(crate) fn with_cure(error: MfsError) -> RpcError {
         error => matches!(error, MfsError::Fetch(_)),
     };
     let failure = refusal(error);
-    if may_be_lost { RpcError::new(format!("{}; {CURE}", failure.message())) } else { failure }
+    if may_be_lost { RpcError::new(format!("{}; {ADVICE}", failure.message())) } else { failure }
 }
 
 pub(crate) fn refusal(error: MfsError) -> RpcError {
     match error {
         MfsError::Fetch(error) => error.into(),
         MfsError::Access(error) => error.into(),
-        MfsError::Protected(_) => RpcError::forbidden(format!("{error} without a token of the scope {}", TokenScope::Pin)),
+        MfsError::Protected(_) => {
+            RpcError::forbidden(format!("{error} without a token of the scope {}", TokenScope::Pin))
+        }
         error => error.into(),
     }
 }
 
-const CURE: &str = "if the block is lost for good, remove its entry with `ipfs files rm --force`, or replace the root \
+const ADVICE: &str = "if the block is lost for good, remove its entry with `ipfs files rm --force`, or replace the root \
                     with `blockraft files chroot`";
 
 /// The longest write that waits in memory for its commit.

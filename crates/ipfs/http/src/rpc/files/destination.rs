@@ -1,18 +1,18 @@
 //! The option `to-files` of `add`: the roots of an upload get paths in the mutable folders.
 
-use blockraft_files::mfs::{Change, MfsPath, CopySource, MfsStat};
+use blockraft_files::mfs::{Change, CopySource, MfsPath, MfsStat};
 use blockraft_files::{AddedEntry, EntryKind};
 use blockraft_node::Mfs;
 
 use crate::rpc::call::RpcCall;
 use crate::rpc::error::RpcError;
-use crate::rpc::files::change::{failure, refusal, with_cure};
+use crate::rpc::files::change::{failure, refusal, with_advice};
 use crate::rpc::files::editor::MfsEditor;
 
 /// The place for the roots of an upload. The import protects their blocks even without a pin.
 pub(crate) struct MfsDestination {
     path: MfsPath,
-    folders: Mfs,
+    mfs: Mfs,
     editor: MfsEditor,
 }
 
@@ -31,14 +31,14 @@ impl MfsDestination {
         }
         let about = |failure: RpcError| failure.about(&format!("to-files {:?}", String::from_utf8_lossy(text)));
         let path = MfsPath::parse(text).map_err(|error| about(error.into()))?;
-        let folder = if path.has_slash() { Ok(path.clone()) } else { MfsPath::parse(&[text, b"/.."].concat()) }?;
+        let dir = if path.has_slash() { Ok(path.clone()) } else { MfsPath::parse(&[text, b"/.."].concat()) }?;
         let editor = MfsEditor::of(call);
-        let folders = editor.open().await.map_err(failure)?;
-        let found = folders.draft(&editor.access).await?.stat(&folder).await;
-        if found.map_err(with_cure).map_err(about)?.kind != EntryKind::Folder {
-            return Err(about(RpcError::new(format!("{folder} is not a directory"))));
+        let mfs = editor.open().await.map_err(failure)?;
+        let found = mfs.draft(&editor.access).await?.stat(&dir).await;
+        if found.map_err(with_advice).map_err(about)?.kind != EntryKind::Directory {
+            return Err(about(RpcError::new(format!("{dir} is not a directory"))));
         }
-        Ok(Some(Self { path, folders, editor }))
+        Ok(Some(Self { path, mfs, editor }))
     }
 
     /// Takes all entries of the upload, once their blocks are stored.
@@ -52,9 +52,9 @@ impl MfsDestination {
             let about = format!("to-files {to}");
             let from = CopySource::Content(MfsStat::read(&self.editor.access, cid).await.map_err(refusal)?);
             let change = Change::Copy { from, to, parents: false, force: false };
-            self.folders.change(&self.editor.access, &change).await.map_err(|error| failure(error).about(&about))?;
+            self.mfs.change(&self.editor.access, &change).await.map_err(|error| failure(error).about(&about))?;
         }
-        self.folders.close().await;
+        self.mfs.close().await;
         Ok(())
     }
 }

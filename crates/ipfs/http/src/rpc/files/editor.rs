@@ -2,7 +2,7 @@
 
 use blockraft_files::mfs::Change;
 use blockraft_node::internal::Upload;
-use blockraft_node::{Mfs, NodeMfsError, Node};
+use blockraft_node::{Mfs, Node, NodeMfsError};
 
 use crate::rpc::call::RpcCall;
 use crate::token::TokenScope;
@@ -23,19 +23,19 @@ impl MfsEditor {
         Self { access: call.unpinned_upload(), node, has_quota, only_adds: !call.caller.may(TokenScope::Pin) }
     }
 
-    pub(crate) fn folders(&self) -> Mfs {
+    pub(crate) fn mfs(&self) -> Mfs {
         self.restricted(self.node.folders())
     }
 
     pub(crate) async fn open(&self) -> Result<Mfs, NodeMfsError> {
-        Ok(self.restricted(self.node.open_folders().await?))
+        Ok(self.restricted(self.node.open_mfs().await?))
     }
 
     pub(crate) async fn change(&self, change: &Change) -> Result<(), NodeMfsError> {
-        self.folders().change(&self.access, change).await
+        self.mfs().change(&self.access, change).await
     }
 
-    const fn restricted(&self, folders: Mfs) -> Mfs {
-        folders.adding_only(self.only_adds).sharing_commits(!self.has_quota)
+    const fn restricted(&self, mfs: Mfs) -> Mfs {
+        mfs.adding_only(self.only_adds).sharing_commits(!self.has_quota)
     }
 }

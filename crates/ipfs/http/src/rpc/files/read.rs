@@ -17,11 +17,11 @@ use crate::empty_directory::ReadAccess;
 use crate::rpc::block::size_of;
 use crate::rpc::call::{RpcCall, json};
 use crate::rpc::cid_text::CidText;
-use crate::rpc::link_walk::{is_leaf, push_links};
 use crate::rpc::error::RpcError;
 use crate::rpc::files::arguments::{path_at, path_or_root, stored_content};
-use crate::rpc::files::change::{failure, refusal, with_cure};
+use crate::rpc::files::change::{failure, refusal, with_advice};
 use crate::rpc::go_mode::GoMode;
+use crate::rpc::link_walk::{is_leaf, push_links};
 use crate::rpc::output::StreamFormat;
 
 pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
@@ -36,35 +36,35 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
         Some(cid) => MfsStat::read(&call.access(), cid).await.map_err(refusal)?,
         None => stat_of(&call, &path).await?,
     };
-    let mut answer = json!({
+    let mut response = json!({
         "Hash": text.text(&stat.cid),
         "Size": stat.size,
         "CumulativeSize": stat.total_size,
         "Blocks": stat.links,
-        "Type": if stat.kind == EntryKind::Folder { "directory" } else { "file" },
+        "Type": if stat.kind == EntryKind::Directory { "directory" } else { "file" },
     });
     let mode = stat.metadata.mode.filter(|mode| mode & 0o7777 != 0);
     if let Some(mode) = mode.or((stat.kind == EntryKind::Link).then_some(0o777)) {
         let kind = match stat.kind {
             EntryKind::File => GoMode::FILE,
-            EntryKind::Folder => GoMode::DIRECTORY,
+            EntryKind::Directory => GoMode::DIRECTORY,
             EntryKind::Link => GoMode::SYMLINK,
         };
-        answer["Mode"] = format!("{:04o}", kind.with_posix(mode).0).into();
+        response["Mode"] = format!("{:04o}", kind.with_posix(mode).0).into();
     }
     if let Some(time) = stat.metadata.modified {
-        answer["Mtime"] = time.seconds.into();
+        response["Mtime"] = time.seconds.into();
         if time.nanoseconds != 0 {
-            answer["MtimeNsecs"] = time.nanoseconds.into();
+            response["MtimeNsecs"] = time.nanoseconds.into();
         }
     }
     if call.query.flag("with-local", false)? {
         // The folders hold whole graphs. Content elsewhere fails at its first absent block.
         let bytes =
             if elsewhere.is_some() { bytes_on_all_paths(call.node(), &stat.cid).await? } else { stat.total_size };
-        (answer["WithLocality"], answer["Local"], answer["SizeLocal"]) = (true.into(), true.into(), bytes.into());
+        (response["WithLocality"], response["Local"], response["SizeLocal"]) = (true.into(), true.into(), bytes.into());
     }
-    Ok(json(&answer))
+    Ok(json(&response))
 }
 
 /// The bytes below `root`, where a block counts once for each path to it, as in Kubo. Each block is read once.
@@ -103,11 +103,11 @@ pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
         RpcError::new(format!("{path} has too many entries for one response; list its CID with `ipfs ls --stream`"))
     })?;
     // Go writes an empty list as null.
-    let answer = if entries.is_empty() { "null".to_owned() } else { format!("[{entries}]") };
-    let answer = format!("{{\"Entries\":{answer}}}\n");
-    let answer = call.node().memory_budget().charge(answer.len()).attach_parked(answer.into());
+    let response = if entries.is_empty() { "null".to_owned() } else { format!("[{entries}]") };
+    let response = format!("{{\"Entries\":{response}}}\n");
+    let response = call.node().memory_budget().charge(response.len()).attach_parked(response.into());
     call.stream(StreamFormat::Lines, |output| async move {
-        output.bytes(answer).await;
+        output.bytes(response).await;
         Ok(())
     })
     .await
@@ -122,7 +122,7 @@ async fn listed(
 ) -> Result<Option<String>, MfsError> {
     let stat = draft.stat(path).await?;
     let entries: BoxStream<'_, Result<(Bytes, Cid), MfsError>> = match stat.kind {
-        EntryKind::Folder => draft.list(stat.cid).map_ok(|entry| (entry.name, entry.cid)).boxed(),
+        EntryKind::Directory => draft.list(stat.cid).map_ok(|entry| (entry.name, entry.cid)).boxed(),
         EntryKind::File | EntryKind::Link => {
             stream::iter([Ok((path.names().last().cloned().unwrap_or_default(), stat.cid))]).boxed()
         }
@@ -144,7 +144,7 @@ async fn line(access: &ReadAccess, name: Bytes, cid: Cid, long: Option<CidText>)
     // A denied entry must not hide the others.
     let access = ReadAccess::unfiltered(access.node.clone(), access.consistency);
     let MfsStat { kind, size, .. } = MfsStat::read(&access, &cid).await?;
-    Ok(json!({ "Name": name, "Type": u8::from(kind == EntryKind::Folder), "Size": size, "Hash": text.text(&cid) }))
+    Ok(json!({ "Name": name, "Type": u8::from(kind == EntryKind::Directory), "Size": size, "Hash": text.text(&cid) }))
 }
 
 pub(crate) async fn read(call: RpcCall) -> Result<Response, RpcError> {
@@ -193,12 +193,12 @@ async fn latest<'a, T>(
     access: &'a ReadAccess,
     read: impl Fn(MfsDraft<'a>) -> BoxFuture<'a, Result<T, MfsError>>,
 ) -> Result<T, RpcError> {
-    match read(MfsDraft::new(access, call.node().folders_root().await?)).await {
+    match read(MfsDraft::new(access, call.node().mfs_root().await?)).await {
         Err(MfsError::Fetch(FetchError::Absent(_))) => {}
-        done => return done.map_err(with_cure),
+        done => return done.map_err(with_advice),
     }
-    let folders = call.node().open_folders().await.map_err(failure)?;
-    read(folders.draft(access).await?).await.map_err(with_cure)
+    let mfs = call.node().open_mfs().await.map_err(failure)?;
+    read(mfs.draft(access).await?).await.map_err(with_advice)
 }
 
 /// `ipfs files stat` sends its default format too.

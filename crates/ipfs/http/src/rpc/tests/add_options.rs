@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::rpc::tests::client::{TestResponse, Served, serve, serve_with};
+use crate::rpc::tests::client::{Served, TestResponse, serve, serve_with};
 use crate::{AddDefaults, HttpConfig};
 
 #[tokio::test]
@@ -105,9 +105,9 @@ async fn listings_have_modes_times_link_sizes_and_chunks() {
     let served = serve().await;
     let list = async |options: &str, input: &str, listing: &str, fields: &[&str]| {
         let root = add(&served, options, input).await.lines().pop().unwrap();
-        let answer = served.post(&format!("ls?arg={}&{listing}", root["Hash"].as_str().unwrap())).await.json();
+        let response = served.post(&format!("ls?arg={}&{listing}", root["Hash"].as_str().unwrap())).await.json();
         let row = |link: &Value| fields.iter().map(|field| link[field].clone()).collect::<Value>();
-        answer["Objects"][0]["Links"].as_array().unwrap().iter().map(row).collect::<Value>()
+        response["Objects"][0]["Links"].as_array().unwrap().iter().map(row).collect::<Value>()
     };
     let (all, never) = (["Name", "Type", "Size", "Mode", "ModTime"], "0001-01-01T00:00:00Z");
     assert_eq!(

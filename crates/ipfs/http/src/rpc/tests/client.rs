@@ -85,16 +85,17 @@ impl Served {
     /// Sends bytes as they are, and reads up to the end of the connection.
     pub(crate) async fn exchange(&self, request: &[u8]) -> TestResponse {
         let (mut reader, mut writer) = TcpStream::connect(self.address).await.unwrap().into_split();
-        let mut answer = Vec::new();
+        let mut response = Vec::new();
         // The node may refuse a request before its end.
-        let (_written, _read) = tokio::join!(writer.write_all(request), reader.read_to_end(&mut answer));
-        TestResponse::read(&answer)
+        let (_written, _read) = tokio::join!(writer.write_all(request), reader.read_to_end(&mut response));
+        TestResponse::read(&response)
     }
 }
 
 impl TestResponse {
     fn read(bytes: &[u8]) -> Self {
-        let client::TestResponse { status, headers, body, ending, trailers } = client::TestResponse::read(bytes, "POST");
+        let client::TestResponse { status, headers, body, ending, trailers } =
+            client::TestResponse::read(bytes, "POST");
         let head = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n").to_lowercase()).collect();
         Self { status, head, body, is_whole: ending == Ending::Whole, trailers }
     }

@@ -83,7 +83,7 @@ async fn a_block_that_is_met_again_nearer_to_the_root_leads_further() {
 }
 
 #[tokio::test]
-async fn graphs_leave_and_come_back_as_car_files() {
+async fn dags_leave_and_come_back_as_car_files() {
     let (here, there) = (serve().await, serve().await);
     let leaf = put(&here, &json!("leaf")).await;
     let root = put(&here, &json!({ "leaf": { "/": leaf } })).await;

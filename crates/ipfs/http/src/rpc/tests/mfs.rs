@@ -26,7 +26,7 @@ fn access(served: &Served) -> NodeAccess {
 }
 
 fn make(path: &str) -> Change {
-    Change::MakeFolder { path: path.parse().unwrap(), parents: false, naming: None }
+    Change::MakeDirectory { path: path.parse().unwrap(), parents: false, cid_format: None }
 }
 
 async fn write(served: &Served, query: &str, bytes: &[u8]) {
@@ -41,7 +41,7 @@ async fn hash(served: &Served, path: &str) -> String {
     served.post(&format!("files/stat?arg={path}")).await.json()["Hash"].as_str().unwrap().to_owned()
 }
 
-async fn blocks_after_collection(served: &Served) -> u64 {
+async fn blocks_after_gc(served: &Served) -> u64 {
     served.post("repo/gc").await.lines();
     served.post("repo/stat").await.json()["NumObjects"].as_u64().unwrap()
 }
@@ -85,10 +85,10 @@ async fn content_stays_without_a_pin_and_goes_with_its_last_path() {
             served.post(&format!("pin/add?arg={root}&name=%00blockraft/{name}")).await.failure().contains("is taken")
         );
     }
-    assert_eq!(blocks_after_collection(&served).await, 5);
+    assert_eq!(blocks_after_gc(&served).await, 5);
     assert_eq!(served.post("files/read?arg=/d/f").await.text(), "added");
     change(&served, "rm?arg=/d&arg=/w&recursive").await;
-    assert_eq!(blocks_after_collection(&served).await, 1);
+    assert_eq!(blocks_after_gc(&served).await, 1);
 }
 
 #[tokio::test]
@@ -147,8 +147,8 @@ async fn a_command_for_the_process_of_kubo_names_the_counterpart() {
     let served = serve().await;
     for (command, words) in [("config", "blockraft.toml"), ("config/edit", "blockraft.toml"), ("log/level", "RUST_LOG")]
     {
-        let answer = served.post(command).await;
-        assert!(answer.status == 501 && answer.text().contains(words), "{command}: {}", answer.text());
+        let response = served.post(command).await;
+        assert!(response.status == 501 && response.text().contains(words), "{command}: {}", response.text());
     }
     assert_eq!(served.post("configure").await.status, 404);
 }
@@ -163,9 +163,9 @@ async fn a_small_change_takes_at_most_four_entries_and_leaves_one_pin() {
         assert!(entries(&served, change(&served, command)).await <= 4, "{command}");
         assert_eq!(served.node.all_pins(None, 9, Consistency::Linearizable).await.unwrap().value.items.len(), 1);
     }
-    let (folders, blocks) = (served.node.open_folders().await.unwrap(), access(&served));
-    assert!(entries(&served, folders.change(&blocks, &make("/library")).map(Result::unwrap)).await <= 4);
-    folders.close().await;
+    let (mfs, blocks) = (served.node.open_mfs().await.unwrap(), access(&served));
+    assert!(entries(&served, mfs.change(&blocks, &make("/library")).map(Result::unwrap)).await <= 4);
+    mfs.close().await;
     // The control: a write beyond the short cut.
     let long = vec![7; 300 << 10];
     assert!(4 < entries(&served, write(&served, "/long&create", &long)).await);
@@ -177,12 +177,13 @@ async fn concurrent_changes_share_a_commit_and_each_has_its_own_result() {
     let served = serve().await;
     change(&served, "mkdir?arg=/first").await;
     let changes = ["/a", "/a", "/a/b", "/none/c", "/d", "/e", "/f", "/g"].map(make);
-    let (folders, blocks) = (served.node.folders().sharing_commits(true), access(&served));
+    let (mfs, blocks) = (served.node.folders().sharing_commits(true), access(&served));
     let all = async {
-        assert!(folders.change(&blocks, &make("/cancelled")).now_or_never().is_none());
-        let results = join_all(changes.iter().map(|change| folders.change(&blocks, change))).await;
+        assert!(mfs.change(&blocks, &make("/cancelled")).now_or_never().is_none());
+        let results = join_all(changes.iter().map(|change| mfs.change(&blocks, change))).await;
         let refused = (0..).zip(results).filter(|(_, result)| result.is_err());
-        let refused: Vec<_> = refused.map(|(place, result)| format!("{place}: {}", result.unwrap_err())).collect();
+        let refused: Vec<_> =
+            refused.map(|(location, result)| format!("{location}: {}", result.unwrap_err())).collect();
         assert_eq!(refused, ["1: file already exists", "3: file does not exist"]);
     };
     assert!(entries(&served, all).await <= 4);
@@ -193,10 +194,10 @@ async fn concurrent_changes_share_a_commit_and_each_has_its_own_result() {
 #[tokio::test]
 async fn changes_go_on_after_the_runtime_of_a_caller_has_ended() {
     let served = serve().await;
-    let (folders, blocks) = (served.node.folders().sharing_commits(true), access(&served));
+    let (mfs, blocks) = (served.node.folders().sharing_commits(true), access(&served));
     let runtime = Builder::new_current_thread().build().unwrap();
     let entered = runtime.enter();
-    assert!(folders.change(&blocks, &make("/a")).now_or_never().is_none());
+    assert!(mfs.change(&blocks, &make("/a")).now_or_never().is_none());
     drop(entered);
     runtime.shutdown_background();
     change(&served, "mkdir?arg=/a").await;
@@ -214,8 +215,8 @@ async fn chroot_replaces_a_lost_root() {
     }
     let lost: Cid = hash(&served, "/").await.parse().unwrap();
     assert!(blocks.damage(lost.multihash().unwrap()));
-    for answer in join_all(["files/ls", "files/mkdir?arg=/new"].map(|command| served.post(command))).await {
-        assert!(answer.failure().contains("`blockraft files chroot`"), "{}", answer.text());
+    for response in join_all(["files/ls", "files/mkdir?arg=/new"].map(|command| served.post(command))).await {
+        assert!(response.failure().contains("`blockraft files chroot`"), "{}", response.text());
     }
     for (query, words) in
         [("", "confirm"), ("confirm&arg=x", "not a valid CID"), (&format!("confirm&arg={file}"), "directory")]
@@ -223,9 +224,9 @@ async fn chroot_replaces_a_lost_root() {
         assert!(served.post(&format!("files/chroot?{query}")).await.failure().contains(words), "{query}");
     }
     served.post(&format!("files/chroot?confirm&arg={earlier}")).await.json();
-    assert_eq!(blocks_after_collection(&served).await, 3);
+    assert_eq!(blocks_after_gc(&served).await, 3);
     assert_eq!(served.post("files/read?arg=/old").await.text(), "old");
     served.post("files/chroot?confirm").await.json();
-    assert_eq!(blocks_after_collection(&served).await, 1);
+    assert_eq!(blocks_after_gc(&served).await, 1);
     change(&served, "mkdir?arg=/old").await;
 }

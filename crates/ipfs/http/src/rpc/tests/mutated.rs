@@ -50,7 +50,8 @@ fn mutated_multipart_bodies_end_and_give_only_bytes_that_were_sent() {
     let runtime = Builder::new_current_thread().enable_time().build().unwrap();
     check_parser(&[sample], |bytes| {
         let read = async {
-            let mut upload = MultipartUpload::of(&sent, BodyChunks::of(Body::from(bytes.to_vec()), Duration::from_secs(60)))?;
+            let mut upload =
+                MultipartUpload::of(&sent, BodyChunks::of(Body::from(bytes.to_vec()), Duration::from_secs(60)))?;
             while let Some(part) = upload.next().await? {
                 let content = part.into_bytes(bytes.len()).await?.unwrap();
                 assert!(content.is_empty() || bytes.windows(content.len()).any(|window| window == content));

@@ -97,10 +97,10 @@ async fn a_timeout_says_that_the_fetch_goes_on() {
 }
 
 #[tokio::test]
-async fn a_dropped_order_still_gets_its_fetch() {
+async fn a_dropped_pin_request_still_gets_its_fetch() {
     let (served, cid) = (serve().await, remote("far"));
     let (_swarm, pins) = (FakeSwarm::attach(&served.node), served.node.pin_set());
-    assert!(pins.order_fetch(&cid, &PinOptions::default(), FetchRequest::default()).now_or_never().is_none());
+    assert!(pins.request_fetch(&cid, &PinOptions::default(), FetchRequest::default()).now_or_never().is_none());
     until_ordered(&served, &cid).await;
 }
 
@@ -112,8 +112,8 @@ async fn a_stopping_node_says_that_the_fetch_goes_on() {
         until_ordered(&served, &cid).await;
         served.node.finish(Duration::ZERO).await;
     };
-    let (answer, ()) = tokio::join!(timeout(WATCHDOG, served.post(&command)), stop);
-    let failure = answer.unwrap().failure();
+    let (response, ()) = tokio::join!(timeout(WATCHDOG, served.post(&command)), stop);
+    let failure = response.unwrap().failure();
     assert!(failure.contains("the node is stopping; the fetch goes on"), "{failure}");
 }
 
@@ -184,7 +184,11 @@ async fn publishing_sets_the_keys_reference_and_a_refusal_moves_none() {
 async fn no_name_is_published_as_the_value_of_another() {
     let served = serve().await;
     let swarm = FakeSwarm::attach(&served.node);
-    swarm.state.lock().names.insert("other".to_owned(), Ok(ResolvedIpnsName::new("/ipfs/bafkqaaa".into(), Duration::ZERO)));
+    swarm
+        .state
+        .lock()
+        .names
+        .insert("other".to_owned(), Ok(ResolvedIpnsName::new("/ipfs/bafkqaaa".into(), Duration::ZERO)));
     let refused = served.post("name/publish?arg=/ipns/other").await;
     assert!(refused.status == 400 && refused.failure().contains("ipfs resolve"), "{}", refused.text());
     assert_eq!((target(&served, "ipns/self").await, swarm.state.lock().publishing), (None, None));

@@ -22,7 +22,7 @@ async fn every_line_of_the_table_holds() {
         for rule in &signature.options {
             let option = format!("{}=1", rule.name);
             let seen = signature.admit(&RpcQuery::parse(&option)).map(|query| query.pairs().count()).ok();
-            match rule.treatment {
+            match rule.support {
                 OptionSupport::Honoured => assert_eq!(seen, Some(1), "{command}?{option}"),
                 OptionSupport::Inert | OptionSupport::Ignored => assert_eq!(seen, Some(0), "{command}?{option}"),
                 OptionSupport::Refused(_) => {

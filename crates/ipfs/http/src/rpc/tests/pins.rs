@@ -1,7 +1,7 @@
 //! Pins.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Notes, PinRoot, DagNodeId};
+use blockraft_catalog::{DagNodeId, Label, Notes, PinRoot};
 use blockraft_node::{PinError, PinExtent, PinOptions};
 use serde_json::json;
 
@@ -52,7 +52,7 @@ async fn pins_are_set_listed_and_taken_away() {
     }
 }
 
-fn vertex(cid: &str) -> DagNodeId {
+fn dag_node(cid: &str) -> DagNodeId {
     DagNodeId::of(&cid.parse::<Cid>().unwrap()).unwrap()
 }
 
@@ -63,14 +63,19 @@ async fn a_block_is_pinned_through_the_oldest_complete_pin_without_a_walk() {
     let (gap, below) = add(&served, b"a file of blocks that get lost").await;
     let lost = served.post(&format!("refs?arg={gap}")).await.lines()[1]["Ref"].clone();
     served.post(&format!("block/rm?arg={}", lost.as_str().unwrap())).await.json();
-    let incomplete =
-        served.node.pin_set().order(PinRoot::any(vertex(&gap)), Label::default(), Notes::default()).await.unwrap().pin;
+    let incomplete = served
+        .node
+        .pin_set()
+        .pin_request(PinRoot::any(dag_node(&gap)), Label::default(), Notes::default())
+        .await
+        .unwrap()
+        .pin;
     let advanced = served.node.advance_pin(incomplete, WATCHDOG).await;
     assert!(matches!(advanced, Err(PinError::Incomplete { .. })), "{advanced:?}");
 
     let mut roots = [add(&served, b"a file of few words").await.0, add(&served, b"a file of many words").await.0];
     // A walk begins with the least root.
-    roots.sort_by_key(|root| core::cmp::Reverse(vertex(root)));
+    roots.sort_by_key(|root| core::cmp::Reverse(dag_node(root)));
     for root in &roots {
         served.post(&format!("pin/add?arg={root}&name=x")).await.json();
     }
@@ -95,7 +100,7 @@ async fn a_pin_moves_to_a_new_root() {
 }
 
 #[tokio::test]
-async fn a_graph_with_a_missing_block_is_not_pinned() {
+async fn a_dag_with_a_missing_block_is_not_pinned() {
     let served = serve().await;
     let (root, below) = add(&served, b"a file of more than ten bytes").await;
     served.post(&format!("block/rm?arg={below}")).await.json();
@@ -261,8 +266,8 @@ async fn a_pin_without_a_name_is_known_to_the_blocks_below() {
     served.upload("add?pin-name=first", &[("", b"the first gradual pin")]).await.json();
     let (root, below) = add(&served, b"a file of more than ten bytes").await;
     served.post(&format!("pin/add?arg={root}")).await.json();
-    let cover = served.node.pin_set().covering(vertex(&below).multihash, None, 10).await.unwrap().value;
-    assert_eq!(cover.pins.iter().map(|pin| pin.root.vertex()).collect::<Vec<_>>(), [vertex(&root)]);
+    let cover = served.node.pin_set().covering(dag_node(&below).multihash, None, 10).await.unwrap().value;
+    assert_eq!(cover.pins.iter().map(|pin| pin.root.dag_node()).collect::<Vec<_>>(), [dag_node(&root)]);
     assert_eq!(served.post("pin/ls").await.json()["Keys"][&root]["Type"], "recursive");
 }
 

@@ -16,13 +16,13 @@ async fn put(served: &Served, options: &str, value: Value) -> String {
 #[tokio::test]
 async fn a_node_without_a_swarm_has_empty_lists_and_no_traffic() {
     let served = serve().await;
-    for (command, answer) in [
+    for (command, response) in [
         ("swarm/peers?verbose=true&identify=true", json!({ "Peers": [] })),
         ("key/list", json!({ "Keys": [] })),
         ("pin/remote/service/ls?stat=true", json!({ "RemoteServices": [] })),
         ("stats/bw", json!({ "TotalIn": 0, "TotalOut": 0, "RateIn": 0.0, "RateOut": 0.0 })),
     ] {
-        assert_eq!(served.post(command).await.json(), answer);
+        assert_eq!(served.post(command).await.json(), response);
     }
     let swarm = FakeSwarm::attach(&served.node);
     swarm.state.lock().status.served_bytes = 7;
@@ -30,14 +30,14 @@ async fn a_node_without_a_swarm_has_empty_lists_and_no_traffic() {
 }
 
 #[tokio::test]
-async fn the_root_of_untouched_folders_is_read_without_a_write_and_stored_for_writers() {
+async fn the_root_of_an_untouched_mfs_is_read_without_a_write_and_stored_for_writers() {
     let served = serve().await;
     let stat = served.post("files/stat?arg=/").await.json();
     let root = stat["Hash"].as_str().unwrap();
     for (command, stored) in [("ls", 0), ("dag/export", 0), ("dag/get", 0), ("block/stat", 1), ("pin/add", 1)] {
         served.post("repo/gc").await.lines();
-        let answer = served.post(&format!("{command}/{root}")).await;
-        assert!(answer.status == 200 && answer.is_whole, "{command}");
+        let response = served.post(&format!("{command}/{root}")).await;
+        assert!(response.status == 200 && response.is_whole, "{command}");
         assert_eq!(served.post("refs/local").await.lines().len(), stored, "{command}");
     }
     let secure = Secure::new(|config| config.public_reads = true).await;
@@ -55,9 +55,9 @@ async fn paths_lead_and_fail_as_in_kubo() {
     let value = put(&served, "", json!({ "a": 1 })).await;
     let plain = put(&served, "store-codec=dag-pb", json!({ "Links": [{ "Hash": { "/": value }, "Name": "l" }] })).await;
     assert_eq!(served.post(&format!("dag/get?arg={plain}/l/a")).await.text(), "1");
-    let folder = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
-    served.post(&format!("files/cp?arg=/ipfs/{folder}&arg=/d")).await.lines();
-    for root in [folder, &plain] {
+    let dir = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
+    served.post(&format!("files/cp?arg=/ipfs/{dir}&arg=/d")).await.lines();
+    for root in [dir, &plain] {
         assert_eq!(
             served.post(&format!("cat?arg={root}/x")).await.failure(),
             format!("no link named \"x\" under {root} (no \"x\" in {root})")

@@ -51,14 +51,14 @@ async fn bad_arguments_are_told_from_failures() {
         ("version?timeout=soon", "not a valid duration"),
         ("block/put", "multipart"),
     ] {
-        let answer = served.post(command).await;
-        assert!(answer.status == 400 && answer.failure().contains(words), "{command}: {}", answer.text());
+        let response = served.post(command).await;
+        assert!(response.status == 400 && response.failure().contains(words), "{command}: {}", response.text());
     }
     let absent = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
     for path in [absent.to_owned(), format!("/ipfs/{absent}"), format!("ipfs://{absent}")] {
-        let answer = served.post(&format!("cat?arg={path}")).await;
+        let response = served.post(&format!("cat?arg={path}")).await;
         assert_eq!(
-            (answer.status, answer.failure()),
+            (response.status, response.failure()),
             (500, format!("block was not found locally (offline): ipld: could not find {absent}"))
         );
     }
@@ -72,8 +72,8 @@ async fn uploads_are_read_as_clients_write_them() {
         let part = "Content-Disposition: form-data; filename=\"\"; name=\"file\"\r\n\r\nhello world\r\n";
         let body = format!("--{boundary}\r\n{part}--{boundary}\r\n{part}--{boundary}--");
         let headers = format!("Content-Type: multipart/form-data; {form}\r\n");
-        let answer = served.send("POST", "block/put", &headers, body.as_bytes()).await;
-        assert_eq!(answer.lines().len(), 2);
+        let response = served.send("POST", "block/put", &headers, body.as_bytes()).await;
+        assert_eq!(response.lines().len(), 2);
         // The same in chunks that end anywhere.
         let chunks: String =
             body.as_bytes().chunks(7).map(|piece| chunk(std::str::from_utf8(piece).unwrap())).collect();
@@ -81,7 +81,7 @@ async fn uploads_are_read_as_clients_write_them() {
             "POST /api/v0/block/put HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n{headers}\
              Transfer-Encoding: chunked\r\n\r\n{chunks}0\r\n\r\n"
         );
-        assert_eq!(served.exchange(request.as_bytes()).await.lines(), answer.lines());
+        assert_eq!(served.exchange(request.as_bytes()).await.lines(), response.lines());
     }
 }
 
@@ -95,12 +95,12 @@ async fn an_upload_that_breaks_off_is_no_file() {
     let headers = "Content-Type: multipart/form-data; boundary=line\r\n";
     let part = "--line\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\nhello";
     for body in [part, "--line\r\nContent-Disp", ""] {
-        let answer = served.send("POST", "add", headers, body.as_bytes()).await;
-        assert!(!answer.failure().is_empty(), "{body:?}");
+        let response = served.send("POST", "add", headers, body.as_bytes()).await;
+        assert!(!response.failure().is_empty(), "{body:?}");
     }
     let endless = format!("--line\r\nContent-Disposition: {}", "x".repeat(3 << 20));
-    let answer = served.send("POST", "add", headers, endless.as_bytes()).await;
-    assert!(answer.failure().contains("too long"), "{}", answer.text());
+    let response = served.send("POST", "add", headers, endless.as_bytes()).await;
+    assert!(response.failure().contains("too long"), "{}", response.text());
 }
 
 #[tokio::test]
@@ -170,8 +170,8 @@ async fn a_client_chooses_how_long_to_wait() {
 async fn links_and_paths_of_an_upload_are_bounded() {
     let served = serve().await;
     for (links, status) in [(1, 400), (2, 200), (10_000, 200), (10_001, 400)] {
-        let answer = served.upload(&format!("add?max-file-links={links}"), &[("", b"x")]).await;
-        assert_eq!(answer.status, status, "{links}");
+        let response = served.upload(&format!("add?max-file-links={links}"), &[("", b"x")]).await;
+        assert_eq!(response.status, status, "{links}");
     }
     let path = format!("{}/a", "x".repeat(4095));
     assert!(served.upload("add", &[(path.as_str(), b"x")]).await.failure().contains("4096 bytes"));

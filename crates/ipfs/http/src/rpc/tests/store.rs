@@ -13,8 +13,8 @@ async fn verify_names_a_block_without_a_good_copy_until_the_block_is_put_again()
     let served = serve_from(Arc::clone(&store)).await;
     served.upload("block/put", &[("", &block.bytes()[..])]).await;
     assert!(store.damage(block.multihash()));
-    let answer = served.post("repo/verify").await;
-    let text = String::from_utf8_lossy(&answer.body);
+    let response = served.post("repo/verify").await;
+    let text = String::from_utf8_lossy(&response.body);
     assert!(text.contains(&format!("block {} was corrupt", block.cid(Codec::RAW))), "{text}");
     assert!(!text.contains("validated"), "{text}");
 

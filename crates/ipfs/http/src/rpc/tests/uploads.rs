@@ -12,11 +12,11 @@ use blockraft_node::Consistency;
 use futures::stream;
 use serde_json::json;
 
-use crate::rpc::tests::client::{TestResponse, Served, serve};
+use crate::rpc::tests::client::{Served, TestResponse, serve};
 use crate::rpc::upload::{BodyChunks, MultipartUpload};
 
 #[tokio::test]
-async fn names_are_bytes_in_every_spelling() {
+async fn names_are_bytes_in_every_notation() {
     let served = serve().await;
     for (parameters, cid) in [
         ("filename=\"caf%E9\"", LATIN),
@@ -37,15 +37,15 @@ async fn trees_have_the_roots_of_kubo() {
     let served = serve().await;
     let (skip, skip_and_wrap) = ("empty-dirs=false", "empty-dirs=false&wrap-with-directory");
     for (options, parts, cid) in [
-        ("", vec![folder("d"), file("d%2Fcaf%E9")], LATIN),
-        ("", vec![folder("d"), file("d/a"), folder("d/e")], WITH_A_AND_E),
-        (skip, vec![folder("d"), file("d/a"), folder("d/e")], WITH_A),
-        (skip, vec![folder("d"), file("d/a"), folder("d/e"), folder("d/e/f")], WITH_A_AND_E),
-        (skip, vec![folder("d")], EMPTY),
-        (skip_and_wrap, vec![folder("d"), file("a")], WITH_A),
-        (skip_and_wrap, vec![folder("d")], EMPTY),
-        ("", vec![folder(""), file("a")], WITH_A),
-        ("", vec![folder("d"), file("d/b"), folder("d"), file("d/a")], WITH_A),
+        ("", vec![directory("d"), file("d%2Fcaf%E9")], LATIN),
+        ("", vec![directory("d"), file("d/a"), directory("d/e")], WITH_A_AND_E),
+        (skip, vec![directory("d"), file("d/a"), directory("d/e")], WITH_A),
+        (skip, vec![directory("d"), file("d/a"), directory("d/e"), directory("d/e/f")], WITH_A_AND_E),
+        (skip, vec![directory("d")], EMPTY),
+        (skip_and_wrap, vec![directory("d"), file("a")], WITH_A),
+        (skip_and_wrap, vec![directory("d")], EMPTY),
+        ("", vec![directory(""), file("a")], WITH_A),
+        ("", vec![directory("d"), file("d/b"), directory("d"), file("d/a")], WITH_A),
         ("", vec![typed("d", "Application/X-Directory; charset=utf-8", "")], EMPTY),
         ("", vec![typed("d", "multipart/form-data", ""), file("d/a")], WITH_A),
         ("", vec![typed("l", "application/symlink; a=b", "x")], "QmPzuFkEipnbUaKXi5W7iZrLKtYJkPVn6vjqvqSBhH3Qjb"),
@@ -65,8 +65,8 @@ async fn what_would_be_dropped_is_refused() {
         (part("filename=\"a", "x"), "closing quote"),
         (part("filename=a\r\nContent-Transfer-Encoding: quoted-printable", "=78"), "Content-Transfer-Encoding"),
     ] {
-        let answer = add(&served, "", &(parts + END)).await;
-        assert!(answer.status == 400 && answer.failure().contains(words), "{words}: {}", answer.text());
+        let response = add(&served, "", &(parts + END)).await;
+        assert!(response.status == 400 && response.failure().contains(words), "{words}: {}", response.text());
     }
     assert_eq!(served.post("pin/ls").await.json(), json!({ "Keys": {} }));
     let equal = add(&served, "", &(file("d/a").repeat(2) + END)).await.lines();
@@ -76,7 +76,7 @@ async fn what_would_be_dropped_is_refused() {
 #[tokio::test]
 async fn a_body_that_is_cut_anywhere_fails() {
     let served = serve().await;
-    let body = folder("d") + &file("d/a") + END;
+    let body = directory("d") + &file("d/a") + END;
     for length in 0..body.len() {
         add(&served, "only-hash", &body[..length]).await.failure();
     }
@@ -88,7 +88,7 @@ async fn implied_directories_and_their_paths_are_bounded() {
     let served = serve().await;
     for (parts, padding, words) in [(1_025, 0, "131072 directories"), (70, 3_800, "bytes of paths")] {
         let below = "x".repeat(padding) + &"/a".repeat(127);
-        let body: String = (0..parts).map(|number| folder(&format!("{number}{below}"))).collect();
+        let body: String = (0..parts).map(|number| directory(&format!("{number}{below}"))).collect();
         assert!(add(&served, "only-hash", &(body + END)).await.failure().contains(words));
     }
 }
@@ -102,7 +102,8 @@ async fn small_parts_do_not_draw_the_body_into_memory() {
         io::Result::Ok(file("a").repeat(100))
     });
     let headers = HeaderMap::from_iter([(CONTENT_TYPE, FORM.parse().unwrap())]);
-    let mut upload = MultipartUpload::of(&headers, BodyChunks::of(Body::from_stream(endless), Duration::from_secs(600))).unwrap();
+    let mut upload =
+        MultipartUpload::of(&headers, BodyChunks::of(Body::from_stream(endless), Duration::from_secs(600))).unwrap();
     for _ in 0..250 {
         assert_eq!(upload.next().await.unwrap().unwrap().into_bytes(1).await.unwrap().unwrap(), "x");
     }
@@ -143,7 +144,7 @@ fn file(path: &str) -> String {
     typed(path, "text/plain", "x")
 }
 
-fn folder(path: &str) -> String {
+fn directory(path: &str) -> String {
     typed(path, "application/x-directory", "")
 }
 

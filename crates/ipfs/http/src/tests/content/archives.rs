@@ -8,7 +8,7 @@ use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind};
 use flate2::read::GzDecoder;
 
 use crate::HttpConfig;
-use crate::tests::client::{TestResponse, Ending, ask};
+use crate::tests::client::{Ending, TestResponse, ask};
 use crate::tests::content::nodes::{DIRECTORY, add, at, file};
 use crate::tests::site::Site;
 
@@ -89,11 +89,11 @@ async fn get_compresses_a_file_or_an_archive() {
     best.assert_headers(&[("content-type", "application/gzip")]);
     assert_eq!(read_to_string(GzDecoder::new(best.body.as_slice())).unwrap(), text);
     assert!(best.body.len() < fast.body.len());
-    let folder = add(&site, DIRECTORY, &[("a", &cid)]).await;
-    let archive = get(&site, &folder, "&compress=true&archive=true").await.body;
+    let dir = add(&site, DIRECTORY, &[("a", &cid)]).await;
+    let archive = get(&site, &dir, "&compress=true&archive=true").await.body;
     let archive = read_to_string(GzDecoder::new(archive.as_slice())).unwrap();
-    assert_eq!(unpack(archive.as_bytes(), &folder)[1].3, text);
-    assert!(get(&site, &folder, "&compress=true").await.text().contains("file is not regular"));
+    assert_eq!(unpack(archive.as_bytes(), &dir)[1].3, text);
+    assert!(get(&site, &dir, "&compress=true").await.text().contains("file is not regular"));
     assert!(get(&site, &cid, "&compress=true&compression-level=0").await.text().contains("between 1 and 9"));
 }
 
@@ -113,11 +113,11 @@ async fn a_name_may_climb_as_far_as_the_root() {
 }
 
 #[tokio::test]
-async fn no_folder_climbs_onto_a_symbolic_link() {
+async fn no_directory_climbs_onto_a_symbolic_link() {
     let site = Site::new().await;
     let link = add(&site, UnixFs { data: Some("../outside".into()), ..UnixFs::new(UnixFsKind::Symlink) }, &[]).await;
-    let folder = add(&site, DIRECTORY, &[("x", &add(&site, file("text"), &[]).await)]).await;
-    let inner = add(&site, DIRECTORY, &[("../a", &folder)]).await;
+    let dir = add(&site, DIRECTORY, &[("x", &add(&site, file("text"), &[]).await)]).await;
+    let inner = add(&site, DIRECTORY, &[("../a", &dir)]).await;
     let top = add(&site, DIRECTORY, &[("a", &link), ("b", &inner)]).await;
     assert_eq!(site.get(&format!("/ipfs/{top}?format=tar"), &[]).await.status, 422);
 }

@@ -36,8 +36,8 @@ async fn conditions_are_held_against_the_stored_time_and_the_etag() {
 async fn an_index_page_has_the_time_of_its_directory() {
     let site = Site::new().await;
     let page = add(&site, file("<p>hello"), &[]).await;
-    let folder = add(&site, UnixFs { modified: at(1_600_000_000, 0), ..DIRECTORY }, &[("index.html", &page)]).await;
-    site.get(&format!("/ipfs/{folder}/"), &[]).await.assert_headers(&[("last-modified", STORED)]);
+    let dir = add(&site, UnixFs { modified: at(1_600_000_000, 0), ..DIRECTORY }, &[("index.html", &page)]).await;
+    site.get(&format!("/ipfs/{dir}/"), &[]).await.assert_headers(&[("last-modified", STORED)]);
 }
 
 #[tokio::test]

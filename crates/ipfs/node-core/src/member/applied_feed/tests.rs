@@ -94,7 +94,10 @@ fn entries_are_applied_while_rows_are_looked_up() {
     let first = tellings.try_recv().unwrap();
     assert!(matches!(&first, ExchangeInput::Applied { created, .. } if *created == [name]), "{first:?}");
     let second = tellings.try_recv().unwrap();
-    assert!(matches!(&second, ExchangeInput::RowsChecked { absent, .. } if *absent == [name]), "as of the look: {second:?}");
+    assert!(
+        matches!(&second, ExchangeInput::RowsChecked { absent, .. } if *absent == [name]),
+        "as of the look: {second:?}"
+    );
 }
 
 /// The first entry of a log, which puts a block.

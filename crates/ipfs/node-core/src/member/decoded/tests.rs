@@ -31,7 +31,7 @@ fn a_body_is_decoded_once_until_its_entry_is_applied() {
 }
 
 #[test]
-fn bodies_that_nobody_applies_take_no_more_than_their_room() {
+fn bodies_that_nobody_applies_take_no_more_than_their_space() {
     let bodies = DecodedBodies::default();
     for number in 0..1_000 {
         bodies.decode(&body(number));
@@ -42,7 +42,7 @@ fn bodies_that_nobody_applies_take_no_more_than_their_room() {
 }
 
 #[test]
-fn what_is_applied_makes_room() {
+fn what_is_applied_makes_space() {
     let bodies = DecodedBodies::default();
     for number in 0..1_000 {
         let body = body(number);

@@ -4,8 +4,8 @@ use blockraft_blocks::Cid;
 use blockraft_blocks::{Codec, HashCode};
 use blockraft_catalog::batch::BatchBuilder;
 use blockraft_catalog::{
-    BatchLimits, Catalog, Command, DagCommand, Label, MemoryTable, Notes, PinId, PinMode, Reference, ReferenceChange,
-    Request, SnapshotImporter, Table, ReferenceTarget, DagNodeId,
+    BatchLimits, Catalog, Command, DagCommand, DagNodeId, Label, MemoryTable, Notes, PinId, PinMode, Reference,
+    ReferenceChange, ReferenceTarget, Request, SnapshotImporter, Table,
 };
 use blockraft_protocol::snapshot::encode_rows;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
@@ -88,7 +88,8 @@ fn carry(
         }
     }
     let genesis = Membership::default();
-    match perform::<BlockPayload>(importer, SnapshotImportJob::Seal(manifest_of(export.manifest(), &genesis))).unwrap() {
+    match perform::<BlockPayload>(importer, SnapshotImportJob::Seal(manifest_of(export.manifest(), &genesis))).unwrap()
+    {
         Some(ExchangeInput::ImportSealed { outcome }) => (sizes, outcome),
         other => panic!("{other:?}"),
     }
@@ -144,12 +145,12 @@ fn many_records_over_few_blocks_come_in_bounded_chunks() {
 }
 
 #[test]
-fn a_marker_sorts_behind_all_blocks_needs_no_payload_and_lends_its_bond_to_no_block() {
+fn a_marker_sorts_behind_all_blocks_needs_no_payload_and_lends_its_block_refs_to_no_block() {
     let mut row = marker(0);
     for hash in HashCode::ALL {
         assert!(Multihash::of(hash, b"block") < row.named.name, "{hash}");
     }
-    assert!(needs_no_payload(&row.bond) && !needs_no_payload(&[]));
+    assert!(needs_no_payload(&row.block_refs) && !needs_no_payload(&[]));
     let received = |row| received_chunk(None, MoreRows::More, &encode_rows(&[row], &[]).into());
     received(sent_row(&row)).unwrap();
     row.named.name = leaf(0).multihash;
@@ -157,7 +158,7 @@ fn a_marker_sorts_behind_all_blocks_needs_no_payload_and_lends_its_bond_to_no_bl
 }
 
 #[test]
-fn a_snapshot_without_gradual_pins_is_read_from_any_place() {
+fn a_snapshot_without_gradual_pins_is_read_from_any_position() {
     let mut source = open();
     let put = |number| Command::Put { multihash: leaf(number).multihash, length: 4, inline: None }.into();
     apply(&mut source, (0..20).map(put));
@@ -179,7 +180,10 @@ fn wrong_records_cost_the_snapshot_and_not_the_member() {
     let mut extras = ChunkExtras::decode(&chunk.clients).unwrap();
     extras.records.reverse();
     chunk.clients = extras.encode();
-    assert!(matches!(perform::<BlockPayload>(&mut importer, SnapshotImportJob::Import(chunk)), Ok(Some(ExchangeInput::ChunkImported))));
+    assert!(matches!(
+        perform::<BlockPayload>(&mut importer, SnapshotImportJob::Import(chunk)),
+        Ok(Some(ExchangeInput::ChunkImported))
+    ));
     let manifest = manifest_of(export.manifest(), &Membership::default());
     let sealed = perform::<BlockPayload>(&mut importer, SnapshotImportJob::Seal(manifest)).unwrap();
     assert!(matches!(sealed, Some(ExchangeInput::ImportSealed { outcome: SealOutcome::Broken })));

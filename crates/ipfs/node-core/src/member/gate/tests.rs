@@ -13,8 +13,10 @@ use crate::payloads::ticket::PutId;
 use crate::payloads::{ExchangeConfig, ProcessIdentity};
 
 fn gate(inline: &Arc<InlinePending>) -> NodeGate {
-    let identity = ProcessIdentity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
-    let mut exchange = Exchange::new(identity, ExchangeConfig::for_ticks_of(10)).expect("the default bounds fit together");
+    let identity =
+        ProcessIdentity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
+    let mut exchange =
+        Exchange::new(identity, ExchangeConfig::for_ticks_of(10)).expect("the default bounds fit together");
     exchange.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
     let (effects, _) = mpsc::unbounded_channel();
     let (status, _) = watch::channel(exchange.status());
@@ -33,8 +35,14 @@ fn the_log_isnt_compacted_beyond_what_the_data_plane_was_told_of_applying() {
     let block = Block::hash(HashCode::Sha2_256, vec![7; 100]);
     let name = *block.multihash();
     let index = LogIndex(4);
-    assert_eq!(gate.handle(ExchangeInput::InlineApplied { index, payload: BlockPayload(block) }), GateChanges::default());
-    assert_eq!(gate.handle(ExchangeInput::Applied { index, created: vec![name], deleted: vec![] }), GateChanges::default());
+    assert_eq!(
+        gate.handle(ExchangeInput::InlineApplied { index, payload: BlockPayload(block) }),
+        GateChanges::default()
+    );
+    assert_eq!(
+        gate.handle(ExchangeInput::Applied { index, created: vec![name], deleted: vec![] }),
+        GateChanges::default()
+    );
     assert_eq!(gate.compaction_floor(), LogIndex(3));
     assert_eq!(gate.handle(ExchangeInput::Stored { name, result: Ok(()) }), GateChanges::default());
     assert_eq!(gate.compaction_floor(), LogIndex(4));
@@ -42,14 +50,14 @@ fn the_log_isnt_compacted_beyond_what_the_data_plane_was_told_of_applying() {
 
 /// A stopping driver waits for the apply thread, which may be waiting for a store without further requests.
 #[test]
-fn the_end_of_the_loop_ends_the_wait_for_room() {
+fn the_end_of_the_loop_ends_the_wait_for_space() {
     let inline = Arc::new(InlinePending::new(0));
     let block = Block::hash(HashCode::Sha2_256, vec![7; 100]);
     inline.add(LogIndex(1), &block.clone().into());
     let (apply, gate) = (Arc::clone(&inline), gate(&inline));
     let (done, went_on) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
-        apply.wait_for_room();
+        apply.wait_for_space();
         done.send(()).expect("the test waits");
     });
     drop(gate);
@@ -110,7 +118,8 @@ fn entry_with(index: u64, body: Bytes) -> Entry {
 fn full_gate(inline: &Arc<InlinePending>, inline_bytes_max: u64) -> (NodeGate, Multihash) {
     let mut gate = gate(inline);
     gate.exchange = {
-        let identity = ProcessIdentity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
+        let identity =
+            ProcessIdentity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
         Exchange::new(identity, ExchangeConfig { inline_bytes_max, ..ExchangeConfig::for_ticks_of(10) })
             .expect("the bounds fit together")
     };
@@ -125,7 +134,7 @@ fn full_gate(inline: &Arc<InlinePending>, inline_bytes_max: u64) -> (NodeGate, M
 fn a_leader_whose_store_is_full_refuses_small_puts_and_takes_deletes() {
     let (mut gate, name) = full_gate(&Arc::new(InlinePending::new(1_000)), 1_000);
     let admission = gate.admit_proposal(ProposalTicket(1), &batch_of(put(2).1));
-    assert_eq!(admission, Admission::Refuse(GateRefusal::NoRoom));
+    assert_eq!(admission, Admission::Refuse(GateRefusal::NoSpace));
     let admission = gate.admit_proposal(ProposalTicket(2), &batch_of(Command::Delete { multihash: name }));
     assert_eq!(admission, Admission::Enter);
 }
@@ -151,7 +160,7 @@ fn applying_never_waits_for_a_full_store() {
     let apply = Arc::clone(&inline);
     let (done, went_on) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
-        apply.wait_for_room();
+        apply.wait_for_space();
         done.send(()).expect("the test waits");
     });
     drop(gate.tick());
@@ -233,6 +242,9 @@ fn a_group_of_events_has_the_effects_and_the_changes_of_all_its_members() {
         let body = batch::encode([put], batch::BatchLimits::default()).expect("one put fits");
         assert_eq!(gate.admit_proposal(ticket, &body), Admission::Wait);
     }
-    assert_eq!(gate.handle_all(names.map(|name| ExchangeInput::Stored { name, result: Ok(()) }), drop).released, tickets);
+    assert_eq!(
+        gate.handle_all(names.map(|name| ExchangeInput::Stored { name, result: Ok(()) }), drop).released,
+        tickets
+    );
     assert_eq!(gate.compaction_floor(), index);
 }

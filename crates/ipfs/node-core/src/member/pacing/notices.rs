@@ -60,7 +60,13 @@ struct HeldNotice {
 
 impl NoticePacer {
     /// Decides about an outgoing message.
-    pub fn pass(&mut self, MonotonicTime(now): MonotonicTime, to: NodeId, group: GroupId, message: &Message) -> NoticeAction {
+    pub fn pass(
+        &mut self,
+        MonotonicTime(now): MonotonicTime,
+        to: NodeId,
+        group: GroupId,
+        message: &Message,
+    ) -> NoticeAction {
         let peer = self.peers.entry(to).or_default();
         let held = peer.held.take();
         match *message {

@@ -35,7 +35,11 @@ pub struct OpenWrites {
 impl RoundSchedule {
     /// Until when the next round waits; `None` if the round is due. `waiting` has the writes of each caller, and zero for a
     /// caller that must not wait. Ask again after each new caller, and after the end of each round.
-    pub fn wait(&mut self, MonotonicTime(now): MonotonicTime, waiting: impl Iterator<Item = usize>) -> Option<MonotonicTime> {
+    pub fn wait(
+        &mut self,
+        MonotonicTime(now): MonotonicTime,
+        waiting: impl Iterator<Item = usize>,
+    ) -> Option<MonotonicTime> {
         let (writes, is_urgent) =
             waiting.fold((0, false), |(sum, is_urgent), writes| (sum + writes, is_urgent || writes == 0));
         if 0 < self.open && self.begun + WAIT_MAX <= now {
@@ -73,7 +77,7 @@ pub fn writes_of(request: &Request) -> usize {
     match request.command {
         AnyCommand::Basic(Command::Put { length, .. }) => usize::from(length as usize <= SMALL_BYTES_MAX),
         AnyCommand::Basic(Command::Delete { .. }) => 1,
-        AnyCommand::Graph(DagCommand::Request(ref command)) => usize::from(command.pins_leaf()),
+        AnyCommand::Dag(DagCommand::Request(ref command)) => usize::from(command.pins_leaf()),
         _ => 0,
     }
 }

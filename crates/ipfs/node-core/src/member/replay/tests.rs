@@ -12,10 +12,10 @@ fn of_a_store_that_cannot_tell_nothing_is_taken_for_there() {
     let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
     let rows = Catalog::open(table, GroupId(0), ChainDigest::from_bytes([7; 16])).expect("a new one").reader();
     let name = *Block::hash(HashCode::Blake3, "a block").multihash();
-    let spoken = vec![ReferencedBlock { named: BlockDescriptor { name, length: 7 }, index: LogIndex(1) }];
+    let referenced = vec![ReferencedBlock { named: BlockDescriptor { name, length: 7 }, index: LogIndex(1) }];
     let blocks = MemoryStore::new();
-    let lost = |applied| lost(&blocks, &rows, LogIndex(applied), spoken.clone()).now_or_never().expect("in memory");
-    assert_eq!(lost(0).expect("readable"), spoken);
+    let lost = |applied| lost(&blocks, &rows, LogIndex(applied), referenced.clone()).now_or_never().expect("in memory");
+    assert_eq!(lost(0).expect("readable"), referenced);
     assert_eq!(lost(1).expect("readable"), [], "it was deleted since");
     blocks.close().now_or_never().expect("in memory").expect("closed");
     assert!(lost(0).is_err());

@@ -74,8 +74,10 @@ impl BlockPlacement {
 
     /// Whether each of `targets` has the block, or a push on its way.
     pub(super) fn reaches(&self, targets: &[NodeId]) -> bool {
-        let is_reached =
-            |member: &MemberPlacement| member.holds || matches!(member.ask, Some(StoreRequestState::Pushed { .. } | StoreRequestState::Late { .. }));
+        let is_reached = |member: &MemberPlacement| {
+            member.holds
+                || matches!(member.ask, Some(StoreRequestState::Pushed { .. } | StoreRequestState::Late { .. }))
+        };
         targets.iter().all(|node| self.find(*node).is_some_and(is_reached))
     }
 

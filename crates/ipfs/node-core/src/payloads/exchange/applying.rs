@@ -5,10 +5,10 @@ use blockraft_types::LogIndex;
 
 use crate::payloads::effect::WriteSpace;
 use crate::payloads::exchange::Exchange;
-use crate::payloads::retained_log::RetentionCost;
 use crate::payloads::ledger::LogEnd;
 use crate::payloads::ledger::record::PayloadWaiter;
 use crate::payloads::payload::Payload;
+use crate::payloads::retained_log::RetentionCost;
 
 impl<P: Payload> Exchange<P> {
     pub(super) fn entry_applied(&mut self, index: LogIndex, created: &[Multihash], deleted: &[Multihash]) {
@@ -28,7 +28,7 @@ impl<P: Payload> Exchange<P> {
 
     pub(super) fn inline_applied(&mut self, index: LogIndex, payload: P) {
         self.exports.charge(index, RetentionCost { bytes: payload.length().into(), deleted_blocks: 0 });
-        let place = self.inlines.add(index, payload.clone());
-        self.ledger.store(payload, PayloadWaiter::Inline(place), WriteSpace::Common, &mut self.out);
+        let inline_id = self.inlines.add(index, payload.clone());
+        self.ledger.store(payload, PayloadWaiter::Inline(inline_id), WriteSpace::Common, &mut self.out);
     }
 }

@@ -11,7 +11,7 @@ use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CheckTicket;
 
 impl<P: Payload> Exchange<P> {
-    /// Lets snapshots do without the payload of each row whose [bond](crate::payloads::ManifestRow::bond) passes `is_left_out`. A
+    /// Lets snapshots do without the payload of each row whose [bond](crate::payloads::ManifestRow::block_refs) passes `is_left_out`. A
     /// full store even drops the payload if the bond passes `is_dispensable`.
     pub fn leave_out_payloads(&mut self, is_left_out: fn(&[u8]) -> bool, is_dispensable: fn(&[u8]) -> bool) {
         (self.is_left_out, self.is_dispensable) = (is_left_out, is_dispensable);
@@ -31,8 +31,8 @@ impl<P: Payload> Exchange<P> {
     /// A copy stays if the log still has that entry, if the block is in use or was used since the eviction began, or if
     /// too many deletions are under way.
     pub fn evict(&mut self, ticket: CheckTicket, packed: &[(Multihash, LogIndex)]) -> Vec<Multihash> {
-        let room = self.config.reclaims_max.saturating_sub(self.reclamation.checking() + self.ledger.reclaiming());
-        self.eviction.close(ticket, packed, room, (&mut self.ledger, &mut self.out))
+        let budget = self.config.reclaims_max.saturating_sub(self.reclamation.checking() + self.ledger.reclaiming());
+        self.eviction.close(ticket, packed, budget, (&mut self.ledger, &mut self.out))
     }
 
     /// Whether the store is at work on any of the blocks.

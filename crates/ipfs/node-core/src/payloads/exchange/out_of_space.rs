@@ -16,35 +16,35 @@ impl<P: Payload> Exchange<P> {
     /// payload of the probe's bytes.
     ///
     /// During such a shortage, the import of a snapshot first deletes the blocks that the snapshot doesn't name.
-    pub fn watch_room(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
-        let Some(refused) = self.ledger.refused() else { return self.room_watch.end_shortage() };
-        let Some(notice) = self.room_watch.next_notice(self.now, &self.tickets) else { return };
+    pub fn monitor_capacity(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
+        let Some(refused) = self.ledger.refused() else { return self.capacity_monitor.end_shortage() };
+        let Some(notice) = self.capacity_monitor.next_notice(self.now, &self.tickets) else { return };
         self.out.extend(self.view.targets().iter().map(|&to| ExchangeEffect::Send { to, message: notice.clone() }));
         if !self.is_full()
-            && let Some(probe) = self.room_watch.begin_probe(refused, &mut self.tickets, hash)
+            && let Some(probe) = self.capacity_monitor.begin_probe(refused, &mut self.tickets, hash)
         {
             self.ledger.store(probe, PayloadWaiter::Probe, WriteSpace::Common, &mut self.out);
             self.draw_consequences();
         }
     }
 
-    /// Counts the store as full, without a failed write, until [a probe](Self::watch_room) of `length` bytes is stored.
+    /// Counts the store as full, without a failed write, until [a probe](Self::monitor_capacity) of `length` bytes is stored.
     pub fn assume_full(&mut self, length: u32) {
         self.ledger.assume_full(length);
     }
 
     /// Whether a write failed for lack of space, and no probe has found room since.
     ///
-    /// Without calls of [`watch_room`](Self::watch_room), the same as [`is_full`](Self::is_full).
+    /// Without calls of [`monitor_capacity`](Self::monitor_capacity), the same as [`is_full`](Self::is_full).
     #[must_use]
-    pub const fn lacks_room(&self) -> bool {
-        self.is_full() || self.room_watch.has_shortage()
+    pub const fn lacks_space(&self) -> bool {
+        self.is_full() || self.capacity_monitor.has_shortage()
     }
 
     /// The peers that report a full store.
     #[must_use]
     pub fn full_peers(&self) -> Vec<NodeId> {
-        self.room_watch.full_peers(self.now)
+        self.capacity_monitor.full_peers(self.now)
     }
 
     /// The bytes of the snapshot being imported, once a lack of room has stopped the import although the store had
@@ -72,7 +72,7 @@ impl<P: Payload> Exchange<P> {
 
     /// Whether a quorum remains without this node and without the peers that report a full store.
     #[must_use]
-    pub fn peers_have_room(&self) -> bool {
-        self.view.is_quorum(|node| node != self.view.me() && !self.room_watch.is_full(node, self.now))
+    pub fn peers_have_space(&self) -> bool {
+        self.view.is_quorum(|node| node != self.view.me() && !self.capacity_monitor.is_full(node, self.now))
     }
 }

@@ -3,32 +3,32 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::replication_lag::ReplicationLag;
 use crate::payloads::exchange::Exchange;
 use crate::payloads::payload::Payload;
-use crate::payloads::status::{SnapshotImportStatus, ExchangeStatus, StoreStatus};
+use crate::payloads::replication_lag::ReplicationLag;
+use crate::payloads::status::{ExchangeStatus, SnapshotImportStatus, StoreStatus};
 
 impl<P: Payload> Exchange<P> {
     /// Whether a repair could get any member's copy: all members are connected, and the store has room.
     #[must_use]
     pub fn can_repair_from_all(&self) -> bool {
-        !self.lacks_room() && self.view.members().all(|node| node == self.view.me() || self.view.is_connected(node))
+        !self.lacks_space() && self.view.members().all(|node| node == self.view.me() || self.view.is_connected(node))
     }
 
     /// Whether a put of `length` bytes would be accepted now.
     ///
     /// A node that checks before reading a client's bytes stays within the memory limits.
     #[must_use]
-    pub fn has_room_for_put(&self, length: u32) -> bool {
+    pub fn has_capacity_for_put(&self, length: u32) -> bool {
         let (blocks, bytes) = self.dissemination.staged(&self.ledger);
         let may_stage = blocks < self.config.staged_blocks_max.saturating_add(self.config.puts_max)
             && bytes + u64::from(length) <= self.config.staged_bytes_max.saturating_add(self.config.put_bytes_max);
-        may_stage && !self.ledger.is_poisoned() && self.dissemination.has_room(length, &self.config)
+        may_stage && !self.ledger.is_poisoned() && self.dissemination.has_capacity(length, &self.config)
     }
 
     /// Whether the node should go on applying entries with inlined bodies.
     #[must_use]
-    pub const fn has_room_for_inline(&self) -> bool {
+    pub const fn has_capacity_for_inline(&self) -> bool {
         self.inlines.bytes() < self.config.inline_bytes_max
     }
 
@@ -95,16 +95,16 @@ impl<P: Payload> Exchange<P> {
     /// At the leader, the lag of every member according to the last [measurement](crate::payloads::ExchangeInput::Measured); empty
     /// elsewhere.
     #[must_use]
-    pub fn debts(&self) -> Vec<ReplicationLag> {
-        let Some(measure) = &self.measure else { return Vec::new() };
+    pub fn lags(&self) -> Vec<ReplicationLag> {
+        let Some(lag_inputs) = &self.lag_inputs else { return Vec::new() };
         // The log may have been compacted since.
-        let compacted = measure.compacted.max(self.log.compacted());
-        let debt = |node| {
-            let matched = measure.matched.get(&node).copied().unwrap_or(LogIndex::ZERO);
-            let bytes = if matched < compacted { measure.state_bytes } else { self.log.bytes_after(matched) };
-            ReplicationLag { node, bytes, entries: measure.last.0.saturating_sub(matched.0) }
+        let compacted = lag_inputs.compacted.max(self.log.compacted());
+        let lag = |node| {
+            let matched = lag_inputs.matched.get(&node).copied().unwrap_or(LogIndex::ZERO);
+            let bytes = if matched < compacted { lag_inputs.state_bytes } else { self.log.bytes_after(matched) };
+            ReplicationLag { node, bytes, entries: lag_inputs.last.0.saturating_sub(matched.0) }
         };
-        self.view.members().map(debt).collect()
+        self.view.members().map(lag).collect()
     }
 
     /// Deleted blocks waiting for log compaction.
@@ -148,13 +148,13 @@ impl<P: Payload> Exchange<P> {
             reclaims: self.reclamation.checking() + self.ledger.reclaiming(),
             reclaimed: self.ledger.reclaimed(),
             length_conflicts: self.length_conflicts,
-            debts: self.debts(),
+            lags: self.lags(),
             sweep: self.reclamation.sweep(),
             store: if self.ledger.is_poisoned() {
                 StoreStatus::Poisoned
             } else if self.is_stalled() {
                 StoreStatus::Stalled
-            } else if self.lacks_room() {
+            } else if self.lacks_space() {
                 StoreStatus::Full
             } else {
                 StoreStatus::Working

@@ -55,8 +55,8 @@ impl<P: Payload> Exchange<P> {
             }
             ExchangeMessage::ExportOpened(opened) => self.importing(|import, round| import.opened(from, opened, round)),
             ExchangeMessage::ChunkWanted(wanted) => {
-                let rooms = (&self.tickets, &mut self.out);
-                self.exports.chunk_wanted(from, wanted, (self.now, &self.config), rooms);
+                let components = (&self.tickets, &mut self.out);
+                self.exports.chunk_wanted(from, wanted, (self.now, &self.config), components);
             }
             ExchangeMessage::ExportGone(export) => self.importing(|import, round| import.gone(export, round)),
             ExchangeMessage::ExportClosed(export) => {
@@ -65,8 +65,8 @@ impl<P: Payload> Exchange<P> {
                 }
             }
             ExchangeMessage::ExportNeeded(needed) => {
-                let rooms = (&self.tickets, &mut self.out);
-                self.exports.needed(from, needed, (self.now, self.applied), rooms);
+                let components = (&self.tickets, &mut self.out);
+                self.exports.needed(from, needed, (self.now, self.applied), components);
             }
             _ => {}
         }
@@ -109,7 +109,7 @@ impl<P: Payload> Exchange<P> {
             config: &self.config,
             view: &self.view,
             applied: self.applied,
-            lacks_room: self.room_watch.has_shortage(),
+            lacks_space: self.capacity_monitor.has_shortage(),
             is_left_out: self.is_left_out,
             is_dispensable: self.is_dispensable,
             reclamation: &mut self.reclamation,

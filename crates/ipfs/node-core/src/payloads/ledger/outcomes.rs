@@ -8,12 +8,12 @@ use crate::payloads::payload::{BlockDescriptor, Payload};
 
 impl<P: Payload> BlockLedger<P> {
     pub(crate) fn assume_full(&mut self, length: u32) {
-        self.room.assume_full(length);
+        self.capacity.assume_full(length);
     }
 
     pub(super) fn note_write(&mut self, length: u32, space: WriteSpace, result: Result<(), StoreFailure>) {
         if result.is_ok() && space == WriteSpace::Common {
-            self.room.accept();
+            self.capacity.accept();
         }
         self.note_failure(length, result);
     }
@@ -24,11 +24,11 @@ impl<P: Payload> BlockLedger<P> {
         match result {
             Ok(()) => {
                 record.grace = GraceState::Forfeited;
-                self.room.probe_succeeded(self.now);
+                self.capacity.probe_succeeded(self.now);
             }
             Err(StoreFailure::Full) => {
                 record.state = StorageState::Absent;
-                self.room.probe_failed();
+                self.capacity.probe_failed();
             }
             Err(StoreFailure::Poisoned) => self.poisoned = true,
         }
@@ -37,7 +37,7 @@ impl<P: Payload> BlockLedger<P> {
     pub(super) fn note_failure(&mut self, length: u32, result: Result<(), StoreFailure>) {
         match result {
             Ok(()) => {}
-            Err(StoreFailure::Full) => self.room.refuse(length, self.now),
+            Err(StoreFailure::Full) => self.capacity.refuse(length, self.now),
             Err(StoreFailure::Poisoned) => self.poisoned = true,
         }
     }

@@ -4,7 +4,7 @@ use blockraft_blocks::Multihash;
 
 use crate::payloads::effect::ExchangeEffect;
 use crate::payloads::ledger::BlockLedger;
-use crate::payloads::ledger::record::{GraceState, CatalogVisibility, StorageState};
+use crate::payloads::ledger::record::{CatalogVisibility, GraceState, StorageState};
 use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CheckTicket;
 
@@ -23,7 +23,13 @@ impl<P: Payload> BlockLedger<P> {
 
     /// Handles the answer for a name: reclaims a block without a row, unless a lease, an entry or a put came in
     /// between.
-    pub(crate) fn row_checked(&mut self, name: Multihash, ticket: CheckTicket, absent: bool, out: &mut Vec<ExchangeEffect<P>>) {
+    pub(crate) fn row_checked(
+        &mut self,
+        name: Multihash,
+        ticket: CheckTicket,
+        absent: bool,
+        out: &mut Vec<ExchangeEffect<P>>,
+    ) {
         let Some(record) = self.records.get_mut(&name).filter(|record| record.check == Some(ticket)) else {
             return;
         };

@@ -3,7 +3,7 @@
 use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 use smallvec::SmallVec;
 
-use crate::payloads::effect::{WriteSpace, StoreIntent};
+use crate::payloads::effect::{StoreIntent, WriteSpace};
 use crate::payloads::inline::InlineBodyId;
 use crate::payloads::ledger::schedule::ReclaimDeadline;
 use crate::payloads::ledger::staging::StagingCharge;

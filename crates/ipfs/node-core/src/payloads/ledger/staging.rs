@@ -44,7 +44,12 @@ impl StagingBudget {
     }
 
     /// Replaces a block's previous charge. A block that counts keeps counting for as long as it is staged.
-    pub(super) fn charge(&mut self, previous: Option<StagingCharge>, length: u32, location: StagedLocation) -> StagingCharge {
+    pub(super) fn charge(
+        &mut self,
+        previous: Option<StagingCharge>,
+        length: u32,
+        location: StagedLocation,
+    ) -> StagingCharge {
         self.refund(previous);
         let is_admitted = location == StagedLocation::Arriving || matches!(previous, Some(StagingCharge::Counted(_)));
         let fits = self.blocks < self.blocks_max && self.bytes + u64::from(length) <= self.bytes_max;

@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 
 use blockraft_types::{Incarnation, Membership, NodeId};
 
-use super::{CLOSE_BYTES_MAX, CLOSE_ENTRIES_MAX, ReplicationLag, QuorumReserve, reserve};
+use super::{CLOSE_BYTES_MAX, CLOSE_ENTRIES_MAX, QuorumReserve, ReplicationLag, reserve};
 
 fn members(nodes: &[u64]) -> impl Iterator<Item = (NodeId, Incarnation)> {
     nodes.iter().map(|node| (NodeId(*node), Incarnation::from_bytes([1; 16])))
@@ -18,11 +18,11 @@ fn joint(incoming: &[u64], outgoing: &[u64]) -> Membership {
 
 /// The result when the members in `close` are up to date and all others lack a terabyte.
 fn with_close(membership: &Membership, close: &[u64]) -> QuorumReserve {
-    let debt = |(node, _): (NodeId, Incarnation)| {
+    let lag = |(node, _): (NodeId, Incarnation)| {
         let bytes = if close.contains(&node.0) { 0 } else { 1 << 40 };
         ReplicationLag { node, bytes, entries: 0 }
     };
-    reserve(membership, &membership.members().map(debt).collect::<Vec<_>>())
+    reserve(membership, &membership.members().map(lag).collect::<Vec<_>>())
 }
 
 fn short(far: &[u64]) -> QuorumReserve {
@@ -31,10 +31,10 @@ fn short(far: &[u64]) -> QuorumReserve {
 
 #[test]
 fn close_is_a_bound_in_bytes_and_one_in_entries() {
-    let debt = |bytes, entries| ReplicationLag { node: NodeId(1), bytes, entries };
-    assert!(debt(CLOSE_BYTES_MAX, CLOSE_ENTRIES_MAX).is_close());
-    assert!(!debt(CLOSE_BYTES_MAX + 1, 0).is_close());
-    assert!(!debt(0, CLOSE_ENTRIES_MAX + 1).is_close());
+    let lag = |bytes, entries| ReplicationLag { node: NodeId(1), bytes, entries };
+    assert!(lag(CLOSE_BYTES_MAX, CLOSE_ENTRIES_MAX).is_close());
+    assert!(!lag(CLOSE_BYTES_MAX + 1, 0).is_close());
+    assert!(!lag(0, CLOSE_ENTRIES_MAX + 1).is_close());
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn while_two_configurations_are_in_force_both_must_have_enough() {
 }
 
 #[test]
-fn of_two_configurations_the_one_that_can_have_enough_is_judged() {
+fn of_two_configurations_the_one_that_can_have_enough_is_checked() {
     let growing = joint(&[1, 2, 3], &[1, 2]);
     assert_eq!(with_close(&growing, &[1, 2, 3]), QuorumReserve::Enough);
     assert_eq!(with_close(&growing, &[1, 2]), short(&[3]));
@@ -76,10 +76,11 @@ fn of_two_configurations_the_one_that_can_have_enough_is_judged() {
 }
 
 #[test]
-fn learners_are_not_counted_and_voters_without_a_debt_are_far() {
+fn learners_are_not_counted_and_voters_without_a_lag_are_far() {
     let mut membership = voters(&[1, 2, 3]);
     membership.learners = members(&[4]).collect();
     assert_eq!(with_close(&membership, &[1, 2, 4]), short(&[3]));
-    let known: Vec<ReplicationLag> = [1, 2].map(|node| ReplicationLag { node: NodeId(node), bytes: 0, entries: 0 }).into();
+    let known: Vec<ReplicationLag> =
+        [1, 2].map(|node| ReplicationLag { node: NodeId(node), bytes: 0, entries: 0 }).into();
     assert_eq!(reserve(&membership, &known), short(&[3]));
 }

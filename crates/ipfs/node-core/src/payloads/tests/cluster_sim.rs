@@ -79,7 +79,7 @@ impl SimulatedCluster {
             log: Log::default(),
             catalog: Catalog::default(),
         });
-        let mut world = Self {
+        let mut cluster_sim = Self {
             rng,
             nodes: nodes.collect(),
             term: 0,
@@ -92,10 +92,10 @@ impl SimulatedCluster {
             faults: Faults::On,
             coverage: Coverage::default(),
         };
-        for node in 0..world.nodes.len() {
-            world.start(node);
+        for node in 0..cluster_sim.nodes.len() {
+            cluster_sim.start(node);
         }
-        world
+        cluster_sim
     }
 
     /// Runs `events` events under faults, then repairs all faults and checks that the world comes to rest.
@@ -161,8 +161,8 @@ impl SimulatedCluster {
         if among.is_empty() { None } else { Some(among[self.rng.random_range(0..among.len())]) }
     }
 
-    fn unlucky(&mut self, chance: f64) -> bool {
-        self.faults == Faults::On && self.rng.random_bool(chance)
+    fn unlucky(&mut self, rng: f64) -> bool {
+        self.faults == Faults::On && self.rng.random_bool(rng)
     }
 
     fn linked(&self, a: usize, b: usize) -> bool {

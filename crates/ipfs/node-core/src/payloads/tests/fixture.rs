@@ -4,7 +4,9 @@ use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Position, RemoteTicket, Term};
 
 use crate::payloads::message::{ExchangeMessage, PushBegun, PushReceipt, PushVerdict};
-use crate::payloads::{BulkHeader, ExchangeConfig, ExchangeEffect, EntryBlocks, Exchange, ProcessIdentity, ExchangeInput, BlockDescriptor};
+use crate::payloads::{
+    BlockDescriptor, BulkHeader, EntryBlocks, Exchange, ExchangeConfig, ExchangeEffect, ExchangeInput, ProcessIdentity,
+};
 
 pub(super) const ME: NodeId = NodeId(1);
 pub(super) const B: NodeId = NodeId(2);
@@ -22,25 +24,25 @@ impl Fixture {
     }
 
     pub(super) fn with(leader: NodeId, config: ExchangeConfig) -> Self {
-        let mut desk = Self::starting(config);
-        desk.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
-        desk.step(ExchangeInput::Leader { term: Term(1), leader: Some(leader) });
+        let mut fixture = Self::starting(config);
+        fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
+        fixture.step(ExchangeInput::Leader { term: Term(1), leader: Some(leader) });
         // The sweep finds an empty store.
-        desk.step(ExchangeInput::Tick);
-        desk.step(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
-        desk.effects();
-        desk
+        fixture.step(ExchangeInput::Tick);
+        fixture.step(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
+        fixture.effects();
+        fixture
     }
 
     /// The same node before replay.
     pub(super) fn starting(config: ExchangeConfig) -> Self {
         let identity = ProcessIdentity { node: ME, incarnation: incarnation(ME), boot: BootNonce(7) };
         let exchange = Exchange::new(identity, config).expect("the bounds of the tests fit together");
-        let mut desk = Self { exchange };
-        desk.step(ExchangeInput::Membership { membership: voters(&[ME, B, C]) });
-        desk.step(ExchangeInput::PeerConnected { peer: B });
-        desk.step(ExchangeInput::PeerConnected { peer: C });
-        desk
+        let mut fixture = Self { exchange };
+        fixture.step(ExchangeInput::Membership { membership: voters(&[ME, B, C]) });
+        fixture.step(ExchangeInput::PeerConnected { peer: B });
+        fixture.step(ExchangeInput::PeerConnected { peer: C });
+        fixture
     }
 
     pub(super) fn step(&mut self, input: ExchangeInput<BlockDescriptor>) {
@@ -130,7 +132,9 @@ impl Fixture {
         let mut others = Vec::new();
         for effect in self.effects() {
             match effect {
-                ExchangeEffect::CheckRows { ticket, names } => self.step(ExchangeInput::RowsChecked { ticket, absent: names }),
+                ExchangeEffect::CheckRows { ticket, names } => {
+                    self.step(ExchangeInput::RowsChecked { ticket, absent: names })
+                }
                 other => others.push(other),
             }
         }
@@ -140,7 +144,13 @@ impl Fixture {
 }
 
 pub(super) fn config() -> ExchangeConfig {
-    ExchangeConfig { grace_ticks: 100, put_ticks_max: 40, push_ticks_max: 10, retry_ticks: 2, ..ExchangeConfig::for_ticks_of(100) }
+    ExchangeConfig {
+        grace_ticks: 100,
+        put_ticks_max: 40,
+        push_ticks_max: 10,
+        retry_ticks: 2,
+        ..ExchangeConfig::for_ticks_of(100)
+    }
 }
 
 /// A block of 100 bytes.
@@ -165,7 +175,10 @@ pub(super) fn ticket_of(node: NodeId, counter: u64) -> RemoteTicket {
 }
 
 /// The tickets of the pushes to `peer` among `effects`, in order.
-pub(super) fn pushes(effects: &[ExchangeEffect<BlockDescriptor>], peer: NodeId) -> Vec<(RemoteTicket, BlockDescriptor)> {
+pub(super) fn pushes(
+    effects: &[ExchangeEffect<BlockDescriptor>],
+    peer: NodeId,
+) -> Vec<(RemoteTicket, BlockDescriptor)> {
     let push = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
         ExchangeEffect::Push { to, ticket, payload } if *to == peer => Some((*ticket, *payload)),
         _ => None,

@@ -3,15 +3,15 @@
 use blockraft_types::{BootNonce, NodeId, RemoteTicket, Term};
 
 use super::fixture::{B, C, Fixture, ME, block, config, deletes, pushes, receipts, stores, ticket_of, voters};
+use crate::payloads::capacity_monitor::NOTICE_COUNTER;
 use crate::payloads::effect::PutFailure;
 use crate::payloads::input::PushOutcome;
-use crate::payloads::message::{PayloadRequest, ExchangeMessage, RefusalReason, PushVerdict};
-use crate::payloads::capacity_monitor::NOTICE_COUNTER;
-use crate::payloads::{ExchangeConfig, ExchangeEffect, ExchangeInput, BlockDescriptor, PutId};
+use crate::payloads::message::{ExchangeMessage, PayloadRequest, PushVerdict, RefusalReason};
+use crate::payloads::{BlockDescriptor, ExchangeConfig, ExchangeEffect, ExchangeInput, PutId};
 
-fn put(desk: &mut Fixture, op: u64, payload: BlockDescriptor) -> Vec<ExchangeEffect<BlockDescriptor>> {
-    desk.step(ExchangeInput::Put { op: PutId(op), payload });
-    desk.effects()
+fn put(fixture: &mut Fixture, op: u64, payload: BlockDescriptor) -> Vec<ExchangeEffect<BlockDescriptor>> {
+    fixture.step(ExchangeInput::Put { op: PutId(op), payload });
+    fixture.effects()
 }
 
 fn is_ready(effects: &[ExchangeEffect<BlockDescriptor>], op: u64) -> bool {
@@ -20,8 +20,8 @@ fn is_ready(effects: &[ExchangeEffect<BlockDescriptor>], op: u64) -> bool {
 
 #[test]
 fn a_put_goes_to_the_store_and_to_every_member_at_once() {
-    let mut desk = Fixture::led_by(ME);
-    let effects = put(&mut desk, 1, block(1));
+    let mut fixture = Fixture::led_by(ME);
+    let effects = put(&mut fixture, 1, block(1));
     assert_eq!(stores(&effects), [block(1)]);
     assert_eq!(pushes(&effects, B).len(), 1);
     assert_eq!(pushes(&effects, C).len(), 1);
@@ -29,28 +29,28 @@ fn a_put_goes_to_the_store_and_to_every_member_at_once() {
 
 #[test]
 fn a_put_is_ready_only_with_a_quorum_that_includes_the_leader() {
-    let mut desk = Fixture::led_by(B);
-    let effects = put(&mut desk, 1, block(1));
+    let mut fixture = Fixture::led_by(B);
+    let effects = put(&mut fixture, 1, block(1));
     let (to_b, to_c) = (pushes(&effects, B)[0].0, pushes(&effects, C)[0].0);
-    desk.stored(block(1));
-    desk.receipt(C, to_c, block(1), PushVerdict::Durable);
-    assert!(!is_ready(&desk.effects(), 1), "two of three have it, the leader not");
-    desk.receipt(B, to_b, block(1), PushVerdict::Durable);
-    assert!(is_ready(&desk.effects(), 1));
+    fixture.stored(block(1));
+    fixture.receipt(C, to_c, block(1), PushVerdict::Durable);
+    assert!(!is_ready(&fixture.effects(), 1), "two of three have it, the leader not");
+    fixture.receipt(B, to_b, block(1), PushVerdict::Durable);
+    assert!(is_ready(&fixture.effects(), 1));
 }
 
 #[test]
 fn a_put_is_refused_early_only_if_full_peers_keep_it_from_a_quorum() {
     for (leader, full, is_refused) in [(ME, &[B, C][..], true), (B, &[B], true), (ME, &[B], false), (B, &[C], false)] {
-        let mut desk = Fixture::led_by(leader);
-        put(&mut desk, 1, block(1));
-        desk.stored(block(1));
+        let mut fixture = Fixture::led_by(leader);
+        put(&mut fixture, 1, block(1));
+        fixture.stored(block(1));
         for &peer in full {
-            desk.receipt(peer, ticket_of(peer, NOTICE_COUNTER), block(0), PushVerdict::Refused(RefusalReason::Full));
+            fixture.receipt(peer, ticket_of(peer, NOTICE_COUNTER), block(0), PushVerdict::Refused(RefusalReason::Full));
         }
         let mut fails_within = |ticks| {
-            desk.ticks(ticks);
-            desk.effects().contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::NoQuorum })
+            fixture.ticks(ticks);
+            fixture.effects().contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::NoQuorum })
         };
         assert!(!fails_within(config().put_ticks_max / 4 - 1), "a peer may make room soon");
         assert_eq!(fails_within(1), is_refused, "led by {leader}, with {full:?} full");
@@ -59,277 +59,277 @@ fn a_put_is_refused_early_only_if_full_peers_keep_it_from_a_quorum() {
 
 #[test]
 fn the_leader_may_change_while_a_put_waits() {
-    let mut desk = Fixture::led_by(B);
-    let effects = put(&mut desk, 1, block(1));
-    desk.stored(block(1));
-    desk.receipt(C, pushes(&effects, C)[0].0, block(1), PushVerdict::Durable);
-    desk.effects();
-    desk.step(ExchangeInput::Leader { term: Term(2), leader: Some(C) });
-    assert!(is_ready(&desk.effects(), 1));
+    let mut fixture = Fixture::led_by(B);
+    let effects = put(&mut fixture, 1, block(1));
+    fixture.stored(block(1));
+    fixture.receipt(C, pushes(&effects, C)[0].0, block(1), PushVerdict::Durable);
+    fixture.effects();
+    fixture.step(ExchangeInput::Leader { term: Term(2), leader: Some(C) });
+    assert!(is_ready(&fixture.effects(), 1));
 }
 
 #[test]
 fn a_joint_configuration_needs_both_majorities() {
     let (d, e) = (NodeId(4), NodeId(5));
-    let mut desk = Fixture::led_by(ME);
+    let mut fixture = Fixture::led_by(ME);
     let mut joint = voters(&[ME, B, C]);
     joint.outgoing = voters(&[ME, d, e]).voters;
-    desk.step(ExchangeInput::Membership { membership: joint });
-    desk.step(ExchangeInput::PeerConnected { peer: d });
-    let effects = put(&mut desk, 1, block(1));
-    desk.stored(block(1));
-    desk.receipt(B, pushes(&effects, B)[0].0, block(1), PushVerdict::Durable);
-    assert!(!is_ready(&desk.effects(), 1), "one half only");
-    desk.receipt(d, pushes(&effects, d)[0].0, block(1), PushVerdict::Durable);
-    assert!(is_ready(&desk.effects(), 1));
+    fixture.step(ExchangeInput::Membership { membership: joint });
+    fixture.step(ExchangeInput::PeerConnected { peer: d });
+    let effects = put(&mut fixture, 1, block(1));
+    fixture.stored(block(1));
+    fixture.receipt(B, pushes(&effects, B)[0].0, block(1), PushVerdict::Durable);
+    assert!(!is_ready(&fixture.effects(), 1), "one half only");
+    fixture.receipt(d, pushes(&effects, d)[0].0, block(1), PushVerdict::Durable);
+    assert!(is_ready(&fixture.effects(), 1));
 }
 
 #[test]
 fn a_put_before_its_local_sync_is_not_ready_at_the_leader() {
-    let mut desk = Fixture::led_by(ME);
-    let effects = put(&mut desk, 1, block(1));
+    let mut fixture = Fixture::led_by(ME);
+    let effects = put(&mut fixture, 1, block(1));
     for peer in [B, C] {
-        desk.receipt(peer, pushes(&effects, peer)[0].0, block(1), PushVerdict::Durable);
+        fixture.receipt(peer, pushes(&effects, peer)[0].0, block(1), PushVerdict::Durable);
     }
-    assert!(!is_ready(&desk.effects(), 1));
-    desk.stored(block(1));
-    assert!(is_ready(&desk.effects(), 1));
+    assert!(!is_ready(&fixture.effects(), 1));
+    fixture.stored(block(1));
+    assert!(is_ready(&fixture.effects(), 1));
 }
 
 #[test]
 fn a_full_lane_is_skipped_and_the_quorum_goes_on() {
-    let mut desk = Fixture::with(ME, ExchangeConfig { lane_bytes_max: 150, ..config() });
-    let first = put(&mut desk, 1, block(1));
+    let mut fixture = Fixture::with(ME, ExchangeConfig { lane_bytes_max: 150, ..config() });
+    let first = put(&mut fixture, 1, block(1));
     assert_eq!((pushes(&first, B).len(), pushes(&first, C).len()), (1, 1));
     // B answers, C is slow.
-    desk.receipt(B, pushes(&first, B)[0].0, block(1), PushVerdict::Durable);
-    let second = put(&mut desk, 2, block(2));
+    fixture.receipt(B, pushes(&first, B)[0].0, block(1), PushVerdict::Durable);
+    let second = put(&mut fixture, 2, block(2));
     assert_eq!((pushes(&second, B).len(), pushes(&second, C).len()), (1, 0));
-    desk.stored(block(2));
-    desk.receipt(B, pushes(&second, B)[0].0, block(2), PushVerdict::Durable);
-    assert!(is_ready(&desk.effects(), 2));
-    assert_eq!(desk.exchange.status().lanes[1].skipped_bytes, 100);
+    fixture.stored(block(2));
+    fixture.receipt(B, pushes(&second, B)[0].0, block(2), PushVerdict::Durable);
+    assert!(is_ready(&fixture.effects(), 2));
+    assert_eq!(fixture.exchange.status().lanes[1].skipped_bytes, 100);
 }
 
 #[test]
-fn puts_that_need_a_full_lane_wait_for_room_in_order() {
-    let mut desk = Fixture::with(B, ExchangeConfig { lane_bytes_max: 150, ..config() });
-    let first = put(&mut desk, 1, block(1));
-    assert_eq!(pushes(&put(&mut desk, 2, block(2)), B), []);
-    assert_eq!(pushes(&put(&mut desk, 3, block(3)), B), []);
-    assert_eq!(desk.exchange.status().lanes[0].waiting, 2);
-    desk.receipt(B, pushes(&first, B)[0].0, block(1), PushVerdict::Durable);
-    let effects = desk.effects();
+fn puts_that_need_a_full_lane_wait_for_capacity_in_order() {
+    let mut fixture = Fixture::with(B, ExchangeConfig { lane_bytes_max: 150, ..config() });
+    let first = put(&mut fixture, 1, block(1));
+    assert_eq!(pushes(&put(&mut fixture, 2, block(2)), B), []);
+    assert_eq!(pushes(&put(&mut fixture, 3, block(3)), B), []);
+    assert_eq!(fixture.exchange.status().lanes[0].waiting, 2);
+    fixture.receipt(B, pushes(&first, B)[0].0, block(1), PushVerdict::Durable);
+    let effects = fixture.effects();
     let [(ticket, payload)] = pushes(&effects, B)[..] else { panic!("{effects:?}") };
     assert_eq!(payload, block(2));
-    desk.receipt(B, ticket, block(2), PushVerdict::Durable);
-    assert_eq!(pushes(&desk.effects(), B)[0].1, block(3));
+    fixture.receipt(B, ticket, block(2), PushVerdict::Durable);
+    assert_eq!(pushes(&fixture.effects(), B)[0].1, block(3));
 }
 
 /// A stalled peer must not cost more and more memory.
 #[test]
-fn a_lane_that_holds_bytes_keeps_its_debt_after_the_time_out() {
-    let mut desk = Fixture::with(ME, ExchangeConfig { lane_bytes_max: 100, ..config() });
-    let effects = put(&mut desk, 1, block(1));
-    desk.ticks(config().push_ticks_max * 3);
-    assert_eq!(pushes(&desk.effects(), B), []);
-    assert_eq!(desk.exchange.status().lanes[0].bytes, 100);
+fn a_lane_that_holds_bytes_keeps_its_lag_after_the_time_out() {
+    let mut fixture = Fixture::with(ME, ExchangeConfig { lane_bytes_max: 100, ..config() });
+    let effects = put(&mut fixture, 1, block(1));
+    fixture.ticks(config().push_ticks_max * 3);
+    assert_eq!(pushes(&fixture.effects(), B), []);
+    assert_eq!(fixture.exchange.status().lanes[0].bytes, 100);
     let ticket = pushes(&effects, B)[0].0;
-    desk.step(ExchangeInput::PushEnded { to: B, ticket, outcome: PushOutcome::Failed });
-    assert_eq!(desk.exchange.status().lanes[0].bytes, 0);
+    fixture.step(ExchangeInput::PushEnded { to: B, ticket, outcome: PushOutcome::Failed });
+    assert_eq!(fixture.exchange.status().lanes[0].bytes, 0);
 }
 
 /// A block of 2 MiB takes eight seconds on a line of 2 Mbit/s. Further copies would only make it slower.
 #[test]
 fn a_push_that_takes_long_is_neither_repeated_nor_given_up_while_it_is_on_its_way() {
-    let mut desk = Fixture::led_by(B);
-    let effects = put(&mut desk, 1, block(1));
+    let mut fixture = Fixture::led_by(B);
+    let effects = put(&mut fixture, 1, block(1));
     let ticket = pushes(&effects, B)[0].0;
-    desk.stored(block(1));
+    fixture.stored(block(1));
     for _ in 0..config().put_ticks_max + 5 {
-        desk.ticks(1);
-        let effects = desk.effects();
+        fixture.ticks(1);
+        let effects = fixture.effects();
         assert_eq!((pushes(&effects, B).len(), pushes(&effects, C).len()), (0, 0));
         assert!(!effects.iter().any(|effect| matches!(effect, ExchangeEffect::PutFailed { .. })));
     }
     let fetch = PayloadRequest { ticket: ticket_of(B, 1), name: block(1).name, length: 100 };
-    desk.step(ExchangeInput::Message { from: B, message: ExchangeMessage::Fetch(fetch) });
-    assert_eq!(desk.effects(), [], "the answer is on its way");
-    desk.step(ExchangeInput::PushEnded { to: B, ticket, outcome: PushOutcome::Sent });
-    desk.ticks(2);
-    desk.receipt(B, ticket, block(1), PushVerdict::Durable);
-    assert!(is_ready(&desk.effects(), 1));
+    fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::Fetch(fetch) });
+    assert_eq!(fixture.effects(), [], "the answer is on its way");
+    fixture.step(ExchangeInput::PushEnded { to: B, ticket, outcome: PushOutcome::Sent });
+    fixture.ticks(2);
+    fixture.receipt(B, ticket, block(1), PushVerdict::Durable);
+    assert!(is_ready(&fixture.effects(), 1));
 }
 
 #[test]
 fn a_put_ends_when_its_late_push_fails_or_lasts_too_long() {
     for fails in [true, false] {
-        let mut desk = Fixture::led_by(B);
-        let effects = put(&mut desk, 1, block(1));
-        desk.ticks(config().put_ticks_max + 5);
+        let mut fixture = Fixture::led_by(B);
+        let effects = put(&mut fixture, 1, block(1));
+        fixture.ticks(config().put_ticks_max + 5);
         if fails {
             for peer in [B, C] {
                 let ticket = pushes(&effects, peer)[0].0;
-                desk.step(ExchangeInput::PushEnded { to: peer, ticket, outcome: PushOutcome::Failed });
+                fixture.step(ExchangeInput::PushEnded { to: peer, ticket, outcome: PushOutcome::Failed });
             }
-            desk.ticks(1);
+            fixture.ticks(1);
         } else {
-            desk.ticks(config().grace_ticks - config().push_ticks_max - config().put_ticks_max);
+            fixture.ticks(config().grace_ticks - config().push_ticks_max - config().put_ticks_max);
         }
-        assert!(desk.effects().contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::NoQuorum }));
+        assert!(fixture.effects().contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::NoQuorum }));
     }
 }
 
 #[test]
 fn a_push_that_a_put_left_behind_is_the_only_copy_on_its_way() {
-    let mut desk = Fixture::led_by(ME);
-    let effects = put(&mut desk, 1, block(1));
-    desk.stored(block(1));
-    desk.receipt(B, pushes(&effects, B)[0].0, block(1), PushVerdict::Durable);
-    assert!(is_ready(&desk.effects(), 1));
-    desk.step(ExchangeInput::PutClosed { op: PutId(1) });
+    let mut fixture = Fixture::led_by(ME);
+    let effects = put(&mut fixture, 1, block(1));
+    fixture.stored(block(1));
+    fixture.receipt(B, pushes(&effects, B)[0].0, block(1), PushVerdict::Durable);
+    assert!(is_ready(&fixture.effects(), 1));
+    fixture.step(ExchangeInput::PutClosed { op: PutId(1) });
     let fetch = PayloadRequest { ticket: ticket_of(C, 1), name: block(1).name, length: 100 };
-    desk.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch) });
-    assert_eq!(desk.effects(), [], "the push to C is still on its way");
+    fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch) });
+    assert_eq!(fixture.effects(), [], "the push to C is still on its way");
 
-    let again = put(&mut desk, 2, block(1));
+    let again = put(&mut fixture, 2, block(1));
     assert_eq!((pushes(&again, B).len(), pushes(&again, C).len()), (1, 0));
-    desk.stored(block(1));
-    desk.receipt(C, pushes(&effects, C)[0].0, block(1), PushVerdict::Durable);
-    assert!(is_ready(&desk.effects(), 2), "the old push counts for the new put");
-    desk.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch) });
-    assert!(matches!(desk.effects()[..], [ExchangeEffect::Serve { .. }]), "the push has ended");
+    fixture.stored(block(1));
+    fixture.receipt(C, pushes(&effects, C)[0].0, block(1), PushVerdict::Durable);
+    assert!(is_ready(&fixture.effects(), 2), "the old push counts for the new put");
+    fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch) });
+    assert!(matches!(fixture.effects()[..], [ExchangeEffect::Serve { .. }]), "the push has ended");
 }
 
 #[test]
 fn a_push_whose_receipt_was_lost_is_repeated() {
-    let mut desk = Fixture::led_by(B);
-    let effects = put(&mut desk, 1, block(1));
+    let mut fixture = Fixture::led_by(B);
+    let effects = put(&mut fixture, 1, block(1));
     let ticket = pushes(&effects, B)[0].0;
-    desk.step(ExchangeInput::PushEnded { to: B, ticket, outcome: PushOutcome::Sent });
-    desk.ticks(config().push_ticks_max + config().retry_ticks);
-    let again = pushes(&desk.effects(), B);
+    fixture.step(ExchangeInput::PushEnded { to: B, ticket, outcome: PushOutcome::Sent });
+    fixture.ticks(config().push_ticks_max + config().retry_ticks);
+    let again = pushes(&fixture.effects(), B);
     assert_eq!(again.len(), 1);
     assert_ne!(again[0].0, ticket);
 }
 
 #[test]
 fn a_receipt_of_an_earlier_boot_counts_for_nothing() {
-    let mut desk = Fixture::led_by(ME);
-    let effects = put(&mut desk, 1, block(1));
-    desk.stored(block(1));
+    let mut fixture = Fixture::led_by(ME);
+    let effects = put(&mut fixture, 1, block(1));
+    fixture.stored(block(1));
     let ticket = pushes(&effects, B)[0].0;
-    desk.receipt(B, RemoteTicket { boot: BootNonce(6), ..ticket }, block(1), PushVerdict::Durable);
-    desk.receipt(C, ticket, block(1), PushVerdict::Durable);
-    desk.receipt(B, ticket, block(2), PushVerdict::Durable);
-    assert!(!is_ready(&desk.effects(), 1), "another boot, another peer, another block");
-    desk.receipt(B, ticket, block(1), PushVerdict::Durable);
-    assert!(is_ready(&desk.effects(), 1));
+    fixture.receipt(B, RemoteTicket { boot: BootNonce(6), ..ticket }, block(1), PushVerdict::Durable);
+    fixture.receipt(C, ticket, block(1), PushVerdict::Durable);
+    fixture.receipt(B, ticket, block(2), PushVerdict::Durable);
+    assert!(!is_ready(&fixture.effects(), 1), "another boot, another peer, another block");
+    fixture.receipt(B, ticket, block(1), PushVerdict::Durable);
+    assert!(is_ready(&fixture.effects(), 1));
 }
 
 #[test]
 fn a_refused_push_is_tried_again_until_the_put_is_out_of_time() {
-    let mut desk = Fixture::led_by(B);
-    let mut effects = put(&mut desk, 1, block(1));
-    desk.stored(block(1));
+    let mut fixture = Fixture::led_by(B);
+    let mut effects = put(&mut fixture, 1, block(1));
+    fixture.stored(block(1));
     let mut tries = 0;
     for _ in 0..config().put_ticks_max {
         for (ticket, _) in pushes(&effects, B) {
             tries += 1;
-            desk.receipt(B, ticket, block(1), PushVerdict::Refused(RefusalReason::Full));
+            fixture.receipt(B, ticket, block(1), PushVerdict::Refused(RefusalReason::Full));
         }
-        desk.ticks(1);
-        effects = desk.effects();
+        fixture.ticks(1);
+        effects = fixture.effects();
     }
     assert!(tries > 5, "{tries} tries");
     assert!(effects.contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::NoQuorum }));
-    assert_eq!(desk.exchange.status().leases.total(), 0);
+    assert_eq!(fixture.exchange.status().leases.total(), 0);
 }
 
 #[test]
 fn a_disconnected_peers_pushes_go_out_again_when_it_is_back() {
-    let mut desk = Fixture::led_by(B);
-    put(&mut desk, 1, block(1));
-    desk.step(ExchangeInput::PeerDisconnected { peer: B });
-    assert_eq!(desk.exchange.status().lanes[0].bytes, 0);
-    desk.step(ExchangeInput::PeerConnected { peer: B });
-    desk.ticks(config().retry_ticks);
-    assert_eq!(pushes(&desk.effects(), B).len(), 1);
+    let mut fixture = Fixture::led_by(B);
+    put(&mut fixture, 1, block(1));
+    fixture.step(ExchangeInput::PeerDisconnected { peer: B });
+    assert_eq!(fixture.exchange.status().lanes[0].bytes, 0);
+    fixture.step(ExchangeInput::PeerConnected { peer: B });
+    fixture.ticks(config().retry_ticks);
+    assert_eq!(pushes(&fixture.effects(), B).len(), 1);
 }
 
 #[test]
 fn two_puts_of_one_block_share_its_pushes() {
-    let mut desk = Fixture::led_by(ME);
-    let first = put(&mut desk, 1, block(1));
-    let second = put(&mut desk, 2, block(1));
+    let mut fixture = Fixture::led_by(ME);
+    let first = put(&mut fixture, 1, block(1));
+    let second = put(&mut fixture, 2, block(1));
     assert_eq!((stores(&second), pushes(&second, B)), (vec![], vec![]));
-    desk.stored(block(1));
-    desk.receipt(B, pushes(&first, B)[0].0, block(1), PushVerdict::Durable);
-    let effects = desk.effects();
+    fixture.stored(block(1));
+    fixture.receipt(B, pushes(&first, B)[0].0, block(1), PushVerdict::Durable);
+    let effects = fixture.effects();
     assert!(is_ready(&effects, 1) && is_ready(&effects, 2));
-    desk.step(ExchangeInput::PutClosed { op: PutId(1) });
-    assert_eq!(desk.exchange.status().leases.proposer, 1);
+    fixture.step(ExchangeInput::PutClosed { op: PutId(1) });
+    assert_eq!(fixture.exchange.status().leases.proposer, 1);
     // A third put, joining after the first two are ready, needn't wait.
-    assert!(is_ready(&put(&mut desk, 3, block(1)), 3));
+    assert!(is_ready(&put(&mut fixture, 3, block(1)), 3));
 }
 
 #[test]
 fn puts_beyond_the_bound_are_refused_early() {
-    let mut desk = Fixture::with(ME, ExchangeConfig { put_bytes_max: 150, ..config() });
-    put(&mut desk, 1, block(1));
-    assert!(!desk.exchange.has_room_for_put(100));
-    let refused = put(&mut desk, 2, block(2));
+    let mut fixture = Fixture::with(ME, ExchangeConfig { put_bytes_max: 150, ..config() });
+    put(&mut fixture, 1, block(1));
+    assert!(!fixture.exchange.has_capacity_for_put(100));
+    let refused = put(&mut fixture, 2, block(2));
     assert_eq!(refused, [ExchangeEffect::PutFailed { op: PutId(2), reason: PutFailure::Full }]);
-    desk.step(ExchangeInput::PutClosed { op: PutId(1) });
-    assert!(desk.exchange.has_room_for_put(100));
+    fixture.step(ExchangeInput::PutClosed { op: PutId(1) });
+    assert!(fixture.exchange.has_capacity_for_put(100));
 }
 
 #[test]
 fn a_cancelled_put_leaves_an_orphan_that_goes_after_the_grace() {
-    let mut desk = Fixture::led_by(ME);
-    put(&mut desk, 1, block(1));
-    desk.stored(block(1));
-    desk.step(ExchangeInput::PutClosed { op: PutId(1) });
-    assert_eq!(desk.exchange.status().leases.total(), 0);
-    assert_eq!(deletes(&desk.rows_are_absent(config().grace_ticks - 2)), []);
-    assert_eq!(deletes(&desk.rows_are_absent(2)), [block(1).name]);
+    let mut fixture = Fixture::led_by(ME);
+    put(&mut fixture, 1, block(1));
+    fixture.stored(block(1));
+    fixture.step(ExchangeInput::PutClosed { op: PutId(1) });
+    assert_eq!(fixture.exchange.status().leases.total(), 0);
+    assert_eq!(deletes(&fixture.rows_are_absent(config().grace_ticks - 2)), []);
+    assert_eq!(deletes(&fixture.rows_are_absent(2)), [block(1).name]);
 }
 
 #[test]
-fn a_push_over_the_staging_budget_is_refused_and_the_oldest_block_makes_room() {
-    let mut desk = Fixture::with(B, ExchangeConfig { staged_bytes_max: 250, evict_ticks_min: 5, ..config() });
-    desk.staged(block(1));
-    desk.ticks(5);
-    desk.staged(block(2));
-    desk.pushed(C, block(3), 1);
-    assert_eq!(receipts(&desk.effects()), [(C, PushVerdict::Refused(RefusalReason::Full))]);
-    assert_eq!(deletes(&desk.rows_are_absent(1)), [block(1).name]);
-    desk.step(ExchangeInput::Removed { name: block(1).name, result: Ok(()) });
-    desk.pushed(C, block(3), 2);
-    assert_eq!(stores(&desk.effects()), [block(3)]);
+fn a_push_over_the_staging_budget_is_refused_and_the_oldest_block_frees_space() {
+    let mut fixture = Fixture::with(B, ExchangeConfig { staged_bytes_max: 250, evict_ticks_min: 5, ..config() });
+    fixture.staged(block(1));
+    fixture.ticks(5);
+    fixture.staged(block(2));
+    fixture.pushed(C, block(3), 1);
+    assert_eq!(receipts(&fixture.effects()), [(C, PushVerdict::Refused(RefusalReason::Full))]);
+    assert_eq!(deletes(&fixture.rows_are_absent(1)), [block(1).name]);
+    fixture.step(ExchangeInput::Removed { name: block(1).name, result: Ok(()) });
+    fixture.pushed(C, block(3), 2);
+    assert_eq!(stores(&fixture.effects()), [block(3)]);
 }
 
 #[test]
 fn a_node_that_is_full_of_its_own_puts_takes_those_of_others() {
-    let mut desk = Fixture::with(B, ExchangeConfig { staged_blocks_max: 1, staged_bytes_max: 100, ..config() });
-    desk.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
-    desk.step(ExchangeInput::Put { op: PutId(2), payload: block(2) });
-    desk.stored(block(1));
-    desk.stored(block(2));
-    desk.effects();
-    desk.pushed(C, block(3), 1);
-    assert_eq!(stores(&desk.effects()), [block(3)]);
-    desk.stored(block(3));
-    desk.effects();
-    desk.pushed(C, block(4), 2);
-    assert_eq!(receipts(&desk.effects()), [(C, PushVerdict::Refused(RefusalReason::Full))]);
+    let mut fixture = Fixture::with(B, ExchangeConfig { staged_blocks_max: 1, staged_bytes_max: 100, ..config() });
+    fixture.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
+    fixture.step(ExchangeInput::Put { op: PutId(2), payload: block(2) });
+    fixture.stored(block(1));
+    fixture.stored(block(2));
+    fixture.effects();
+    fixture.pushed(C, block(3), 1);
+    assert_eq!(stores(&fixture.effects()), [block(3)]);
+    fixture.stored(block(3));
+    fixture.effects();
+    fixture.pushed(C, block(4), 2);
+    assert_eq!(receipts(&fixture.effects()), [(C, PushVerdict::Refused(RefusalReason::Full))]);
 }
 
 #[test]
 fn a_block_that_was_just_acknowledged_isnt_evicted() {
-    let mut desk = Fixture::with(B, ExchangeConfig { staged_bytes_max: 150, evict_ticks_min: 5, ..config() });
-    desk.staged(block(1));
-    desk.pushed(C, block(2), 1);
-    desk.effects();
-    assert_eq!(deletes(&desk.rows_are_absent(4)), []);
+    let mut fixture = Fixture::with(B, ExchangeConfig { staged_bytes_max: 150, evict_ticks_min: 5, ..config() });
+    fixture.staged(block(1));
+    fixture.pushed(C, block(2), 1);
+    fixture.effects();
+    assert_eq!(deletes(&fixture.rows_are_absent(4)), []);
 }

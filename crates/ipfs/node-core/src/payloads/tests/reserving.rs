@@ -7,194 +7,195 @@ use crate::payloads::effect::{ProposalRefusal, PutFailure};
 use crate::payloads::input::StoreFailure;
 use crate::payloads::message::PushVerdict;
 use crate::payloads::{
-    ProposalAdmission, BulkHeader, ExchangeConfig, ReplicationLag, ExchangeEffect, EntryBlocks, ExchangeInput, LagInputs, BlockDescriptor, ProposalTicket, PutId,
+    BlockDescriptor, BulkHeader, EntryBlocks, ExchangeConfig, ExchangeEffect, ExchangeInput, LagInputs,
+    ProposalAdmission, ProposalTicket, PutId, ReplicationLag,
 };
 
 /// Client 1 puts X, and the write isn't synced yet. If client 2's put of X counted as durable, an entry could be synced
 /// before its payload.
 #[test]
 fn a_second_put_of_a_block_in_flight_waits_for_the_first_sync() {
-    let mut desk = Fixture::led_by(ME);
-    desk.pushed(B, block(1), 5);
-    assert_eq!(stores(&desk.effects()), [block(1)]);
-    desk.pushed(C, block(1), 6);
-    assert_eq!(desk.effects(), []);
-    assert_eq!(desk.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None), ProposalAdmission::Wait);
+    let mut fixture = Fixture::led_by(ME);
+    fixture.pushed(B, block(1), 5);
+    assert_eq!(stores(&fixture.effects()), [block(1)]);
+    fixture.pushed(C, block(1), 6);
+    assert_eq!(fixture.effects(), []);
+    assert_eq!(fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None), ProposalAdmission::Wait);
 
-    desk.stored(block(1));
-    let effects = desk.effects();
+    fixture.stored(block(1));
+    let effects = fixture.effects();
     assert_eq!(receipts(&effects), [(B, PushVerdict::Durable), (C, PushVerdict::Durable)]);
     assert!(effects.contains(&ExchangeEffect::ProposalReady { ticket: ProposalTicket(1) }));
 }
 
 #[test]
 fn a_payload_that_is_being_written_doesnt_pass_the_gate() {
-    let mut desk = Fixture::led_by(B);
-    desk.pushed(B, block(1), 5);
-    assert_eq!(desk.offer(1, &[block(1)]), 0);
-    assert_eq!(desk.exchange.waiting_for(), Some(LogIndex(1)));
-    desk.effects();
-    desk.stored(block(1));
-    assert!(desk.effects().contains(&ExchangeEffect::GateMoved));
-    assert_eq!(desk.offer(1, &[block(1)]), 1);
-    assert_eq!(desk.exchange.waiting_for(), None);
+    let mut fixture = Fixture::led_by(B);
+    fixture.pushed(B, block(1), 5);
+    assert_eq!(fixture.offer(1, &[block(1)]), 0);
+    assert_eq!(fixture.exchange.waiting_for(), Some(LogIndex(1)));
+    fixture.effects();
+    fixture.stored(block(1));
+    assert!(fixture.effects().contains(&ExchangeEffect::GateMoved));
+    assert_eq!(fixture.offer(1, &[block(1)]), 1);
+    assert_eq!(fixture.exchange.waiting_for(), None);
 }
 
 #[test]
 fn entries_enter_up_to_the_first_whose_payload_is_missing() {
-    let mut desk = Fixture::led_by(B);
-    desk.staged(block(1));
-    desk.staged(block(3));
-    assert_eq!(desk.offer(1, &[block(1), block(2), block(3)]), 1);
-    assert_eq!(desk.exchange.waiting_for(), Some(LogIndex(2)));
+    let mut fixture = Fixture::led_by(B);
+    fixture.staged(block(1));
+    fixture.staged(block(3));
+    assert_eq!(fixture.offer(1, &[block(1), block(2), block(3)]), 1);
+    assert_eq!(fixture.exchange.waiting_for(), Some(LogIndex(2)));
     // The gate also holds the payload after the gap, to prevent an eviction.
-    assert_eq!(desk.exchange.status().leases.gate, 3);
+    assert_eq!(fixture.exchange.status().leases.gate, 3);
 }
 
 #[test]
 fn entries_without_payloads_always_enter() {
-    let mut desk = Fixture::led_by(B);
+    let mut fixture = Fixture::led_by(B);
     let entries: Vec<EntryBlocks> =
         (1..=3).map(|index| EntryBlocks { position: at(1, index), names: Vec::new() }).collect();
-    assert_eq!(desk.exchange.reserve_append(&entries), 3);
-    assert_eq!(desk.exchange.status().leases.total(), 0);
+    assert_eq!(fixture.exchange.reserve_append(&entries), 3);
+    assert_eq!(fixture.exchange.status().leases.total(), 0);
 }
 
 #[test]
 fn the_gates_lease_ends_when_the_log_has_the_entry() {
-    let mut desk = Fixture::led_by(B);
-    desk.staged(block(1));
-    assert_eq!(desk.offer(1, &[block(1)]), 1);
-    assert_eq!(desk.exchange.status().leases.gate, 1);
-    desk.appended(1, &[block(1)]);
-    assert_eq!(desk.exchange.status().leases.gate, 0);
+    let mut fixture = Fixture::led_by(B);
+    fixture.staged(block(1));
+    assert_eq!(fixture.offer(1, &[block(1)]), 1);
+    assert_eq!(fixture.exchange.status().leases.gate, 1);
+    fixture.appended(1, &[block(1)]);
+    assert_eq!(fixture.exchange.status().leases.gate, 0);
     // The log protects the block from now on.
-    assert_eq!(deletes(&desk.rows_are_absent(500)), []);
+    assert_eq!(deletes(&fixture.rows_are_absent(500)), []);
 }
 
 #[test]
 fn the_gates_leases_end_when_what_it_held_is_dropped() {
-    let mut desk = Fixture::led_by(B);
-    desk.staged(block(1));
-    desk.offer(1, &[block(1), block(2)]);
-    desk.store_knows_nothing();
-    desk.step(ExchangeInput::AppendDropped { positions: vec![at(1, 1), at(1, 2)] });
-    let status = desk.exchange.status();
+    let mut fixture = Fixture::led_by(B);
+    fixture.staged(block(1));
+    fixture.offer(1, &[block(1), block(2)]);
+    fixture.store_knows_nothing();
+    fixture.step(ExchangeInput::AppendDropped { positions: vec![at(1, 1), at(1, 2)] });
+    let status = fixture.exchange.status();
     assert_eq!((status.leases.gate, status.wanted, status.gate_waiting_for), (0, 0, None));
 }
 
 /// A repeated entry is dropped while other entries of the same message are on their way into the log.
 #[test]
 fn only_the_dropped_entries_lose_their_leases() {
-    let mut desk = Fixture::led_by(B);
-    desk.staged(block(1));
-    desk.staged(block(2));
-    desk.offer(1, &[block(1), block(2), block(3)]);
-    desk.store_knows_nothing();
-    desk.step(ExchangeInput::AppendDropped { positions: vec![at(1, 1)] });
-    let status = desk.exchange.status();
+    let mut fixture = Fixture::led_by(B);
+    fixture.staged(block(1));
+    fixture.staged(block(2));
+    fixture.offer(1, &[block(1), block(2), block(3)]);
+    fixture.store_knows_nothing();
+    fixture.step(ExchangeInput::AppendDropped { positions: vec![at(1, 1)] });
+    let status = fixture.exchange.status();
     assert_eq!((status.leases.gate, status.gate_waiting_for), (2, Some(LogIndex(3))));
-    assert_eq!(desk.effects(), []);
+    assert_eq!(fixture.effects(), []);
     // The gate waited for the dropped entry, and the driver may still hold another entry for the same index.
-    desk.step(ExchangeInput::AppendDropped { positions: vec![at(1, 3)] });
-    assert_eq!(desk.effects(), [ExchangeEffect::GateMoved]);
+    fixture.step(ExchangeInput::AppendDropped { positions: vec![at(1, 3)] });
+    assert_eq!(fixture.effects(), [ExchangeEffect::GateMoved]);
 }
 
 /// The core accepted a new leader's entry while the old leader's entry at the same index still waits for the disk. The
 /// driver then drops the old entry, and reports the new entry as appended only when the disk has room.
 #[test]
 fn dropping_an_old_leaders_entry_leaves_the_lease_of_the_one_that_takes_its_place() {
-    let mut desk = Fixture::led_by(B);
-    desk.staged(block(1));
-    desk.staged(block(2));
+    let mut fixture = Fixture::led_by(B);
+    fixture.staged(block(1));
+    fixture.staged(block(2));
     let entry = |term, number| EntryBlocks { position: at(term, 1), names: vec![block(number)] };
-    assert_eq!(desk.exchange.reserve_append(&[entry(1, 1)]), 1);
-    assert_eq!(desk.exchange.reserve_append(&[entry(2, 2)]), 1);
+    assert_eq!(fixture.exchange.reserve_append(&[entry(1, 1)]), 1);
+    assert_eq!(fixture.exchange.reserve_append(&[entry(2, 2)]), 1);
     // Until the core has decided, either entry may be in its log.
-    assert_eq!(desk.exchange.status().leases.gate, 2);
-    desk.step(ExchangeInput::AppendDropped { positions: vec![at(1, 1)] });
-    assert_eq!(deletes(&desk.rows_are_absent(config().grace_ticks)), [block(1).name]);
-    assert_eq!(desk.exchange.status().leases.gate, 1);
+    assert_eq!(fixture.exchange.status().leases.gate, 2);
+    fixture.step(ExchangeInput::AppendDropped { positions: vec![at(1, 1)] });
+    assert_eq!(deletes(&fixture.rows_are_absent(config().grace_ticks)), [block(1).name]);
+    assert_eq!(fixture.exchange.status().leases.gate, 1);
 }
 
 #[test]
 fn an_admitted_entry_that_another_one_replaced_is_released_by_the_sync() {
-    let mut desk = Fixture::led_by(B);
-    desk.staged(block(1));
-    desk.offer(4, &[block(1)]);
-    desk.step(ExchangeInput::Persisted { position: at(2, 4) });
-    assert_eq!(desk.exchange.status().leases.gate, 0);
+    let mut fixture = Fixture::led_by(B);
+    fixture.staged(block(1));
+    fixture.offer(4, &[block(1)]);
+    fixture.step(ExchangeInput::Persisted { position: at(2, 4) });
+    assert_eq!(fixture.exchange.status().leases.gate, 0);
 }
 
 #[test]
 fn a_payload_that_nobody_asked_about_yet_is_looked_up_before_it_is_fetched() {
-    let mut desk = Fixture::led_by(B);
-    assert_eq!(desk.offer(1, &[block(1)]), 0);
-    assert_eq!(desk.effects(), [ExchangeEffect::Stat { name: block(1).name }]);
-    desk.step(ExchangeInput::Statted { name: block(1).name, length: Some(100) });
-    assert_eq!(desk.effects(), [ExchangeEffect::GateMoved]);
-    assert_eq!(desk.offer(1, &[block(1)]), 1);
+    let mut fixture = Fixture::led_by(B);
+    assert_eq!(fixture.offer(1, &[block(1)]), 0);
+    assert_eq!(fixture.effects(), [ExchangeEffect::Stat { name: block(1).name }]);
+    fixture.step(ExchangeInput::Statted { name: block(1).name, length: Some(100) });
+    assert_eq!(fixture.effects(), [ExchangeEffect::GateMoved]);
+    assert_eq!(fixture.offer(1, &[block(1)]), 1);
 }
 
 #[test]
 fn a_proposal_gets_its_payload_from_the_node_that_put_it() {
-    let mut desk = Fixture::led_by(ME);
-    assert_eq!(desk.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], Some(C)), ProposalAdmission::Wait);
-    let asked = fetches(&desk.store_knows_nothing());
+    let mut fixture = Fixture::led_by(ME);
+    assert_eq!(fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], Some(C)), ProposalAdmission::Wait);
+    let asked = fetches(&fixture.store_knows_nothing());
     let [(C, ticket, _)] = asked[..] else { panic!("asked {asked:?}") };
     let header = BulkHeader::Fetched { ticket, name: block(1).name };
-    desk.step(ExchangeInput::Arrived { from: C, header, payload: block(1) });
-    assert_eq!(stores(&desk.effects()), [block(1)]);
-    desk.stored(block(1));
-    assert_eq!(desk.effects(), [ExchangeEffect::ProposalReady { ticket: ProposalTicket(1) }]);
+    fixture.step(ExchangeInput::Arrived { from: C, header, payload: block(1) });
+    assert_eq!(stores(&fixture.effects()), [block(1)]);
+    fixture.stored(block(1));
+    assert_eq!(fixture.effects(), [ExchangeEffect::ProposalReady { ticket: ProposalTicket(1) }]);
 
-    desk.appended(1, &[block(1)]);
-    desk.step(ExchangeInput::ProposalClosed { ticket: ProposalTicket(1) });
-    assert_eq!(desk.exchange.status().leases.total(), 0);
+    fixture.appended(1, &[block(1)]);
+    fixture.step(ExchangeInput::ProposalClosed { ticket: ProposalTicket(1) });
+    assert_eq!(fixture.exchange.status().leases.total(), 0);
 }
 
 #[test]
 fn a_proposal_waits_for_a_bounded_time() {
-    let mut desk = Fixture::led_by(ME);
-    desk.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None);
-    desk.store_knows_nothing();
-    desk.ticks(config().proposal_ticks_max);
+    let mut fixture = Fixture::led_by(ME);
+    fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None);
+    fixture.store_knows_nothing();
+    fixture.ticks(config().proposal_ticks_max);
     let refused = ExchangeEffect::ProposalRefused { ticket: ProposalTicket(1), reason: ProposalRefusal::NotHeld };
-    assert!(desk.effects().contains(&refused));
-    let status = desk.exchange.status();
+    assert!(fixture.effects().contains(&refused));
+    let status = fixture.exchange.status();
     assert_eq!((status.leases.total(), status.wanted, status.proposals_waiting), (0, 0, 0));
 }
 
 #[test]
 fn only_so_many_proposals_wait() {
-    let mut desk = Fixture::with(ME, ExchangeConfig { proposals_max: 1, ..config() });
-    assert_eq!(desk.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None), ProposalAdmission::Wait);
-    let second = desk.exchange.reserve_proposal(ProposalTicket(2), &[block(2)], None);
+    let mut fixture = Fixture::with(ME, ExchangeConfig { proposals_max: 1, ..config() });
+    assert_eq!(fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None), ProposalAdmission::Wait);
+    let second = fixture.exchange.reserve_proposal(ProposalTicket(2), &[block(2)], None);
     assert_eq!(second, ProposalAdmission::Refuse(ProposalRefusal::Full));
 }
 
 #[test]
 fn a_name_with_another_length_than_its_block_never_enters() {
-    let mut desk = Fixture::led_by(ME);
-    desk.staged(block(1));
+    let mut fixture = Fixture::led_by(ME);
+    fixture.staged(block(1));
     let liar = BlockDescriptor { length: 99, ..block(1) };
-    let admission = desk.exchange.reserve_proposal(ProposalTicket(1), &[liar], None);
+    let admission = fixture.exchange.reserve_proposal(ProposalTicket(1), &[liar], None);
     assert_eq!(admission, ProposalAdmission::Refuse(ProposalRefusal::Length));
-    assert_eq!(desk.offer(1, &[liar]), 0);
-    assert!(desk.exchange.status().length_conflicts > 0);
+    assert_eq!(fixture.offer(1, &[liar]), 0);
+    assert!(fixture.exchange.status().length_conflicts > 0);
 }
 
 #[test]
 fn a_waiting_proposal_is_refused_once_a_block_shows_a_wrong_length() {
     let (ticket, length) = (ProposalTicket(1), block(2).length);
     for claimed in [length - 1, length, length + 1] {
-        let mut desk = Fixture::led_by(ME);
+        let mut fixture = Fixture::led_by(ME);
         let names = [block(3), block(2), block(1), BlockDescriptor { length: claimed, ..block(2) }];
-        assert_eq!(desk.exchange.reserve_proposal(ticket, &names, None), ProposalAdmission::Wait);
+        assert_eq!(fixture.exchange.reserve_proposal(ticket, &names, None), ProposalAdmission::Wait);
         for BlockDescriptor { name, length } in [block(1), block(3), block(2)] {
-            desk.step(ExchangeInput::Statted { name, length: Some(length) });
+            fixture.step(ExchangeInput::Statted { name, length: Some(length) });
         }
-        let effects = desk.effects();
+        let effects = fixture.effects();
         let refused = ExchangeEffect::ProposalRefused { ticket, reason: ProposalRefusal::Length };
         assert_eq!(effects.contains(&refused), claimed != length);
         assert_eq!(effects.contains(&ExchangeEffect::ProposalReady { ticket }), claimed == length);
@@ -203,86 +204,86 @@ fn a_waiting_proposal_is_refused_once_a_block_shows_a_wrong_length() {
 
 #[test]
 fn a_failed_sync_ends_every_wait_and_takes_nothing_new() {
-    let mut desk = Fixture::led_by(ME);
-    desk.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
-    desk.exchange.reserve_proposal(ProposalTicket(1), &[block(2)], None);
-    desk.effects();
-    desk.step(ExchangeInput::Stored { name: block(1).name, result: Err(StoreFailure::Poisoned) });
-    let effects = desk.effects();
+    let mut fixture = Fixture::led_by(ME);
+    fixture.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
+    fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(2)], None);
+    fixture.effects();
+    fixture.step(ExchangeInput::Stored { name: block(1).name, result: Err(StoreFailure::Poisoned) });
+    let effects = fixture.effects();
     assert!(effects.contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::Poisoned }));
     let refused = ExchangeEffect::ProposalRefused { ticket: ProposalTicket(1), reason: ProposalRefusal::Poisoned };
     assert!(effects.contains(&refused));
 
-    desk.step(ExchangeInput::Put { op: PutId(2), payload: block(3) });
-    assert_eq!(desk.effects(), [ExchangeEffect::PutFailed { op: PutId(2), reason: PutFailure::Poisoned }]);
-    assert!(!desk.exchange.has_room_for_put(1));
+    fixture.step(ExchangeInput::Put { op: PutId(2), payload: block(3) });
+    assert_eq!(fixture.effects(), [ExchangeEffect::PutFailed { op: PutId(2), reason: PutFailure::Poisoned }]);
+    assert!(!fixture.exchange.has_capacity_for_put(1));
 }
 
 /// A want that outlives its proposal would question the store about a missing block forever.
 #[test]
 fn a_proposal_that_lacked_two_payloads_leaves_no_want() {
-    let mut desk = Fixture::led_by(ME);
+    let mut fixture = Fixture::led_by(ME);
     let lacking = [block(1), block(2)];
-    assert_eq!(desk.exchange.reserve_proposal(ProposalTicket(1), &lacking, None), ProposalAdmission::Wait);
-    desk.store_knows_nothing();
+    assert_eq!(fixture.exchange.reserve_proposal(ProposalTicket(1), &lacking, None), ProposalAdmission::Wait);
+    fixture.store_knows_nothing();
     for (counter, block) in (1..).zip(lacking) {
-        desk.pushed(B, block, counter);
-        desk.stored(block);
+        fixture.pushed(B, block, counter);
+        fixture.stored(block);
     }
-    assert!(desk.effects().contains(&ExchangeEffect::ProposalReady { ticket: ProposalTicket(1) }));
-    assert_eq!(desk.exchange.status().wanted, 0);
+    assert!(fixture.effects().contains(&ExchangeEffect::ProposalReady { ticket: ProposalTicket(1) }));
+    assert_eq!(fixture.exchange.status().wanted, 0);
 }
 
 /// A put that fails on a full disk can be repeated: the space may come back.
 #[test]
 fn a_full_store_fails_the_put_and_nothing_else() {
-    let mut desk = Fixture::led_by(ME);
-    desk.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
-    desk.step(ExchangeInput::Stored { name: block(1).name, result: Err(StoreFailure::Full) });
-    assert!(desk.effects().contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::Full }));
-    desk.step(ExchangeInput::Put { op: PutId(2), payload: block(1) });
-    assert_eq!(stores(&desk.effects()), [block(1)]);
+    let mut fixture = Fixture::led_by(ME);
+    fixture.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
+    fixture.step(ExchangeInput::Stored { name: block(1).name, result: Err(StoreFailure::Full) });
+    assert!(fixture.effects().contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::Full }));
+    fixture.step(ExchangeInput::Put { op: PutId(2), payload: block(1) });
+    assert_eq!(stores(&fixture.effects()), [block(1)]);
 }
 
 #[test]
-fn debt_is_the_payload_behind_what_a_voter_matches() {
-    let mut desk = Fixture::led_by(ME);
+fn lag_is_the_payload_behind_what_a_voter_matches() {
+    let mut fixture = Fixture::led_by(ME);
     for index in 1..=4 {
-        desk.appended(index, &[block(index)]);
+        fixture.appended(index, &[block(index)]);
     }
-    desk.compacted(1);
-    assert_eq!(desk.exchange.debts(), [], "nothing was measured");
+    fixture.compacted(1);
+    assert_eq!(fixture.exchange.lags(), [], "nothing was measured");
     let matched = [(ME, LogIndex(4)), (B, LogIndex(3)), (C, LogIndex(1))].into();
-    let measure = LagInputs { matched, compacted: LogIndex(1), last: LogIndex(4), state_bytes: 77_000 };
-    desk.step(ExchangeInput::Measured { measure: Some(measure) });
-    let debt = |node, bytes, entries| ReplicationLag { node, bytes, entries };
-    assert_eq!(desk.exchange.debts(), [debt(ME, 0, 0), debt(B, 100, 1), debt(C, 300, 3)]);
-    desk.step(ExchangeInput::Measured { measure: None });
-    assert_eq!(desk.exchange.debts(), []);
+    let lag_inputs = LagInputs { matched, compacted: LogIndex(1), last: LogIndex(4), state_bytes: 77_000 };
+    fixture.step(ExchangeInput::Measured { lag_inputs: Some(lag_inputs) });
+    let lag = |node, bytes, entries| ReplicationLag { node, bytes, entries };
+    assert_eq!(fixture.exchange.lags(), [lag(ME, 0, 0), lag(B, 100, 1), lag(C, 300, 3)]);
+    fixture.step(ExchangeInput::Measured { lag_inputs: None });
+    assert_eq!(fixture.exchange.lags(), []);
 }
 
 /// Debts before the start of the log can't be counted, but are not zero: such a voter receives the whole state.
 #[test]
 fn a_voter_behind_the_start_of_the_log_owes_the_state_at_most() {
-    let mut desk = Fixture::led_by(ME);
+    let mut fixture = Fixture::led_by(ME);
     for index in 1..=4 {
-        desk.appended(index, &[block(index)]);
+        fixture.appended(index, &[block(index)]);
     }
     let matched = [(ME, LogIndex(4)), (B, LogIndex(1))].into();
-    let measure = LagInputs { matched, compacted: LogIndex::ZERO, last: LogIndex(4), state_bytes: 77_000 };
-    desk.step(ExchangeInput::Measured { measure: Some(measure) });
-    let bytes = |desk: &Fixture| desk.exchange.debts().iter().map(|debt| debt.bytes).collect::<Vec<_>>();
-    assert_eq!(bytes(&desk), [0, 300, 400], "all of it is in the log");
-    desk.compacted(2);
-    assert_eq!(bytes(&desk), [0, 77_000, 77_000]);
+    let lag_inputs = LagInputs { matched, compacted: LogIndex::ZERO, last: LogIndex(4), state_bytes: 77_000 };
+    fixture.step(ExchangeInput::Measured { lag_inputs: Some(lag_inputs) });
+    let bytes = |fixture: &Fixture| fixture.exchange.lags().iter().map(|lag| lag.bytes).collect::<Vec<_>>();
+    assert_eq!(bytes(&fixture), [0, 300, 400], "all of it is in the log");
+    fixture.compacted(2);
+    assert_eq!(bytes(&fixture), [0, 77_000, 77_000]);
 }
 
 #[test]
 fn a_leader_of_the_past_isnt_believed() {
-    let mut desk = Fixture::led_by(ME);
-    desk.step(ExchangeInput::Leader { term: Term(3), leader: Some(B) });
-    desk.step(ExchangeInput::Leader { term: Term(2), leader: Some(ME) });
-    desk.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
-    desk.stored(block(1));
-    assert!(!desk.effects().iter().any(|effect| matches!(effect, ExchangeEffect::PutReady { .. })));
+    let mut fixture = Fixture::led_by(ME);
+    fixture.step(ExchangeInput::Leader { term: Term(3), leader: Some(B) });
+    fixture.step(ExchangeInput::Leader { term: Term(2), leader: Some(ME) });
+    fixture.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
+    fixture.stored(block(1));
+    assert!(!fixture.effects().iter().any(|effect| matches!(effect, ExchangeEffect::PutReady { .. })));
 }

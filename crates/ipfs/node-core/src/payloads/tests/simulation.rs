@@ -8,9 +8,9 @@ use crate::mutations;
 
 fn run(seed: u64) -> Result<Coverage, String> {
     let nodes = [3, 3, 5, 1][seed as usize % 4];
-    let mut world = SimulatedCluster::new(seed, nodes);
-    world.run(2500).map_err(|broken| format!("seed {seed}: {broken}"))?;
-    Ok(world.coverage)
+    let mut cluster_sim = SimulatedCluster::new(seed, nodes);
+    cluster_sim.run(2500).map_err(|broken| format!("seed {seed}: {broken}"))?;
+    Ok(cluster_sim.coverage)
 }
 
 #[test]
@@ -46,9 +46,9 @@ fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
 
 #[cfg(mutations)]
 #[test]
-fn the_world_notices_every_known_mistake() {
+fn the_simulation_notices_every_mutation() {
     // The mutations of this module, except `EvictedWhileLogged`, which needs a bucket.
-    for mistake in [
+    for mutation in [
         "ReceiptBeforeDurability",
         "ReputSeesQueuedDelete",
         "RemovedCountsAsHeld",
@@ -57,11 +57,11 @@ fn the_world_notices_every_known_mistake() {
         "ReclaimIgnoresLeases",
         "SnapshotWithoutPayloads",
     ] {
-        mutations::choose(Some(mistake));
+        mutations::choose(Some(mutation));
         let caught = (0..24).find_map(|seed| run(seed).err());
         mutations::choose(None);
-        println!("{mistake}: {caught:?}");
-        assert!(caught.is_some(), "{mistake} went unnoticed");
+        println!("{mutation}: {caught:?}");
+        assert!(caught.is_some(), "{mutation} went unnoticed");
     }
 }
 

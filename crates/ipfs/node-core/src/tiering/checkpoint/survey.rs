@@ -24,8 +24,8 @@ use tracing::warn;
 use crate::packs::layout::{MANIFESTS, POINTS};
 use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
-use crate::tiering::prefix::checkpoint_id;
 use crate::tiering::parents::{ChunkChecker, find_manifest, read_manifest, unless_refused};
+use crate::tiering::prefix::checkpoint_id;
 use crate::tiering::tiering_context::TaskRound;
 
 /// The result of the leader's last check of the published checkpoints and the newest restore point.
@@ -63,14 +63,14 @@ impl CheckpointSurvey {
             return Ok(());
         }
 
-        let (folder, states) = (round.folder().await?, read_states(round, newest).await?);
+        let (prefix, states) = (round.prefix().await?, read_states(round, newest).await?);
         if hashes {
             let readable: Vec<_> = states.iter().filter_map(|state| state.manifest.as_ref()).collect();
             chunks.hash_sample(round, &readable).await?;
         }
-        let listing = chunks.list(&folder).await?;
+        let listing = chunks.list(&prefix).await?;
         // The directory of an unmounted disk looks empty.
-        folder.check_marker().await?;
+        prefix.check_marker().await?;
         // A purge or another leader may have removed a state in the meantime.
         let (now, _) = round.tier_now()?;
         if now.saved() != tier.saved() || !now.published().eq(tier.published()) {
@@ -80,7 +80,7 @@ impl CheckpointSurvey {
         for SurveyTarget { checkpoint, key, manifest } in states {
             let lost = manifest.as_ref().map_or_else(|| Some(key.clone()), |it| it.missing_chunk(&listing));
             if let Some(lost) = lost.as_ref().filter(|_| checkpoint.is_none_or(|it| it.epoch == tier.epoch)) {
-                warn!(state = key, key = folder.path(lost), "saved_state_damaged");
+                warn!(state = key, key = prefix.path(lost), "saved_state_damaged");
                 if checkpoint.is_none_or(|it| it == *newest) {
                     self.damage = Some(lost.clone());
                 }
@@ -153,16 +153,20 @@ struct SurveyTarget {
 
 /// The published checkpoints, newest first, and the newest restore point if it is later than all of them.
 async fn read_states(round: &TaskRound<'_>, newest: &Checkpoint) -> Result<Vec<SurveyTarget>, ColdError> {
-    let (tier, folder, mut states) = (&round.tier, round.folder().await?, Vec::new());
-    let lengths = folder.list(MANIFESTS, manifest::parse_id).await?;
+    let (tier, prefix, mut states) = (&round.tier, round.prefix().await?, Vec::new());
+    let lengths = prefix.list(MANIFESTS, manifest::parse_id).await?;
     for checkpoint in tier.published().rev().copied().collect::<Vec<_>>() {
         let id = checkpoint_id(&checkpoint);
-        let read = read_manifest(&folder, MANIFESTS, &id, lengths.get(&id).copied().unwrap_or(0)).await;
-        states.push(SurveyTarget { checkpoint: Some(checkpoint), key: manifest::key(&id), manifest: unless_refused(read)? });
+        let read = read_manifest(&prefix, MANIFESTS, &id, lengths.get(&id).copied().unwrap_or(0)).await;
+        states.push(SurveyTarget {
+            checkpoint: Some(checkpoint),
+            key: manifest::key(&id),
+            manifest: unless_refused(read)?,
+        });
     }
     if let Some(history) = tier.history.filter(|it| newest.epoch == tier.epoch && newest.time < it.newest.time) {
         let id = manifest::id(history.newest.time, tier.epoch.0);
-        let read = find_manifest(&folder, POINTS, &id).await;
+        let read = find_manifest(&prefix, POINTS, &id).await;
         states.push(SurveyTarget { checkpoint: None, key: manifest::point_key(&id), manifest: unless_refused(read)? });
     }
     Ok(states)

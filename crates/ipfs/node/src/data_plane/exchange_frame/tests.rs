@@ -23,7 +23,8 @@ fn a_header_comes_back_with_the_checksum_that_it_left_with() {
 
 #[test]
 fn a_checksum_of_another_length_is_refused() {
-    let frame = frame::encode(FrameKind::Exchange, &header(), vec![Bytes::from_static(b"abc")]).unwrap().into_contiguous();
+    let frame =
+        frame::encode(FrameKind::Exchange, &header(), vec![Bytes::from_static(b"abc")]).unwrap().into_contiguous();
     assert!(matches!(decode_transfer(frame), Err(DecodeError::Bodies { .. })));
 }
 
@@ -58,7 +59,9 @@ fn small_blocks_share_a_transfer() {
     let (header, body) = encode_blocks(DeliveryReason::Push, &pushes).unwrap();
     assert_eq!(body, "onethree");
     assert!(frame::decode::<BulkHeader>(FrameKind::Exchange, header.clone()).is_err());
-    let BulkContent::Blocks(DeliveryReason::Push, read) = decode_transfer(header).unwrap() else { panic!("it holds several") };
+    let BulkContent::Blocks(DeliveryReason::Push, read) = decode_transfer(header).unwrap() else {
+        panic!("it holds several")
+    };
     let said = read.iter().map(|pushed| (pushed.ticket, pushed.name, pushed.length, pushed.checksum));
     let expected = pushes
         .iter()
@@ -69,7 +72,8 @@ fn small_blocks_share_a_transfer() {
 #[test]
 fn fetched_blocks_differ_from_pushed_ones_by_their_mark() {
     let blocks = [(ticket(1), VouchedBlock::from(Block::hash(HashCode::Sha2_256, "one")))];
-    let [pushed, fetched] = [DeliveryReason::Push, DeliveryReason::Fetched].map(|kind| encode_blocks(kind, &blocks).unwrap().0);
+    let [pushed, fetched] =
+        [DeliveryReason::Push, DeliveryReason::Fetched].map(|kind| encode_blocks(kind, &blocks).unwrap().0);
     assert_eq!([pushed[PRELUDE_BYTES], fetched[PRELUDE_BYTES]], [0xff, 0xfe]);
     assert!(frame::decode::<BulkHeader>(FrameKind::Exchange, fetched.clone()).is_err());
     let BulkContent::Blocks(_, packed) = decode_transfer(pushed).unwrap() else { panic!("a shared transfer") };
@@ -78,7 +82,8 @@ fn fetched_blocks_differ_from_pushed_ones_by_their_mark() {
 
 #[test]
 fn mutated_exchange_messages_survive_encoding() {
-    let message = ExchangeMessage::PushBegun(PushBegun { ticket: ticket(1), name: header().name().unwrap(), length: 8 });
+    let message =
+        ExchangeMessage::PushBegun(PushBegun { ticket: ticket(1), name: header().name().unwrap(), length: 8 });
     let samples = [encode_message(&message).unwrap(), encode_messages(vec![message; 2]).unwrap()];
     check_parser(&samples, |bytes| {
         let Ok(messages) = decode_messages(Bytes::copy_from_slice(bytes)) else { return false };

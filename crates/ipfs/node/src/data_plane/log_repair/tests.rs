@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::{CHECKED_AT_ONCE, LogRepair};
 use crate::node::Node;
-use crate::pins::dag::tests::{HOUR, block, leaf, lone_node};
+use crate::pins::dag::tests::{HOUR, block, leaf, single_node};
 use crate::testing::virtual_time;
 
 fn repair_of(node: &Node) -> LogRepair {
@@ -28,7 +28,7 @@ fn repair_of(node: &Node) -> LogRepair {
 /// A row that was renewed after the start names a later entry than the last one before the start.
 #[tokio::test(crate = "virtual_time")]
 async fn the_repair_ends_for_a_block_that_was_renewed_and_collected_after_the_start() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     node.put(block(1)).await.expect("put");
     let named = BlockDescriptor { name: leaf(2).multihash, length: 300 };
     let gone = ReferencedBlock { named, index: node.status().last_applied().index };
@@ -38,7 +38,7 @@ async fn the_repair_ends_for_a_block_that_was_renewed_and_collected_after_the_st
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_check_of_a_long_log_lets_other_tasks_run() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     node.put(block(1)).await.expect("put");
     let named = BlockDescriptor { name: leaf(2).multihash, length: 300 };
     let gone = ReferencedBlock { named, index: node.status().last_applied().index };

@@ -4,22 +4,21 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{DagCompleteness, Label, DagLinks, Outcome, PinMode, PinPhase};
+use blockraft_catalog::{DagCompleteness, DagLinks, Label, Outcome, PinMode, PinPhase};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::{Sequence, RequestId};
+use blockraft_types::{RequestId, Sequence};
 use tokio::time::Instant;
 
-use super::{GarbageCollector, LONG_PAUSE, GcPause, GcWalk};
-use crate::gc::policy::{GcState, GcMode, GcPolicy};
+use super::{GarbageCollector, GcPause, GcWalk, LONG_PAUSE};
+use crate::gc::policy::{GcMode, GcPolicy, GcState};
 use crate::node::Node;
-use crate::pins::dag::tests::{HOUR, attempt, block, file, is_there, leaf, lone_node, open, pin, root, unpin};
+use crate::pins::dag::tests::{HOUR, attempt, block, file, is_there, leaf, open, pin, root, single_node, unpin};
 use crate::pins::linking::LINK_READS_MAX;
 use crate::pins::pin_set::Pinning;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
-const CONTINUOUS: GcPolicy =
-    GcPolicy { mode: GcMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1_000 };
+const CONTINUOUS: GcPolicy = GcPolicy { mode: GcMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1_000 };
 
 async fn put(node: &Node, seeds: impl IntoIterator<Item = u8>) {
     for seed in seeds {
@@ -33,7 +32,7 @@ async fn collect(node: &Node) -> u64 {
 
 #[tokio::test(crate = "virtual_time")]
 async fn an_import_keeps_what_it_put_or_asked_for_and_all_else_is_collected() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     assert_eq!(collect(&node).await, 0);
     put(&node, 0..10).await;
     let session = node.open_session().await.expect("opened");
@@ -41,8 +40,8 @@ async fn an_import_keeps_what_it_put_or_asked_for_and_all_else_is_collected() {
     let name = |seed| leaf(seed).multihash;
 
     assert_eq!(node.put(block(0)).await.expect("put").outcome, Outcome::AlreadyPresent);
-    let turn = RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
-    assert_eq!(node.put_in(turn, block(1)).await.expect("put").outcome, Outcome::AlreadyPresent);
+    let request_id = RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
+    assert_eq!(node.put_in(request_id, block(1)).await.expect("put").outcome, Outcome::AlreadyPresent);
     assert!(node.has(name(2), Consistency::default()).await.expect("answered").value);
     assert!(node.get(name(3), Consistency::default()).await.expect("answered").value.is_some());
     let asked = [name(4), name(5), name(99)];
@@ -64,20 +63,20 @@ async fn an_import_keeps_what_it_put_or_asked_for_and_all_else_is_collected() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_leader_collects_old_blocks_once_it_is_told_to() {
-    let node = lone_node(HOUR).await;
-    assert_eq!(node.collection_policy().mode, GcMode::Off);
+    let node = single_node(HOUR).await;
+    assert_eq!(node.gc_policy().mode, GcMode::Off);
     put(&node, 0..5).await;
     pin(&node, leaf(0), PinMode::Direct).await.expect("pinned");
     let sees = |name: Multihash| node.shared.rows.visible(&name).expect("readable").value.is_some();
     let survey = node.survey(None, 1_000).await.expect("listed");
     assert_eq!((survey.unpinned.blocks, survey.unpinned.bytes, survey.old_blocks), (4, 1_200, 0));
 
-    node.set_collection_policy(GcPolicy { mode: GcMode::Off, ..CONTINUOUS });
+    node.set_gc_policy(GcPolicy { mode: GcMode::Off, ..CONTINUOUS });
     let survey = async || node.survey(None, 1_000).await.expect("listed");
     until(async || 4 <= survey().await.old_blocks).await;
     assert_eq!(survey().await.old_bytes, 1_200);
 
-    node.set_collection_policy(CONTINUOUS);
+    node.set_gc_policy(CONTINUOUS);
     until(async || (1..5).all(|seed| !sees(leaf(seed).multihash))).await;
     assert!(is_there(&node, leaf(0)).await);
 
@@ -101,14 +100,14 @@ struct Steps {
 impl Steps {
     fn of(node: &Node) -> Self {
         let shared = &node.shared;
-        let collection = GcState::begin();
-        *collection.policy.lock() = CONTINUOUS;
-        let collector = GarbageCollector { collection: Arc::new(collection), ..GarbageCollector::of(shared) };
+        let gc = GcState::begin();
+        *gc.policy.lock() = CONTINUOUS;
+        let collector = GarbageCollector { gc: Arc::new(gc), ..GarbageCollector::of(shared) };
         Self { collector, walk: GcWalk::default() }
     }
 
     fn note(&self) {
-        self.collector.collection.note(self.collector.settled().expect("readable"));
+        self.collector.gc.note(self.collector.settled().expect("readable"));
     }
 
     async fn go_on(&mut self) {
@@ -121,8 +120,8 @@ async fn created(node: &Node, seed: u8) -> u64 {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_block_that_lost_its_pin_before_the_first_collection_stays_for_the_grace_age() {
-    let node = lone_node(HOUR).await;
+async fn a_block_that_lost_its_pin_before_the_first_gc_stays_for_the_grace_age() {
+    let node = single_node(HOUR).await;
     let mut steps = Steps::of(&node);
     put(&node, [1]).await;
     pin(&node, leaf(1), PinMode::Direct).await.expect("pinned");
@@ -138,7 +137,7 @@ async fn a_block_that_lost_its_pin_before_the_first_collection_stays_for_the_gra
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_age_of_an_imports_blocks_is_counted_from_the_end_of_the_import() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     let mut steps = Steps::of(&node);
     assert_eq!(collect(&node).await, 0);
     put(&node, [1]).await;
@@ -153,7 +152,7 @@ async fn the_age_of_an_imports_blocks_is_counted_from_the_end_of_the_import() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn old_blocks_stay_while_a_pin_takes_hold_of_them() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     let mut steps = Steps::of(&node);
     assert_eq!(collect(&node).await, 0);
     let (root, blocks) = file();
@@ -179,7 +178,7 @@ async fn old_blocks_stay_while_a_pin_takes_hold_of_them() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pin_whose_client_is_gone_becomes_complete_by_itself() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     assert_eq!(collect(&node).await, 0);
     let (root, blocks) = file();
     for block in &blocks {
@@ -198,7 +197,7 @@ async fn a_pin_whose_client_is_gone_becomes_complete_by_itself() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_put_of_a_present_block_renews_its_age_unless_the_block_is_young() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     put(&node, [1, 2]).await;
     let first = created(&node, 1).await;
     put(&node, [1]).await;
@@ -212,7 +211,7 @@ async fn a_put_of_a_present_block_renews_its_age_unless_the_block_is_young() {
     put(&node, [1]).await;
     assert_eq!(created(&node, 1).await, renewed);
 
-    node.set_collection_policy(GcPolicy { grace: Duration::ZERO, ..GcPolicy::default() });
+    node.set_gc_policy(GcPolicy { grace: Duration::ZERO, ..GcPolicy::default() });
     assert_eq!(node.put(block(1)).await.expect("put").outcome, Outcome::AlreadyPresent);
     let again = created(&node, 1).await;
     assert!(renewed < again);
@@ -230,7 +229,7 @@ async fn a_put_of_a_present_block_renews_its_age_unless_the_block_is_young() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     assert_eq!(collect(&node).await, 0);
     put(&node, [0, 1, 9]).await;
     node.link(root(), DagLinks::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
@@ -246,7 +245,7 @@ async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_root_of_a_waiting_pin_stays_when_it_comes() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     put(&node, [1]).await;
     let opened = open(&node, leaf(2), PinMode::Direct, Label::default()).await;
     assert_eq!(collect(&node).await, 1);
@@ -258,21 +257,21 @@ async fn the_root_of_a_waiting_pin_stays_when_it_comes() {
 
 /// In the cluster's first garbage collection, and in a later one.
 #[tokio::test(crate = "virtual_time")]
-async fn a_graph_stays_whose_links_are_read_for_a_pin() {
-    let node = lone_node(HOUR).await;
+async fn a_dag_stays_whose_links_are_read_for_a_pin() {
+    let node = single_node(HOUR).await;
     let (root, blocks) = file();
     for block in &blocks {
         node.put(block.clone()).await.expect("put");
     }
     for _ in 0..2 {
-        let places = node.shared.link_reads.acquire_many(LINK_READS_MAX as u32).await.expect("open");
+        let permits = node.shared.link_reads.acquire_many(LINK_READS_MAX as u32).await.expect("open");
         let pinning = tokio::spawn({
             let node = node.clone();
             async move { attempt(&node, root, HOUR).await }
         });
         until(async || !node.shared.rows.pins(None, 1).expect("readable").value.items.is_empty()).await;
         assert_eq!(collect(&node).await, 0);
-        drop(places);
+        drop(permits);
         assert!(matches!(pinning.await.expect("no panic"), Ok(Pinning::Done(_))));
         assert_eq!(collect(&node).await, 0);
         unpin(&node, root).await.expect("it was pinned");

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{DagCommand, Label, DagLinks, Notes, Owner, OwnerUpdate, PinId, PinRoot, DagNodeId};
-use blockraft_node_core::keeper::{GcGuard, KeeperError, KeeperReplica, KeeperCatalog};
+use blockraft_catalog::{DagCommand, DagLinks, DagNodeId, Label, Notes, Owner, OwnerUpdate, PinId, PinRoot};
+use blockraft_node_core::keeper::{GcGuard, KeeperCatalog, KeeperError, KeeperReplica};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
 use blockraft_protocol::client::PinOptions;
@@ -20,7 +20,7 @@ use crate::pins::dag::PinError;
 use crate::pins::dag::tests::{block, file, is_there, leaf, root};
 use crate::pins::linking::LINK_READS_MAX;
 use crate::pins::pin_set::PinSet;
-use crate::pins::request_lifecycle::tests::{cid, node_with_block, order};
+use crate::pins::request_lifecycle::tests::{cid, node_with_block, pin_request};
 use crate::read::read_error::ReadError;
 use crate::read::reader::SCANS_MAX;
 use crate::testing::settle::until;
@@ -39,14 +39,14 @@ async fn put_parent(node: &Node, child: DagNodeId) -> DagNodeId {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_stay() {
+async fn garbage_goes_beside_uploads_and_failing_pin_requests_and_old_blocks_of_a_pin_stay() {
     let (node, is_over) = (&node_with_block().await, &AtomicBool::new(false));
     let (pins, (old_root, old_blocks)) = (&node.pin_set(), file());
     node.collect(None, 1_000).await.expect("the first collection");
     for block in old_blocks {
         node.put(block).await.expect("put");
     }
-    let old = pins.place(order(old_root)).await.expect("placed");
+    let old = pins.submit_pin_request(pin_request(old_root)).await.expect("placed");
     let upload = |client| async move {
         for number in (0..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
             let import = node.open_import().await.expect("opened");
@@ -58,7 +58,8 @@ async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_
     let collect = async {
         for seed in 1..6 {
             node.put(block(seed)).await.expect("put");
-            let failing = pins.place(order(put_parent(node, leaf(100 + seed)).await)).await.expect("placed");
+            let failing =
+                pins.submit_pin_request(pin_request(put_parent(node, leaf(100 + seed)).await)).await.expect("placed");
             assert!(matches!(pins.fill(failing).await, Err(PinError::Incomplete { .. })));
             // An import that is older than the garbage spares it for a moment.
             let mut after = None;
@@ -74,15 +75,15 @@ async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_collection_deletes_the_blocks_of_a_pin_whose_release_was_interrupted() {
+async fn a_gc_deletes_the_blocks_of_a_pin_whose_release_was_interrupted() {
     let (node, (root, blocks)) = (node_with_block().await, file());
     for uses_sweep in [false, true] {
         for block in blocks.clone() {
             node.put(block).await.expect("put");
         }
-        let pin = node.pin_set().place(order(root)).await.expect("placed");
+        let pin = node.pin_set().submit_pin_request(pin_request(root)).await.expect("placed");
         node.pin_set().fill(pin).await.expect("complete");
-        node.graph_command(DagCommand::ReleasePin { pin }).await.expect("removed");
+        node.dag_command(DagCommand::ReleasePin { pin }).await.expect("removed");
         if uses_sweep {
             node.sweep(None, 1_000).await.expect("swept");
         } else {
@@ -97,10 +98,10 @@ async fn a_collection_deletes_the_blocks_of_a_pin_whose_release_was_interrupted(
 async fn a_busy_node_reports_no_failure_of_its_storage() {
     let node = node_with_block().await;
     let reader = &node.shared.reader;
-    let places = reader.scans.acquire_many(SCANS_MAX as u32).await.expect("open");
+    let permits = reader.scans.acquire_many(SCANS_MAX as u32).await.expect("open");
     let (followed, ()) = join(reader.follow_pins(), time::advance(2 * reader.limits.request_timeout)).await;
     assert!(matches!(followed, Err(ReadError::NotConfirmed { .. })), "{followed:?}");
-    drop(places);
+    drop(permits);
     reader.follow_pins().await.expect("a place is free");
     node.shutdown().await;
 }
@@ -115,7 +116,7 @@ async fn large_pin_in(node: &Node, pins: &PinSet, name: Label) -> PinId {
     let children = (0..300).map(|number| DagNodeId { multihash: multihash(number), codec: Codec::DAG_JSON });
     node.put(block(1)).await.expect("put");
     node.link(root(), DagLinks::new(children).expect("few")).await.expect("linked");
-    pins.order(PinRoot::for_cid(&cid(root())), name, Notes::default()).await.expect("opened").pin
+    pins.pin_request(PinRoot::for_cid(&cid(root())), name, Notes::default()).await.expect("opened").pin
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -124,28 +125,28 @@ async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.expect("set");
     large_pin_in(&node, &node.pin_set().of_owner(alice), Label::default()).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
-    let advice = node.collection_pause().await.expect("paused");
+    let advice = node.gc_pause().await.expect("paused");
     assert!(advice.ends_with(&format!("blockraft pin rm --owner alice --nameless {}", cid(root()))), "{advice}");
     node.shutdown().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_large_pin_pauses_collection_by_name_until_it_lacks_only_absent_blocks() {
+async fn a_large_pin_pauses_gc_by_name_until_it_lacks_only_absent_blocks() {
     let node = node_with_block().await;
     let pin = large_pin(&node, Label::new("site").expect("short")).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
-    let advice = node.collection_pause().await.expect("paused");
+    let advice = node.gc_pause().await.expect("paused");
     assert!(advice.ends_with(&format!("pin {pin}: blockraft pin rm --name site {}", cid(root()))), "{advice}");
     assert!(matches!(node.pin_set().fill(pin).await, Err(PinError::Incomplete { .. })));
     node.collect(None, 100).await.expect("no pause");
-    assert!(!is_there(&node, leaf(1)).await && node.collection_pause().await.is_none());
+    assert!(!is_there(&node, leaf(1)).await && node.gc_pause().await.is_none());
     node.shutdown().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_small_change_of_the_mutable_folders_stops_no_collection() {
+async fn a_small_change_of_the_mfs_stops_no_gc() {
     let node = node_with_block().await;
-    large_pin(&node, Label::folders_pin()).await;
+    large_pin(&node, Label::mfs_pin()).await;
     node.collect(None, 100).await.expect("no pause");
     node.shutdown().await;
 }
@@ -175,13 +176,13 @@ impl KeeperReplica for At {
 #[tokio::test(crate = "virtual_time")]
 async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
     let (node, guard) = (node_with_block().await, GcGuard::default());
-    let pin = node.pin_set().place(order(root())).await.expect("placed");
+    let pin = node.pin_set().submit_pin_request(pin_request(root())).await.expect("placed");
     let pause = async |seconds| {
         let (replica, mut garbage) = (At(node.shared.reader.rows.clone(), seconds), [leaf(1).multihash].into());
         guard.spare(&replica, &mut garbage).await.expect("readable").map(|pause| pause.pin)
     };
     assert_eq!([pause(0).await, pause(119).await, pause(120).await], [Some(pin), Some(pin), None]);
-    node.graph_command(DagCommand::AdvancePin { pin }).await.expect("advanced");
+    node.dag_command(DagCommand::AdvancePin { pin }).await.expect("advanced");
     assert_eq!([pause(200).await, pause(320).await], [Some(pin), None]);
     node.shutdown().await;
 }
@@ -210,8 +211,8 @@ async fn a_pin_that_stands_still_counts_while_the_bucket_fails() {
     node.set_bucket_opener(server.clone());
     node.bucket(BucketOperation::Attach("s3://bucket/prefix".into())).await.expect("attached");
     let no_reads = node.shared.link_reads.acquire_many(LINK_READS_MAX as u32).await.expect("open");
-    let pin = node.pin_set().place(order(put_parent(&node, leaf(0)).await)).await.expect("placed");
-    node.graph_command(DagCommand::AdvancePin { pin }).await.expect("advanced");
+    let pin = node.pin_set().submit_pin_request(pin_request(put_parent(&node, leaf(0)).await)).await.expect("placed");
+    node.dag_command(DagCommand::AdvancePin { pin }).await.expect("advanced");
     let is_spared = async || node.shared.reader.unneeded([leaf(0).multihash].into()).await == Ok(Some([].into()));
     assert!(is_spared().await);
     time::advance(Duration::from_secs(120)).await;

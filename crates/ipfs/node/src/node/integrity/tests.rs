@@ -1,6 +1,6 @@
 //! Pins of DAGs with a lost block.
 
-use blockraft_catalog::{MissingPart, MissingDagNode, PinMode, DagNodeId};
+use blockraft_catalog::{DagNodeId, MissingDagNode, MissingPart, PinMode};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::PinOutcome;
 use futures::future::join_all;
@@ -9,7 +9,7 @@ use crate::node::Node;
 use crate::pins::dag::PinError;
 use crate::pins::dag::tests::{block, file, leaf, pin};
 use crate::pins::pin_request::PinRequestError;
-use crate::pins::request_lifecycle::tests::order;
+use crate::pins::request_lifecycle::tests::pin_request;
 use crate::scrub::state::ScrubPolicy;
 use crate::scrub::tests::cluster;
 use crate::testing::settle::until;
@@ -25,7 +25,7 @@ async fn a_lost_block_fails_only_its_own_pins_and_replaces_no_pin() {
     }
     pin(node, root, PinMode::Recursive).await.unwrap();
     let pins = node.pin_set();
-    let old = pins.place(order(leaf(1))).await.unwrap();
+    let old = pins.submit_pin_request(pin_request(leaf(1))).await.unwrap();
     pins.fill(old).await.unwrap();
     // A small block reaches the store some time after its put.
     until(async || stores[0].damage(lost.multihash())).await;
@@ -37,9 +37,9 @@ async fn a_lost_block_fails_only_its_own_pins_and_replaces_no_pin() {
     let Err(PinError::Incomplete { missing, .. }) = pinned else { panic!("{pinned:?}") };
     assert!(matches!(
         missing[..],
-        [MissingDagNode { vertex: DagNodeId { multihash, .. }, lack: MissingPart::Block }] if multihash == *lost.multihash()
+        [MissingDagNode { dag_node: DagNodeId { multihash, .. }, lack: MissingPart::Block }] if multihash == *lost.multihash()
     ));
-    let replaced = pins.place_instead(old, order(root)).await;
+    let replaced = pins.replace_pin_request(old, pin_request(root)).await;
     assert!(matches!(replaced, Err(PinRequestError::Pin(PinError::Incomplete { .. }))), "{replaced:?}");
     assert!(pins.get(old, Consistency::Linearizable).await.unwrap().is_some());
 

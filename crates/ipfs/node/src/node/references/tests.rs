@@ -3,13 +3,13 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_catalog::{Label, Outcome, OwnerUpdate, ReferenceChange, RequestCommand, ReferenceTarget};
+use blockraft_catalog::{Label, Outcome, OwnerUpdate, ReferenceChange, ReferenceTarget, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::UnpinOptions;
 
 use crate::gc::policy::{GcMode, GcPolicy};
 use crate::node::Node;
-use crate::pins::dag::tests::{block, file, is_there, leaf, lone_node};
+use crate::pins::dag::tests::{block, file, is_there, leaf, single_node};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 use crate::write::session::Session;
@@ -88,7 +88,7 @@ async fn continuous_garbage_collection_spares_the_references_of_an_earlier_relea
     let node = node_with_blocks().await;
     set_without_pin(&node, "www", 1).await;
     let grace = Duration::from_secs(1);
-    node.set_collection_policy(GcPolicy { mode: GcMode::Continuous, grace, blocks_per_second: 100 });
+    node.set_gc_policy(GcPolicy { mode: GcMode::Continuous, grace, blocks_per_second: 100 });
     until(async || !is_there(&node, leaf(2)).await && !is_there(&node, leaf(3)).await).await;
     assert!(is_there(&node, leaf(1)).await);
     node.shutdown().await;
@@ -116,7 +116,7 @@ async fn a_tenant_is_charged_for_the_content_of_its_reference_after_unpinning_it
 }
 
 async fn node_with_blocks() -> Node {
-    let node = lone_node(Duration::from_secs(3_600)).await;
+    let node = single_node(Duration::from_secs(3_600)).await;
     for seed in 1..=3 {
         node.put(block(seed)).await.unwrap();
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::time::{Instant, advance};
 
-use super::{CommitNotices, SendOutcome, HOLD, Outbox};
+use super::{CommitNotices, HOLD, Outbox, SendOutcome};
 
 #[derive(Debug)]
 struct Recorder(UnboundedSender<Message>);

@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{
-    Command, DagCommand, DagOutcome, Label, MissingPart, DagLinks, ListedPin, MissingDagNode, NewPin, Notes, Outcome, PinId,
-    PinMode, PinPhase, PinRoot, ReferenceChange, ReferenceTarget, DagNodeId,
+    Command, DagCommand, DagLinks, DagNodeId, DagOutcome, Label, ListedPin, MissingDagNode, MissingPart, NewPin, Notes,
+    Outcome, PinId, PinMode, PinPhase, PinRoot, ReferenceChange, ReferenceTarget,
 };
 use blockraft_files::dag::file::FileBuilder;
 use blockraft_files::dag::profile::{LeafFormat, Profile};
@@ -21,14 +21,14 @@ use crate::node::Node;
 use crate::pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
 use crate::pins::options::extent_of;
 use crate::pins::pin_set::Pinning;
+use crate::pins::references::{PublishError, PublishRequest, ReferenceError};
 use crate::pins::request_lifecycle::tests::cid;
-use crate::pins::references::{PublishRequest, PublishError, ReferenceError};
-use crate::start::tests::{Kept, lone};
+use crate::start::tests::{Kept, single_node_config};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
-pub(crate) async fn lone_node(import_lease: Duration) -> Node {
-    let mut config = lone(1, 1);
+pub(crate) async fn single_node(import_lease: Duration) -> Node {
+    let mut config = single_node_config(1, 1);
     config.limits.import_lease = import_lease;
     Kept::nothing().start(config).await.expect("it starts from nothing")
 }
@@ -45,8 +45,8 @@ pub(crate) fn root() -> DagNodeId {
     DagNodeId { multihash: *block(0).multihash(), codec: Codec::DAG_PB }
 }
 
-pub(crate) async fn is_there(node: &Node, vertex: DagNodeId) -> bool {
-    node.stat(vertex.multihash, Consistency::Linearizable).await.expect("stat").value.is_some()
+pub(crate) async fn is_there(node: &Node, dag_node: DagNodeId) -> bool {
+    node.stat(dag_node.multihash, Consistency::Linearizable).await.expect("stat").value.is_some()
 }
 
 pub(crate) async fn pin(node: &Node, root: DagNodeId, mode: PinMode) -> Result<PinOutcome, PinError> {
@@ -72,7 +72,7 @@ pub(crate) async fn open(node: &Node, root: DagNodeId, mode: PinMode, name: Labe
 /// Opens a recursive pin as release 0.1.0 did: without a spelling, and with private holds.
 async fn open_old_pin(node: &Node, root: DagNodeId, name: Label, notes: Notes) -> PinId {
     let command = DagCommand::OpenPin { root, mode: PinMode::Recursive, name, notes };
-    match node.graph_command(command).await {
+    match node.dag_command(command).await {
         Ok((DagOutcome::PinOpened { pin }, _)) => pin,
         other => panic!("{other:?}"),
     }
@@ -84,7 +84,7 @@ async fn pinned_roots(node: &Node) -> Vec<DagNodeId> {
     let mut after = None;
     loop {
         let page = node.pin_set().list(after, Consistency::default()).await.expect("listed").value;
-        roots.extend(page.items.iter().filter(|pin| pin.keeps_graph()).map(|pin| pin.root.vertex()));
+        roots.extend(page.items.iter().filter(|pin| pin.keeps_dag()).map(|pin| pin.root.dag_node()));
         after = page.next;
         if after.is_none() {
             return roots;
@@ -94,7 +94,7 @@ async fn pinned_roots(node: &Node) -> Vec<DagNodeId> {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_there() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     let import = node.open_import().await.expect("opened");
     for seed in [0, 1, 9] {
         node.put(block(seed)).await.expect("put");
@@ -102,7 +102,7 @@ async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_the
     node.link(root(), DagLinks::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
     match pin(&node, root(), PinMode::Recursive).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            assert_eq!(missing, [MissingDagNode { vertex: leaf(2), lack: MissingPart::Block }]);
+            assert_eq!(missing, [MissingDagNode { dag_node: leaf(2), lack: MissingPart::Block }]);
         }
         other => panic!("{other:?}"),
     }
@@ -137,8 +137,8 @@ pub(crate) fn file() -> (DagNodeId, Vec<Block>) {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
-    let node = lone_node(HOUR).await;
+async fn a_node_reads_the_links_of_a_dag_to_be_pinned() {
+    let node = single_node(HOUR).await;
     let (root, blocks) = file();
     let lacking = blocks.first().expect("a leaf").clone();
     for block in blocks.iter().skip(1).chain([&block(9)]) {
@@ -146,8 +146,8 @@ async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
     }
     match attempt(&node, root, HOUR).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            let vertex = DagNodeId { multihash: *lacking.multihash(), codec: Codec::RAW };
-            assert_eq!(missing, [MissingDagNode { vertex, lack: MissingPart::Block }]);
+            let dag_node = DagNodeId { multihash: *lacking.multihash(), codec: Codec::RAW };
+            assert_eq!(missing, [MissingDagNode { dag_node, lack: MissingPart::Block }]);
         }
         other => panic!("{other:?}"),
     }
@@ -168,8 +168,8 @@ async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_large_graph_is_pinned_and_released_in_steps() {
-    let node = lone_node(HOUR).await;
+async fn a_large_dag_is_pinned_and_released_in_steps() {
+    let node = single_node(HOUR).await;
     let profile = Profile { chunk_bytes: 4, links_per_node: 1_000, ..Profile::default() };
     let mut builder = FileBuilder::new(profile);
     let mut blocks = builder.push((0..70_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
@@ -214,7 +214,7 @@ async fn a_large_graph_is_pinned_and_released_in_steps() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     let (root, blocks) = file();
     let lacking = blocks.first().expect("a leaf").clone();
     for block in blocks.iter().skip(1) {
@@ -226,8 +226,8 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
     assert_eq!((again.pin, opened.existed, again.existed), (opened.pin, false, true));
     match node.advance_pin(opened.pin, HOUR).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            let vertex = DagNodeId { multihash: *lacking.multihash(), codec: Codec::RAW };
-            assert_eq!(missing, [MissingDagNode { vertex, lack: MissingPart::Block }]);
+            let dag_node = DagNodeId { multihash: *lacking.multihash(), codec: Codec::RAW };
+            assert_eq!(missing, [MissingDagNode { dag_node, lack: MissingPart::Block }]);
         }
         other => panic!("{other:?}"),
     }
@@ -246,7 +246,7 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
 /// A pin of this kind grows by one long layer of blocks whose links the log lacks.
 #[tokio::test(crate = "virtual_time")]
 async fn few_steps_are_in_vain_while_links_are_read() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     let profile = Profile { chunk_bytes: 4, links_per_node: 5_000, leaves: LeafFormat::DagPb, ..Profile::default() };
     let mut builder = FileBuilder::new(profile);
     let mut blocks = builder.push((0..5_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
@@ -270,7 +270,7 @@ async fn few_steps_are_in_vain_while_links_are_read() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pin_in_vain_leaves_a_pin_with_notes_that_waits_for_blocks() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     let (root, blocks) = file();
     for block in blocks.iter().skip(1) {
         node.put(block.clone()).await.expect("put");
@@ -295,11 +295,12 @@ async fn a_pin_in_vain_leaves_a_pin_with_notes_that_waits_for_blocks() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_all() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     let import = node.open_import().await.expect("opened");
     node.put(block(1)).await.expect("put");
     let opened = open(&node, leaf(1), PinMode::Direct, Label::default()).await;
-    let (name, target) = (Label::new("latest").expect("short"), ReferenceTarget(Cid::v1(Codec::RAW, leaf(1).multihash)));
+    let (name, target) =
+        (Label::new("latest").expect("short"), ReferenceTarget(Cid::v1(Codec::RAW, leaf(1).multihash)));
     let change = |expected: &Option<ReferenceTarget>, target: &Option<ReferenceTarget>| ReferenceChange {
         name: name.clone(),
         expected: expected.clone(),
@@ -328,7 +329,7 @@ async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_a
 
 #[tokio::test(crate = "virtual_time")]
 async fn publications_have_times_that_no_page_of_all_references_shows() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     let names = ["a", "b", "c", "d", "e"];
     for name in names {
         let target = Some(ReferenceTarget(Cid::v1(Codec::RAW, leaf(1).multihash)));
@@ -354,20 +355,20 @@ async fn publications_have_times_that_no_page_of_all_references_shows() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_block_that_its_codec_does_not_explain_is_named() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     node.put(block(1)).await.expect("put");
-    let vertex = DagNodeId { multihash: *block(1).multihash(), codec: Codec::DAG_PB };
-    match attempt(&node, vertex, HOUR).await {
-        Err(PinError::Links { vertex: named, .. }) => assert_eq!(named, vertex),
+    let dag_node = DagNodeId { multihash: *block(1).multihash(), codec: Codec::DAG_PB };
+    match attempt(&node, dag_node, HOUR).await {
+        Err(PinError::Links { dag_node: named, .. }) => assert_eq!(named, dag_node),
         other => panic!("{other:?}"),
     }
-    assert!(matches!(pin(&node, vertex, PinMode::Direct).await, Ok(PinOutcome::Pinned)));
+    assert!(matches!(pin(&node, dag_node, PinMode::Direct).await, Ok(PinOutcome::Pinned)));
     node.shutdown().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_expires() {
-    let node = lone_node(Duration::from_secs(1)).await;
+    let node = single_node(Duration::from_secs(1)).await;
     node.put(block(1)).await.expect("put");
     let (kept, dropped) = (node.open_import().await.expect("opened"), node.open_import().await.expect("opened"));
     drop(dropped);
@@ -382,8 +383,8 @@ async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn an_import_whose_keeper_was_away_for_too_long_is_told_so() {
-    let node = lone_node(Duration::from_millis(100)).await;
+async fn an_import_whose_keeper_was_down_for_too_long_is_told_so() {
+    let node = single_node(Duration::from_millis(100)).await;
     let import = node.open_import().await.expect("opened");
     import.keeper.abort();
     until(async || node.shared.rows.imports().expect("readable").value.is_empty()).await;
@@ -394,7 +395,7 @@ async fn an_import_whose_keeper_was_away_for_too_long_is_told_so() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pin_takes_hold_of_a_block_that_came_while_others_are_absent() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     node.put(block(0)).await.expect("put");
     node.link(root(), DagLinks::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
     let opened = open(&node, root(), PinMode::Recursive, Label::default()).await;
@@ -407,7 +408,7 @@ async fn a_pin_takes_hold_of_a_block_that_came_while_others_are_absent() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_leader_converts_an_earlier_pin_and_a_pin_above_gets_its_exact_size() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     for seed in 0..4 {
         node.put(block(seed)).await.expect("put");
     }
@@ -423,14 +424,14 @@ async fn the_leader_converts_an_earlier_pin_and_a_pin_above_gets_its_exact_size(
     node.pin_set().add(&Cid::v1(above.codec, above.multihash), &PinOptions::default()).await.expect("pinned");
     node.release_pin(old, HOUR).await.expect("released");
     let pins = node.pin_set().covering(leaf(2).multihash, None, 10).await.expect("listed").value.pins;
-    let told: Vec<_> = pins.iter().map(|pin| (pin.root.vertex(), pin.progress.map(|held| held.bytes))).collect();
+    let told: Vec<_> = pins.iter().map(|pin| (pin.root.dag_node(), pin.progress.map(|held| held.bytes))).collect();
     assert_eq!(told, [(above, Some(4 * 300))]);
     node.shutdown().await;
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_stored_immediate_pin_is_listed_keeps_its_blocks_and_can_be_removed() {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     for seed in 0..2 {
         node.put(block(seed)).await.expect("put");
     }

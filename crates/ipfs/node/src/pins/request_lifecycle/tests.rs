@@ -2,28 +2,28 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    DagOutcome, Label, DagLinks, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, DagNodeId,
+    DagLinks, DagNodeId, DagOutcome, Label, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand,
 };
 use blockraft_protocol::client::PinOptions;
 
 use crate::node::Node;
-use crate::pins::dag::tests::{HOUR, block, leaf, lone_node, root};
+use crate::pins::dag::tests::{HOUR, block, leaf, root, single_node};
 use crate::pins::pin_request::{PinRequest, PinRequestError};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
 pub(crate) async fn node_with_block() -> Node {
-    let node = lone_node(HOUR).await;
+    let node = single_node(HOUR).await;
     node.put(block(0)).await.expect("put");
     node
 }
 
-pub(crate) fn cid(vertex: DagNodeId) -> Cid {
-    Cid::v1(vertex.codec, vertex.multihash)
+pub(crate) fn cid(dag_node: DagNodeId) -> Cid {
+    Cid::v1(dag_node.codec, dag_node.multihash)
 }
 
-pub(crate) fn order(vertex: DagNodeId) -> PinRequest {
-    PinRequest::new(cid(vertex), Label::new("site").expect("short"), [].into(), 1).expect("valid")
+pub(crate) fn pin_request(dag_node: DagNodeId) -> PinRequest {
+    PinRequest::new(cid(dag_node), Label::new("site").expect("short"), [].into(), 1).expect("valid")
 }
 
 fn phase(node: &Node, pin: PinId) -> Option<PinPhase> {
@@ -33,10 +33,10 @@ fn phase(node: &Node, pin: PinId) -> Option<PinPhase> {
 /// A complete pin, and two replacements in a row that lack their blocks. No task of a request is left.
 async fn chain(node: &Node) -> [PinId; 3] {
     let pins = node.pin_set();
-    let first = pins.place(order(leaf(0))).await.expect("placed");
+    let first = pins.submit_pin_request(pin_request(leaf(0))).await.expect("placed");
     pins.fill(first).await.expect("complete");
-    let second = pins.place_instead(first, order(leaf(1))).await.expect("placed");
-    let third = pins.place_instead(second, order(leaf(2))).await.expect("placed");
+    let second = pins.replace_pin_request(first, pin_request(leaf(1))).await.expect("placed");
+    let third = pins.replace_pin_request(second, pin_request(leaf(2))).await.expect("placed");
     until(async || node.shared.rows.imports().expect("readable").value.is_empty()).await;
     [first, second, third]
 }
@@ -68,17 +68,19 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
         match request {
             "add" => drop(pins.add(&root, &named).await.expect("pinned")),
             "upload" => assert!(pins.try_put_leaf(block(0), &root, &named).await.expect("pinned")),
-            "order" => assert_eq!(pins.place(order(leaf(0))).await.expect("found"), first),
-            "order of the second" => assert_eq!(pins.place(order(leaf(1))).await.expect("found"), second),
+            "order" => assert_eq!(pins.submit_pin_request(pin_request(leaf(0))).await.expect("found"), first),
+            "order of the second" => {
+                assert_eq!(pins.submit_pin_request(pin_request(leaf(1))).await.expect("found"), second)
+            }
             "add, and replace again" => {
                 pins.add(&root, &named).await.expect("pinned");
-                pins.place_instead(first, order(leaf(1))).await.expect("found");
-                pins.place_instead(second, order(leaf(2))).await.expect("found");
+                pins.replace_pin_request(first, pin_request(leaf(1))).await.expect("found");
+                pins.replace_pin_request(second, pin_request(leaf(2))).await.expect("found");
             }
             "refused order" => {
                 let name = Label::new("site").expect("short");
                 let other = PinRequest::new(root, name.clone(), [(name.clone(), name)].into(), 1).expect("valid");
-                assert!(matches!(pins.place(other).await, Err(PinRequestError::OtherMeta(_))));
+                assert!(matches!(pins.submit_pin_request(other).await, Err(PinRequestError::OtherMeta(_))));
             }
             _ => {}
         }
@@ -95,10 +97,10 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn the_leader_abandons_the_pin_of_a_broken_request_and_keeps_an_order() {
+async fn the_leader_abandons_the_pin_of_a_broken_request_and_keeps_a_pin_request() {
     let node = node_with_block().await;
     node.link(root(), DagLinks::new([leaf(1)]).expect("few")).await.expect("linked");
-    let ordered = node.pin_set().place(order(root())).await.expect("placed");
+    let ordered = node.pin_set().submit_pin_request(pin_request(root())).await.expect("placed");
     let request = NewPin::new(PinRoot::for_cid(&cid(root())), PinMode::Recursive, Label::default(), Notes::default());
     let (opened, _) = node.request(None, RequestCommand::AddPin(request)).await.expect("applied");
     let DagOutcome::PinOpened { pin } = opened else { panic!("{opened:?}") };

@@ -12,7 +12,7 @@ use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, Membership, NodeId};
 use futures::future::join_all;
 
-use super::{Kept, lone};
+use super::{Kept, single_node_config};
 use crate::node::Node;
 use crate::parts::Parts;
 use crate::start::start;
@@ -42,7 +42,7 @@ async fn a_block_that_no_member_has_is_reported_until_it_is_deleted() {
     for kept in &pair.kept {
         kept.blocks.delete(lost).await.expect("deleted");
     }
-    let nodes = join_all([0, 1].map(|place| pair.start(place, 2))).await;
+    let nodes = join_all([0, 1].map(|index| pair.start(index, 2))).await;
     until(async || nodes[0].unrepairable_blocks() == [lost]).await;
     assert!(nodes[0].health().await.lacks_copies);
     nodes[0].delete_once(lost).await.expect("deleted");
@@ -53,7 +53,7 @@ async fn a_block_that_no_member_has_is_reported_until_it_is_deleted() {
 #[tokio::test(crate = "virtual_time")]
 async fn members_that_lack_the_same_block_report_the_same_digest_although_their_logs_name_it() {
     let pair = Pair { network: Network::new(), kept: [Kept::nothing(), Kept::nothing()], reads: Arc::default() };
-    let nodes = join_all([0, 1].map(|place| pair.start(place, 1))).await;
+    let nodes = join_all([0, 1].map(|index| pair.start(index, 1))).await;
     nodes[0].put(block(0)).await.expect("put");
     until(async || nodes.iter().all(|node| node.status().catalog.blocks == 1)).await;
     join_all(nodes.iter().map(Node::shutdown)).await;
@@ -61,8 +61,8 @@ async fn members_that_lack_the_same_block_report_the_same_digest_although_their_
         kept.blocks.reopen();
         kept.blocks.delete(*block(0).multihash()).await.expect("deleted");
     }
-    let nodes = join_all([0, 1].map(|place| pair.start(place, 2))).await;
-    let digest = async |place: usize| nodes[place].health().await.unrepairable_digest;
+    let nodes = join_all([0, 1].map(|index| pair.start(index, 2))).await;
+    let digest = async |index: usize| nodes[index].health().await.unrepairable_digest;
     assert_eq!(digest(0).await, None, "the search hasn't ended");
     until(async || digest(0).await.is_some() && digest(0).await == digest(1).await).await;
     join_all(nodes.iter().map(Node::shutdown)).await;
@@ -75,7 +75,7 @@ async fn missing_once_the_node_reports_none() -> usize {
     // Some of each page of the catalog.
     let lost: Vec<Multihash> = names.into_iter().step_by(10).collect();
     pair.kept[0].blocks.delete_many(&lost).await.expect("deleted");
-    let nodes = join_all([0, 1].map(|place| pair.start(place, 2))).await;
+    let nodes = join_all([0, 1].map(|index| pair.start(index, 2))).await;
     until(async || !nodes[0].health().await.lacks_copies).await;
     let missing = pair.kept[0].blocks.has_many(&lost).await.expect("read").iter().filter(|has| !**has).count();
     let (status, found) = (nodes[0].scrub_status(), (lost.len() - missing) as u64);
@@ -95,7 +95,7 @@ impl Pair {
     /// Stopped members with [`BLOCKS`] blocks that their logs don't name.
     async fn filled() -> Self {
         let pair = Self { network: Network::new(), kept: [Kept::nothing(), Kept::nothing()], reads: Arc::default() };
-        let nodes = join_all([0, 1].map(|place| pair.start(place, 1))).await;
+        let nodes = join_all([0, 1].map(|index| pair.start(index, 1))).await;
         assert!(nodes[0].put_many_once((0..BLOCKS).map(block).collect()).await.iter().all(Result::is_ok));
         let (filled, mut next) = (nodes[0].status().commit_index().0, BLOCKS);
         until(async || {
@@ -110,9 +110,9 @@ impl Pair {
         pair
     }
 
-    async fn start(&self, place: usize, boot: u64) -> Node {
-        let (kept, ids, mut identity) = (&self.kept[place], [NodeId(1), NodeId(2)], lone(1, 1).identity);
-        let (node, incarnation, boot) = (ids[place], identity.incarnation, BootNonce(boot));
+    async fn start(&self, index: usize, boot: u64) -> Node {
+        let (kept, ids, mut identity) = (&self.kept[index], [NodeId(1), NodeId(2)], single_node_config(1, 1).identity);
+        let (node, incarnation, boot) = (ids[index], identity.incarnation, BootNonce(boot));
         (identity.node, identity.boot) = (node, boot);
         let mut config = NodeConfig::new(identity, Membership::of_voters(ids.map(|id| (id, incarnation))));
         // A start reads the copies of the blocks that are inlined in its log.
@@ -120,7 +120,7 @@ impl Pair {
         config.driver.replica.compaction =
             CompactionPolicy { entries_max: 4, entries_kept: 0, ..CompactionPolicy::default() };
         let transport = Arc::new(self.network.endpoint(Peer { node, incarnation, boot }));
-        transport.set_peer(ids[1 - place], Some(self.network.address()));
+        transport.set_peer(ids[1 - index], Some(self.network.address()));
         let blocks = Arc::new(HookedStore(CountsReads(Arc::clone(&kept.blocks), Arc::clone(&self.reads))));
         let parts = Parts { log: Box::new(kept.disk.open()), transport, blocks, table: Arc::clone(&kept.table) as _ };
         start(config, parts).await.expect("started")

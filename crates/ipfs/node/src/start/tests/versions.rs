@@ -104,7 +104,10 @@ async fn without_a_quorum_the_version_stays_and_requests_may_be_repeated() {
     let waited = node.require_version(ClusterVersion::NEWEST).await;
     let put = node.put(Block::hash(HashCode::Sha2_256, "hello")).await.map(drop);
     for result in [waited, put] {
-        assert!(matches!(result, Err(WriteError::NotProposed { reason: NotProposedReason::NoLeader, .. })), "{result:?}");
+        assert!(
+            matches!(result, Err(WriteError::NotProposed { reason: NotProposedReason::NoLeader, .. })),
+            "{result:?}"
+        );
     }
     assert_eq!(node.cluster_version(), ClusterVersion::Initial);
     node.shutdown().await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
-use blockraft_catalog::tiering::{BlockTotals, ColdChange, ColdCommand, PackRecord, CommandPosition};
+use blockraft_catalog::tiering::{BlockTotals, ColdChange, ColdCommand, CommandPosition, PackRecord};
 use blockraft_catalog::{Catalog, DagCommand, Label, MemoryTable};
 use blockraft_node_core::tiering::BucketPrefix;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
@@ -23,7 +23,7 @@ use super::BucketReadCache;
 struct Line {
     /// Zero for a bucket that refuses.
     millis_per_kib: AtomicU64,
-    turn: tokio::sync::Mutex<()>,
+    line_lock: tokio::sync::Mutex<()>,
     requests: AtomicU64,
     bytes: AtomicU64,
 }
@@ -47,7 +47,7 @@ impl ObjectStore for Line {
         self.requests.fetch_add(1, Relaxed);
         let bytes = content(range);
         for piece in bytes.chunks(1 << 10) {
-            let _turn = self.turn.lock().await;
+            let _line_guard = self.line_lock.lock().await;
             match self.millis_per_kib.load(Relaxed) {
                 0 => return Err(ObjectError::new(ErrorKind::Refused, "refused")),
                 millis => sleep(Duration::from_millis(millis)).await,
@@ -70,19 +70,19 @@ impl ObjectStore for Line {
 struct Bench {
     cache: Arc<BucketReadCache>,
     line: Arc<Line>,
-    folder: BucketPrefix,
+    prefix: BucketPrefix,
     packs: Vec<PackRecord>,
 }
 
 impl Bench {
     async fn new(millis_per_kib: u64) -> Self {
         let line = Arc::new(Line { millis_per_kib: millis_per_kib.into(), ..Line::default() });
-        let folder = BucketPrefix::create(Arc::<Line>::clone(&line), "f".into()).await.unwrap();
-        Self { cache: Arc::default(), line, folder, packs: packs() }
+        let prefix = BucketPrefix::create(Arc::<Line>::clone(&line), "f".into()).await.unwrap();
+        Self { cache: Arc::default(), line, prefix, packs: packs() }
     }
 
     /// Each pack has a thousand blocks.
-    fn place(&self, number: u64) -> (PackRecord, Range<u64>) {
+    fn location(&self, number: u64) -> (PackRecord, Range<u64>) {
         let start = number % 1_000 * (BLOCK_BYTES + 40);
         (self.packs[number as usize / 1_000], start..start + BLOCK_BYTES)
     }
@@ -90,21 +90,21 @@ impl Bench {
     /// Reads the blocks at once, and tells whether all came.
     async fn read(&self, numbers: impl IntoIterator<Item = u64>) -> bool {
         let reads = numbers.into_iter().map(|number| async move {
-            let (pack, range) = self.place(number);
-            let read = self.cache.read(&self.folder, &pack, range.clone());
-            let read = self.cache.while_moving(Instant::now() + PATIENCE, PATIENCE, read).await;
+            let (pack, range) = self.location(number);
+            let read = self.cache.read(&self.prefix, &pack, range.clone());
+            let read = self.cache.while_moving(Instant::now() + TEST_TIMEOUT, TEST_TIMEOUT, read).await;
             matches!(read, Some(Ok((Some(bytes), _))) if bytes == content(range))
         });
         !join_all(reads).await.contains(&false)
     }
 
     fn read_ahead(&self, numbers: Range<u64>) -> Option<impl Sized> {
-        self.cache.read_ahead(&self.folder, numbers.map(|number| self.place(number)).collect())
+        self.cache.read_ahead(&self.prefix, numbers.map(|number| self.location(number)).collect())
     }
 
     /// The requests and the bytes, once all requests have had their time.
     async fn traffic(&self) -> (u64, u64) {
-        sleep(100 * PATIENCE).await;
+        sleep(100 * TEST_TIMEOUT).await;
         (self.line.requests.load(Relaxed), self.line.bytes.load(Relaxed))
     }
 }
@@ -145,18 +145,18 @@ async fn the_neighbour_of_an_earlier_read_is_fetched_alone_and_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reads_outlast_a_slow_line_and_their_wait_for_a_turn_but_not_a_standstill() {
+async fn reads_outlast_a_slow_line_and_their_wait_for_a_permit_but_not_a_standstill() {
     let (bench, begun) = (Bench::new(1_000).await, Instant::now());
-    assert!(bench.read((0..400).step_by(4)).await && 10 * PATIENCE < begun.elapsed());
+    assert!(bench.read((0..400).step_by(4)).await && 10 * TEST_TIMEOUT < begun.elapsed());
     assert!(bench.read_ahead(500..516).is_none(), "awaited blocks get the whole of a slow line");
 
     let begun = Instant::now();
     let stall = async {
-        sleep(2 * PATIENCE).await;
+        sleep(2 * TEST_TIMEOUT).await;
         bench.line.millis_per_kib.store(1_000_000, Relaxed);
     };
     assert!(!tokio::join!(bench.read(500..516), stall).0);
-    assert!((3 * PATIENCE..4 * PATIENCE).contains(&begun.elapsed()));
+    assert!((3 * TEST_TIMEOUT..4 * TEST_TIMEOUT).contains(&begun.elapsed()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -197,4 +197,4 @@ const PACK_BYTES: u64 = 32 << 20;
 
 const BLOCK_BYTES: u64 = 4 << 10;
 
-const PATIENCE: Duration = Duration::from_secs(8);
+const TEST_TIMEOUT: Duration = Duration::from_secs(8);

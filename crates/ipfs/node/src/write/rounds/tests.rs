@@ -18,8 +18,8 @@ async fn wait_of(rounds: &WriteRounds, writes: usize) -> Duration {
 }
 
 /// How long `writes` wait beside a round of `open` writes that never ends.
-async fn wait_beside(distance: PeerRoundTrip, open: usize, writes: usize) -> Duration {
-    let rounds = WriteRounds::start(distance);
+async fn wait_beside(peer_round_trip: PeerRoundTrip, open: usize, writes: usize) -> Duration {
+    let rounds = WriteRounds::start(peer_round_trip);
     let _open = rounds.join(open).await.unwrap();
     wait_of(&rounds, writes).await
 }
@@ -54,9 +54,9 @@ async fn few_writes_and_a_full_round_never_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn on_a_long_line_no_write_waits() {
-    let distance = PeerRoundTrip::default();
-    assert!(!distance.judge(|| Some(WAIT_MAX)));
-    assert_eq!(wait_beside(distance, WRITES_MIN, 1).await, Duration::ZERO);
+    let peer_round_trip = PeerRoundTrip::default();
+    assert!(!peer_round_trip.is_short_with(|| Some(WAIT_MAX)));
+    assert_eq!(wait_beside(peer_round_trip, WRITES_MIN, 1).await, Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 
 use super::{
-    APART_BYTES_MIN, APART_IN_HARDWARE_BYTES_MIN, Instant, LONE_BYTES_MAX, LONE_PAUSE, VerifyQueue, ClaimedBlock, HashVerifier, is_quick,
+    APART_BYTES_MIN, APART_IN_HARDWARE_BYTES_MIN, ClaimedBlock, HashVerifier, ISOLATED_BYTES_MAX, ISOLATED_PAUSE,
+    Instant, VerifyQueue, is_quick,
 };
 
 fn said(seed: u8, length: usize) -> ClaimedBlock {
@@ -27,7 +28,7 @@ async fn everybody_gets_their_own_blocks_however_many_ask_at_once() {
 }
 
 #[tokio::test]
-async fn who_has_lost_patience_keeps_nobody_waiting() {
+async fn a_caller_that_timed_out_keeps_nobody_waiting() {
     let verifier = HashVerifier::new();
     let asked: Vec<_> =
         (0..10).map(|seed| Box::pin(verifier.verify(vec![said(seed, APART_IN_HARDWARE_BYTES_MIN)]))).collect();
@@ -51,14 +52,14 @@ fn only_a_hash_in_hardware_makes_a_whole_chunk_quick() {
 }
 
 #[test]
-fn only_a_short_request_after_a_pause_is_lone() {
+fn only_a_short_request_after_a_pause_is_isolated() {
     let (mut queue, begun) = (VerifyQueue::default(), Instant::now());
-    let (short, long) = ([said(1, LONE_BYTES_MAX)], [said(1, LONE_BYTES_MAX + 1)]);
-    assert!(queue.is_lone(&short, begun));
-    assert!(!queue.is_lone(&short, begun + LONE_PAUSE / 2));
-    assert!(!queue.is_lone(&short, begun + LONE_PAUSE));
-    assert!(queue.is_lone(&short, begun + LONE_PAUSE * 2));
-    assert!(!queue.is_lone(&long, begun + LONE_PAUSE * 3));
+    let (short, long) = ([said(1, ISOLATED_BYTES_MAX)], [said(1, ISOLATED_BYTES_MAX + 1)]);
+    assert!(queue.is_isolated(&short, begun));
+    assert!(!queue.is_isolated(&short, begun + ISOLATED_PAUSE / 2));
+    assert!(!queue.is_isolated(&short, begun + ISOLATED_PAUSE));
+    assert!(queue.is_isolated(&short, begun + ISOLATED_PAUSE * 2));
+    assert!(!queue.is_isolated(&long, begun + ISOLATED_PAUSE * 3));
     queue.threads = 1;
-    assert!(!queue.is_lone(&short, begun + LONE_PAUSE * 4));
+    assert!(!queue.is_isolated(&short, begun + ISOLATED_PAUSE * 4));
 }

@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
+use blockraft_node_core::member::write_machine::CompletedWrite;
 
 use crate::write::writer::CommandWriter;
 
@@ -17,7 +17,10 @@ impl CommandWriter {
     }
 
     /// The result of a write as its caller may see it.
-    pub(super) fn unless_superseded(&self, result: Result<CompletedWrite, WriteError>) -> Result<CompletedWrite, WriteError> {
+    pub(super) fn unless_superseded(
+        &self,
+        result: Result<CompletedWrite, WriteError>,
+    ) -> Result<CompletedWrite, WriteError> {
         match (self.removal_fence.superseded_by(), result) {
             (Some(_), Ok(_) | Err(WriteError::Unknown { .. })) => {
                 Err(WriteError::Unknown { reason: "a voter reports that this node was removed from the cluster" })

@@ -10,8 +10,10 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, Multihash};
 use blockraft_node_core::member::freshness::MonotonicTime;
 use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
-use blockraft_node_core::member::write_machine::{CommandOutcome, LocalCopyState, CompletedWrite, WriteStep, WriteMachine};
 use blockraft_node_core::member::write_error::WriteError;
+use blockraft_node_core::member::write_machine::{
+    CommandOutcome, CompletedWrite, LocalCopyState, WriteMachine, WriteStep,
+};
 use blockraft_types::RequestId;
 use blockraft_types::frames::node::NotProposed;
 use futures::future::{BoxFuture, join, join_all};
@@ -19,9 +21,9 @@ use futures::{FutureExt, StreamExt, stream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{PayloadHold, LATE, OpenPut, PutRequest, STOPPED, QueuedWrite, CommandWriter, not_proposed, submission};
-use crate::read_response::Written;
+use super::{CommandWriter, LATE, OpenPut, PayloadHold, PutRequest, QueuedWrite, STOPPED, not_proposed, submission};
 use crate::read::reader::BlockReader;
+use crate::read_response::Written;
 use crate::write::rounds::RoundGuard;
 
 /// The most operations of one call that are under way at once. Small and long puts count separately.
@@ -36,7 +38,7 @@ const TOGETHER_TIME_MAX: Duration = Duration::from_millis(100);
 struct PutItem {
     /// The position among the call's blocks.
     index: usize,
-    turn: Option<RequestId>,
+    request_id: Option<RequestId>,
     block: Block,
 }
 
@@ -45,26 +47,29 @@ struct PutItem {
 struct AdmittedPuts {
     items: Vec<PutItem>,
     /// The course and the next step of each item.
-    courses: Vec<(WriteMachine, WriteStep)>,
+    machines: Vec<(WriteMachine, WriteStep)>,
 }
 
 /// The result of the put with this [index](PutItem::index).
 type PutReply = (usize, Result<Written, WriteError>);
 
 impl CommandWriter {
-    /// Puts blocks concurrently, the first in `turn` and the others in the turns behind.
+    /// Puts blocks concurrently, the first in `request_id` and the others in the turns behind.
     pub(crate) fn put_many<'a>(
         &'a self,
         reader: &'a BlockReader,
-        turn: Option<RequestId>,
+        request_id: Option<RequestId>,
         blocks: Vec<Block>,
     ) -> BoxFuture<'a, Vec<Result<Written, WriteError>>> {
         Box::pin(async move {
             if let [block] = blocks.as_slice() {
-                return vec![self.put(reader, turn, block.clone()).await];
+                return vec![self.put(reader, request_id, block.clone()).await];
             }
-            let item =
-                |(index, block): (usize, Block)| PutItem { index, turn: turn.map(|turn| turn.plus(index as u64)), block };
+            let item = |(index, block): (usize, Block)| PutItem {
+                index,
+                request_id: request_id.map(|request_id| request_id.plus(index as u64)),
+                block,
+            };
             // A block above the node's limit is refused alone.
             let is_small = |length: usize| length <= SMALL_BYTES_MAX && self.limits.blocks.check(length as u64).is_ok();
             let (small, long): (Vec<PutItem>, Vec<PutItem>) =
@@ -80,7 +85,8 @@ impl CommandWriter {
         if items.is_empty() {
             return Vec::new();
         }
-        let put = |PutItem { index, turn, block }| async move { (index, self.put(reader, turn, block).await) };
+        let put =
+            |PutItem { index, request_id, block }| async move { (index, self.put(reader, request_id, block).await) };
         stream::iter(items).map(put).buffered(SIDE_BY_SIDE_MAX).collect().await
     }
 
@@ -110,7 +116,7 @@ impl CommandWriter {
 
     async fn put_present(&self, reader: &BlockReader, items: Vec<PutItem>) -> Vec<PutReply> {
         // Without a session, these puts need only a read index, and no log entry.
-        if items.iter().any(|item| item.turn.is_none()) {
+        if items.iter().any(|item| item.request_id.is_none()) {
             return self.put_each(reader, items).await;
         }
         let begun = Instant::now();
@@ -119,73 +125,90 @@ impl CommandWriter {
     }
 
     /// Admits and performs the puts of a group. `copies` has the state of each block's copy, and is empty for new blocks.
-    async fn put_group(&self, reader: &BlockReader, items: Vec<PutItem>, copies: Vec<LocalCopyState>, begun: Instant) -> Vec<PutReply> {
+    async fn put_group(
+        &self,
+        reader: &BlockReader,
+        items: Vec<PutItem>,
+        copies: Vec<LocalCopyState>,
+        begun: Instant,
+    ) -> Vec<PutReply> {
         let Some(longest) = items.iter().map(|item| item.block.bytes().len()).max() else { return Vec::new() };
         let bytes: usize = items.iter().map(|item| item.block.bytes().len().max(1)).sum();
         // The load that the last of these puts would meet.
         let inline_bytes_max = self.inline_bytes_max_beside(items.len() - 1, bytes - longest);
         let waiting_since = Instant::now();
-        let _room = match self.admit_puts(reader, items.len() as u32, bytes as u32).await {
-            Ok(room) => room,
+        let _permit = match self.admit_puts(reader, items.len() as u32, bytes as u32).await {
+            Ok(write_permit) => write_permit,
             Err(error) => return refused(&items, &error),
         };
-        self.put_timer.room.end_many(waiting_since, items.len());
+        self.put_timer.permit_wait.end_many(waiting_since, items.len());
         let (now, mut copies) = (self.now(), copies.into_iter());
         let (mut direct, mut spreading) = (AdmittedPuts::default(), AdmittedPuts::default());
         for item in items {
             let copy = copies.next();
-            let (mut course, _step) = WriteMachine::put(item.turn, item.block.clone(), copy.is_some(), &self.limits);
-            let _admit = copy.map(|copy| course.checked(copy));
-            course.divert_above(inline_bytes_max);
-            let step = course.admitted(now);
+            let (mut machine, _step) =
+                WriteMachine::put(item.request_id, item.block.clone(), copy.is_some(), &self.limits);
+            let _admit = copy.map(|copy| machine.checked(copy));
+            machine.divert_above(inline_bytes_max);
+            let step = machine.admitted(now);
             let part = if matches!(step, WriteStep::Spread(_)) { &mut spreading } else { &mut direct };
             part.items.push(item);
-            part.courses.push((course, step));
+            part.machines.push((machine, step));
         }
         both(self.put_part(reader, direct, now, begun), self.put_part(reader, spreading, now, begun)).await
     }
 
     /// Takes all steps after the admission.
-    async fn put_part(&self, reader: &BlockReader, part: AdmittedPuts, admitted: MonotonicTime, begun: Instant) -> Vec<PutReply> {
-        let AdmittedPuts { items, mut courses } = part;
+    async fn put_part(
+        &self,
+        reader: &BlockReader,
+        part: AdmittedPuts,
+        admitted: MonotonicTime,
+        begun: Instant,
+    ) -> Vec<PutReply> {
+        let AdmittedPuts { items, mut machines } = part;
         if items.is_empty() {
             return Vec::new();
         }
         // The round and the data plane's leases last until the puts are over.
-        let (_round, _hold, mut open) = self.spread_group(&mut courses).await;
-        if !courses.iter().any(|(_, step)| matches!(step, WriteStep::Spread(_))) {
-            self.submit_group(&mut courses, &items).await;
+        let (_round, _hold, mut open) = self.spread_group(&mut machines).await;
+        if !machines.iter().any(|(_, step)| matches!(step, WriteStep::Spread(_))) {
+            self.submit_group(&mut machines, &items).await;
         }
-        let answers: Vec<_> = if courses.iter().all(|(_, step)| matches!(step, WriteStep::Answer(_))) {
-            let answer = |(_, step)| if let WriteStep::Answer(answer) = step { Some(answer) } else { None };
-            courses.into_iter().filter_map(answer).map(|answer| self.unless_superseded(answer)).collect()
+        let responses: Vec<_> = if machines.iter().all(|(_, step)| matches!(step, WriteStep::Respond(_))) {
+            let response = |(_, step)| if let WriteStep::Respond(response) = step { Some(response) } else { None };
+            machines.into_iter().filter_map(response).map(|response| self.unless_superseded(response)).collect()
         } else {
             let mut open = open.iter_mut();
-            let rest = courses.into_iter().zip(&items);
-            join_all(rest.map(|(course, PutItem { block, .. })| {
-                self.go_on(course, open.next(), PutRequest { block, reader, queued: None }, admitted)
+            let rest = machines.into_iter().zip(&items);
+            join_all(rest.map(|(machine, PutItem { block, .. })| {
+                self.go_on(machine, open.next(), PutRequest { block, reader, queued: None }, admitted)
             }))
             .await
         };
-        self.put_timer.put.end_many(begun, answers.iter().flatten().count());
-        items.iter().zip(answers).map(|(item, answer)| (item.index, answer.map(|done| done.settled.into()))).collect()
+        self.put_timer.put.end_many(begun, responses.iter().flatten().count());
+        items
+            .iter()
+            .zip(responses)
+            .map(|(item, response)| (item.index, response.map(|done| done.settled.into())))
+            .collect()
     }
 
     /// Begins all steps that spread a block, and replaces those that end soon with the next steps.
     async fn spread_group(
         &self,
-        courses: &mut [(WriteMachine, WriteStep)],
+        machines: &mut [(WriteMachine, WriteStep)],
     ) -> (Option<Arc<RoundGuard>>, Option<PayloadHold<'_>>, Vec<OpenPut<'_>>) {
-        if !courses.iter().all(|(_, step)| matches!(step, WriteStep::Spread(_))) {
+        if !machines.iter().all(|(_, step)| matches!(step, WriteStep::Spread(_))) {
             return (None, None, Vec::new());
         }
         let begun = Instant::now();
-        let round = self.transfers.join(courses.len()).await;
+        let round = self.transfers.join(machines.len()).await;
         let block = |(_, step): &(WriteMachine, WriteStep)| match step {
             WriteStep::Spread(block) => Some(block.clone()),
             _ => None,
         };
-        let (hold, mut open) = self.open_puts(courses.iter().filter_map(block).collect(), round.as_deref());
+        let (hold, mut open) = self.open_puts(machines.iter().filter_map(block).collect(), round.as_deref());
         let mut outcomes = Vec::with_capacity(open.len());
         let all = async {
             for put in &mut open {
@@ -195,8 +218,8 @@ impl CommandWriter {
         let _all_or_late = timeout(TOGETHER_TIME_MAX.min(self.limits.request_timeout / 8), all).await;
         self.put_timer.copies.end_many(begun, outcomes.len());
         let view = self.view();
-        for ((course, step), outcome) in courses.iter_mut().zip(outcomes) {
-            *step = course.spread(outcome, if outcome.is_some() { view } else { self.stopping() });
+        for ((machine, step), outcome) in machines.iter_mut().zip(outcomes) {
+            *step = machine.spread(outcome, if outcome.is_some() { view } else { self.stopping() });
         }
         (round, Some(hold), open)
     }
@@ -204,7 +227,7 @@ impl CommandWriter {
     /// Takes the remaining steps of a put alone. `open` is the put's place in the data plane, if its group has spread blocks.
     async fn go_on(
         &self,
-        (mut course, mut step): (WriteMachine, WriteStep),
+        (mut machine, mut step): (WriteMachine, WriteStep),
         open: Option<&mut OpenPut<'_>>,
         put: PutRequest<'_>,
         admitted: MonotonicTime,
@@ -212,53 +235,56 @@ impl CommandWriter {
         if let (WriteStep::Spread(_), Some(open)) = (&step, open) {
             let (outcome, view) = self.spread(open, put.block.multihash(), self.instant(admitted)).await;
             self.put_timer.copies.end(self.instant(admitted));
-            step = course.spread(outcome, view);
+            step = machine.spread(outcome, view);
         }
-        self.follow((course, step), Some(put)).await
+        self.follow((machine, step), Some(put)).await
     }
 
     /// Performs all steps that submit a command, and replaces them with the next steps.
-    async fn submit_group(&self, courses: &mut [(WriteMachine, WriteStep)], items: &[PutItem]) {
+    async fn submit_group(&self, machines: &mut [(WriteMachine, WriteStep)], items: &[PutItem]) {
         let begun = Instant::now();
         let command = |((_, step), item): (&(WriteMachine, WriteStep), &PutItem)| match step {
             WriteStep::Submit(request) => Some(submission(request.clone(), Some(&item.block))),
             _ => None,
         };
-        let (submissions, awaited) = courses.iter().zip(items).filter_map(command).unzip();
-        let mut submitting: Vec<_> = courses.iter_mut().filter(|(_, step)| matches!(step, WriteStep::Submit(_))).collect();
-        let Some(deadline) = submitting.iter().map(|(course, _)| self.instant(course.deadline())).max() else { return };
-        let fates = self.fates_of(submissions, awaited, deadline).await;
-        self.put_timer.entry.end_many(begun, fates.len());
-        let view = if self.commands.is_closed() || fates.contains(&STOPPED) { self.stopping() } else { self.view() };
-        for ((course, step), fate) in submitting.iter_mut().zip(fates) {
-            *step = course.submitted(fate, view);
+        let (submissions, awaited) = machines.iter().zip(items).filter_map(command).unzip();
+        let mut submitting: Vec<_> =
+            machines.iter_mut().filter(|(_, step)| matches!(step, WriteStep::Submit(_))).collect();
+        let Some(deadline) = submitting.iter().map(|(machine, _)| self.instant(machine.deadline())).max() else {
+            return;
+        };
+        let outcomes = self.outcomes_of(submissions, awaited, deadline).await;
+        self.put_timer.entry.end_many(begun, outcomes.len());
+        let view = if self.commands.is_closed() || outcomes.contains(&STOPPED) { self.stopping() } else { self.view() };
+        for ((machine, step), outcome) in submitting.iter_mut().zip(outcomes) {
+            *step = machine.submitted(outcome, view);
         }
     }
 
     /// Adds commands to the next batch, and waits for their fates.
-    async fn fates_of(
+    async fn outcomes_of(
         &self,
         submissions: Vec<QueuedWrite>,
         mut awaited: Vec<oneshot::Receiver<CommandOutcome>>,
         deadline: Instant,
     ) -> Vec<CommandOutcome> {
-        let places = match timeout_at(deadline, self.commands.reserve_many(submissions.len())).await {
-            Ok(Ok(places)) => places,
+        let permits = match timeout_at(deadline, self.commands.reserve_many(submissions.len())).await {
+            Ok(Ok(permits)) => permits,
             Ok(Err(_)) => return vec![not_proposed(NotProposed::Stopping); submissions.len()],
             Err(_) => return vec![not_proposed(NotProposed::Overloaded); submissions.len()],
         };
-        places.zip(submissions).for_each(|(place, submission)| place.send(submission));
-        let mut fates = Vec::with_capacity(awaited.len());
+        permits.zip(submissions).for_each(|(permit, submission)| permit.send(submission));
+        let mut outcomes = Vec::with_capacity(awaited.len());
         let all = async {
-            for fate in &mut awaited {
-                fates.push(fate.await.unwrap_or(STOPPED));
+            for outcome in &mut awaited {
+                outcomes.push(outcome.await.unwrap_or(STOPPED));
             }
         };
         let _all_or_late = timeout_at(deadline, all).await;
         // A later entry may be settled while an earlier entry is still under way.
-        let late = awaited.iter_mut().skip(fates.len()).map(|fate| fate.try_recv().unwrap_or(LATE));
-        fates.extend(late);
-        fates
+        let late = awaited.iter_mut().skip(outcomes.len()).map(|outcome| outcome.try_recv().unwrap_or(LATE));
+        outcomes.extend(late);
+        outcomes
     }
 }
 

@@ -4,39 +4,41 @@ use core::pin::pin;
 
 use blockraft_blocks::Block;
 use blockraft_catalog::AnyCommand;
-use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_node_core::member::write_error::WriteError;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::RequestId;
 use futures::future::{BoxFuture, join, try_join_all};
 use tokio::sync::Notify;
 
-use super::{PutRequest, CommandWriter};
+use super::{CommandWriter, PutRequest};
 use crate::read::reader::BlockReader;
 
 type PutsAndCommand = (Result<(), WriteError>, Option<Result<CompletedWrite, WriteError>>);
 
 impl CommandWriter {
-    /// Puts blocks from `turn` on, and carries out a command in the turn behind them. Mostly the command shares the entry
+    /// Puts blocks from `request_id` on, and carries out a command in the turn behind them. Mostly the command shares the entry
     /// of the last put, but the command may be applied without a put, or before.
     ///
     /// Returns the first error of a put, and the result of the command, unless that error came before the command began.
     pub(crate) fn put_all_before<'a>(
         &'a self,
         reader: &'a BlockReader,
-        turn: RequestId,
+        request_id: RequestId,
         blocks: &'a [Block],
         command: AnyCommand,
     ) -> BoxFuture<'a, PutsAndCommand> {
         Box::pin(async move {
             let signals: Vec<Notify> = blocks.iter().map(|_| Notify::new()).collect();
-            let (mut puts, mut turn) = (Vec::new(), turn);
+            let (mut puts, mut request_id) = (Vec::new(), request_id);
             for (block, signal) in blocks.iter().zip(&signals) {
                 // The command would find a present block even after a failed put, and the copies may be damaged.
                 let queued = (!reader.sees(block.multihash())).then_some(signal);
                 puts.push(async move {
-                    self.perform(Some(turn), PutRequest { block, reader, queued }).await.map(|_| signal.notify_one())
+                    self.perform(Some(request_id), PutRequest { block, reader, queued })
+                        .await
+                        .map(|_| signal.notify_one())
                 });
-                turn = turn.plus(1);
+                request_id = request_id.plus(1);
             }
             let mut puts = pin!(try_join_all(puts));
             let queued = async {
@@ -44,7 +46,7 @@ impl CommandWriter {
                     signal.notified().await;
                 }
             };
-            let next = self.run_without_room(Some(turn), command);
+            let next = self.run_without_permit(Some(request_id), command);
             tokio::select! {
                 biased;
                 put = &mut puts => match put {

@@ -34,10 +34,10 @@ impl RecentLeaves {
         }
     }
 
-    /// Whether `vertex` is known to have no links.
-    pub(crate) fn contains(&self, vertex: &DagNodeId) -> bool {
+    /// Whether `dag_node` is known to have no links.
+    pub(crate) fn contains(&self, dag_node: &DagNodeId) -> bool {
         let LeafGenerations { newer, older } = &*self.0.lock();
-        vertex.codec == Codec::DAG_PB && (newer.contains(&vertex.multihash) || older.contains(&vertex.multihash))
+        dag_node.codec == Codec::DAG_PB && (newer.contains(&dag_node.multihash) || older.contains(&dag_node.multihash))
     }
 }
 

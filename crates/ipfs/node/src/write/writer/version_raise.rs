@@ -35,7 +35,7 @@ pub(super) async fn raise_version<T>(
     limits: BatchLimits,
 ) {
     let mut roles = proposer.requests.driver().roles();
-    let places = Arc::new(Semaphore::new(1));
+    let permits = Arc::new(Semaphore::new(1));
     let mut next_warning = Instant::now();
     while !proposer.has_newest_version() {
         let leads = roles.borrow_and_update().role == Role::Leader;
@@ -50,8 +50,8 @@ pub(super) async fn raise_version<T>(
             }
             continue;
         }
-        let place = Arc::clone(&places).acquire_owned().await.expect("the semaphore is never closed");
-        let refusal = match proposer.commit(raise(limits), &[], RetrySafety::Safe, place).await {
+        let permit = Arc::clone(&permits).acquire_owned().await.expect("the semaphore is never closed");
+        let refusal = match proposer.commit(raise(limits), &[], RetrySafety::Safe, permit).await {
             BatchOutcome::Committed { .. } => return info!("all_members_upgraded"),
             // A leader of 0.7.0 raises the version only while all members are connected.
             BatchOutcome::NotProposed { reason: NotProposed::Invalid, leader } => {
@@ -66,7 +66,7 @@ pub(super) async fn raise_version<T>(
             BatchOutcome::Unknown { .. } => BatchOutcome::unsent(roles.borrow().leader),
         };
         gathered.extend(core::iter::from_fn(|| queue.try_recv().ok()));
-        tell(gathered.drain(..).map(|submission| submission.asker).collect(), &refusal);
+        tell(gathered.drain(..).map(|submission| submission.requester).collect(), &refusal);
         if leads {
             sleep(RETRY_PAUSE).await;
         }
@@ -82,7 +82,7 @@ fn raise(limits: BatchLimits) -> Bytes {
     };
     let mut batch = BatchBuilder::new(limits);
     let command = RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into();
-    batch.push(Request { turn: None, command }).expect("an empty batch takes any short command");
+    batch.push(Request { request_id: None, command }).expect("an empty batch takes any short command");
     batch.finish()
 }
 

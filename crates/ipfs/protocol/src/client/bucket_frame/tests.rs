@@ -79,15 +79,15 @@ fn requests_have_golden_bytes() {
 }
 
 #[test]
-fn answers_have_golden_bytes() {
-    for (answer, golden) in [
+fn results_have_golden_bytes() {
+    for (result, golden) in [
         (BucketResult::Status(status().into()), [vec![0], STATUS.concat()].concat()),
         (BucketResult::failed("a"), vec![1, 1, b'a']),
         (BucketResult::unknown("a"), vec![2, 1, b'a']),
     ] {
-        let (head, tail) = answer.clone().encode().unwrap().into_parts();
+        let (head, tail) = result.clone().encode().unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [vec![0, 0, 0, 13], golden].concat());
-        assert_eq!(BucketResult::decode_parts(head, tail).unwrap(), answer);
+        assert_eq!(BucketResult::decode_parts(head, tail).unwrap(), result);
     }
     let (head, tail) = BucketResult::failed(&"€".repeat(9_999)).encode().unwrap().into_parts();
     assert!(matches!(BucketResult::decode_parts(head, tail), Ok(BucketResult::Failed(_))));

@@ -1,21 +1,21 @@
 use blockraft_blocks::cid::INLINE_BYTES_MAX;
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Term, RequestSequencer};
+use blockraft_types::{ImportId, LogIndex, Position, RequestSequencer, Sequence, SessionId, Term};
 
 use super::{DagRequest, DagResponse};
 use crate::client::dag::{
-    CollectPurpose, DagResult, DagOperation, MISSING_MAX, NAMED_PINS_MAX, NamedPin, PINS_MAX, Pin, PinExtent,
-    PinId, REASON_BYTES_MAX, DagNodeId,
+    CollectPurpose, DagNodeId, DagOperation, DagResult, MISSING_MAX, NAMED_PINS_MAX, NamedPin, PINS_MAX, Pin,
+    PinExtent, PinId, REASON_BYTES_MAX,
 };
 use crate::client::open_import::IMPORTS_MAX;
 use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::{
-    Consistency, GiveUpReason, DagChange, KeptVersions, ListedOwner, ListedReference, OpenImport, OwnerRemovalOutcome,
-    OwnerUpdate, PinOptions, PinRow, PinRows, PinSearch, PinTerms, Reference, ReferenceChange, Refusal, Request,
-    Response, ReferenceVersion, UnpinExtents, UnpinOptions,
+    Consistency, DagChange, GiveUpReason, KeptVersions, ListedOwner, ListedReference, OpenImport, OwnerRemovalOutcome,
+    OwnerUpdate, PinOptions, PinRow, PinRows, PinSearch, PinTerms, Reference, ReferenceChange, ReferenceVersion,
+    Refusal, Request, Response, UnpinExtents, UnpinOptions,
 };
 
-fn vertex(seed: u16) -> DagNodeId {
+fn dag_node(seed: u16) -> DagNodeId {
     // The longest names.
     DagNodeId { multihash: Multihash::of(HashCode::Sha2_512, &seed.to_le_bytes()), codec: Codec::DAG_PB }
 }
@@ -39,7 +39,7 @@ const AT: Position = Position { term: Term(3), index: LogIndex(70) };
 #[test]
 fn requests_are_read_by_their_own_type_alone() {
     let import = ImportId { opened: LogIndex(7), number: 2 };
-    let root = vertex(1);
+    let root = dag_node(1);
     let operations = [
         DagOperation::KeepImport { import },
         DagOperation::Pins { after: Some(root.multihash) },
@@ -111,9 +111,9 @@ fn changes_in_a_session_are_written_as_ever() {
         ),
         (DagChange::KeepVersions("r".into(), 3), &[11, 1, b'r', 3]),
     ];
-    let turn = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
+    let request_id = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(Sequence(9));
     for (change, bytes) in golden {
-        let operation = DagOperation::InSession { turn, change: Box::new(change) };
+        let operation = DagOperation::InSession { turn: request_id, change: Box::new(change) };
         assert_eq!(postcard::to_vec(&operation).unwrap(), [&[17, 3, 0, 9, 1], bytes].concat());
         let request = DagRequest { position: AT, operation };
         let (head, tail) = request.encode().unwrap().into_parts();
@@ -139,7 +139,7 @@ fn requests_about_owners_searches_and_versions_have_golden_bytes() {
 }
 
 #[test]
-fn answers_about_owners_searches_and_versions_have_golden_bytes() {
+fn results_about_owners_searches_and_versions_have_golden_bytes() {
     let owner = ListedOwner {
         name: "o".into(),
         quota: Some(9),
@@ -164,7 +164,7 @@ fn answers_about_owners_searches_and_versions_have_golden_bytes() {
     let row_bytes = [4, 1, 0x55, 0, 0, 1, 1, 1, b'i', 1, b'n', 1, 1, b'o', 1, 1, b'r', 1, 5, 1, 6, 1, 7, 0, 1, 1, b'x'];
     let page = [&[27, 1][..], &row_bytes, &[1, 1, b'a']].concat();
     let removal = OwnerRemovalOutcome { widest: Some(PinExtent::Direct), spared: vec!["o".into()] };
-    for (answer, golden) in [
+    for (result, golden) in [
         (DagResult::OwnerGarbage(vec![5]), &[30, 1, 5][..]),
         (DagResult::Owners(vec![owner]), &[23, 1, 1, b'o', 1, 9, 1, 1, 1, b'r', 2, 3, 4][..]),
         (DagResult::OwnerChanged, &[24]),
@@ -174,29 +174,29 @@ fn answers_about_owners_searches_and_versions_have_golden_bytes() {
         (DagResult::KeptVersions(KeptVersions { asked: 2, in_force: 3, is_site: true }), &[28, 2, 3, 1]),
         (DagResult::ExpirySet { existed: true }, &[29, 1]),
     ] {
-        assert_eq!(postcard::to_vec(&answer).unwrap(), golden);
-        let response = DagResponse::Answered { position: AT, answer };
+        assert_eq!(postcard::to_vec(&result).unwrap(), golden);
+        let response = DagResponse::Success { position: AT, result };
         let (head, tail) = response.encode().unwrap().into_parts();
         assert_eq!(DagResponse::decode_parts(head, tail).unwrap(), response);
     }
 }
 
 #[test]
-fn the_longest_answers_fit_the_header_of_a_lane() {
-    let missing: Vec<DagNodeId> = (0..MISSING_MAX as u16).map(vertex).collect();
-    let pins = (0..PINS_MAX as u16).map(|seed| Pin { root: vertex(seed), extent: PinExtent::Direct }).collect();
-    let answers = [
+fn the_longest_results_fit_the_header_of_a_lane() {
+    let missing: Vec<DagNodeId> = (0..MISSING_MAX as u16).map(dag_node).collect();
+    let pins = (0..PINS_MAX as u16).map(|seed| Pin { root: dag_node(seed), extent: PinExtent::Direct }).collect();
+    let results = [
         DagResult::PinIncomplete { missing },
         DagResult::Imports(vec![
             OpenImport::new(ImportId { opened: LogIndex(u64::MAX), number: u32::MAX }, u64::MAX);
             IMPORTS_MAX
         ]),
-        DagResult::Pins { pins, next: Some(vertex(9).multihash) },
+        DagResult::Pins { pins, next: Some(dag_node(9).multihash) },
         DagResult::PinRefused { reason: "r".repeat(REASON_BYTES_MAX) },
         DagResult::NamedPins {
             pins: vec![
                 NamedPin {
-                    root: vertex(1),
+                    root: dag_node(1),
                     extent: PinExtent::Direct,
                     name: "n".repeat(NAME_BYTES_MAX),
                     is_complete: true
@@ -213,8 +213,8 @@ fn the_longest_answers_fit_the_header_of_a_lane() {
             next: Some("n".repeat(NAME_BYTES_MAX)),
         },
     ];
-    for answer in answers {
-        let response = DagResponse::Answered { position: AT, answer };
+    for result in results {
+        let response = DagResponse::Success { position: AT, result };
         let (head, tail) = response.encode().unwrap().into_parts();
         assert!(head.len() <= 64 << 10, "no lane carries a header of {} bytes", head.len());
         assert_eq!(DagResponse::decode_parts(head.clone(), tail.clone()).unwrap(), response);
@@ -223,34 +223,34 @@ fn the_longest_answers_fit_the_header_of_a_lane() {
 }
 
 #[test]
-fn answers_over_their_limits_are_not_written() {
-    let missing = (0..=MISSING_MAX as u16).map(vertex).collect();
-    let answer = DagResult::PinIncomplete { missing };
-    DagResponse::Answered { position: AT, answer }.encode().unwrap_err();
+fn results_over_their_limits_are_not_written() {
+    let missing = (0..=MISSING_MAX as u16).map(dag_node).collect();
+    let result = DagResult::PinIncomplete { missing };
+    DagResponse::Success { position: AT, result }.encode().unwrap_err();
 }
 
 #[test]
 fn a_longer_name_than_a_reference_may_have_is_not_written() {
-    let turn = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
+    let request_id = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(Sequence(9));
     let request = |name: &str| {
         let change = Box::new(DagChange::ChangeReference(change(name)));
-        DagRequest { position: AT, operation: DagOperation::InSession { turn, change } }
+        DagRequest { position: AT, operation: DagOperation::InSession { turn: request_id, change } }
     };
     request(&"n".repeat(NAME_BYTES_MAX)).encode().unwrap();
     request(&"n".repeat(NAME_BYTES_MAX + 1)).encode().unwrap_err();
 }
 
 #[test]
-fn requests_and_answers_keep_the_numbers_of_their_kinds() {
+fn requests_and_results_keep_the_numbers_of_their_kinds() {
     // The number stands behind the number of the graph operations: a new variant in between would change them.
     let operation = postcard::to_vec(&DagOperation::RetiredChangeReference(change("a"))).unwrap();
-    let answer = postcard::to_vec(&DagResult::ReferenceDiffers).unwrap();
-    assert_eq!((operation.first(), answer.as_slice()), (Some(&9), &[15][..]));
+    let result = postcard::to_vec(&DagResult::ReferenceDiffers).unwrap();
+    assert_eq!((operation.first(), result.as_slice()), (Some(&9), &[15][..]));
 }
 
 #[test]
 fn retired_requests_are_recognised_in_the_bytes_of_release_0_1() {
-    let root = postcard::to_vec(&vertex(1)).unwrap();
+    let root = postcard::to_vec(&dag_node(1)).unwrap();
     let about_root = |kind: u8, rest: &[u8]| [&[kind][..], &root, rest].concat();
     let retired = [
         vec![0],

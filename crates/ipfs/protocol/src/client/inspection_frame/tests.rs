@@ -23,7 +23,7 @@ const HEALTH: NodeHealth = NodeHealth {
 };
 
 #[test]
-fn inspections_and_answers_have_golden_bytes() {
+fn inspections_and_results_have_golden_bytes() {
     let next = Some(ScrubCursor { begun: 7, checked: 8, after: None });
     let key = Multihash::wrap(HashCode::Sha2_256, &[7; 32]).unwrap();
     let setting = [&[14_u8, 9, 34, 0x12, 32][..], &[7; 32]].concat();
@@ -44,7 +44,7 @@ fn inspections_and_answers_have_golden_bytes() {
         assert_eq!(InspectionRequest::decode_parts(head, tail).unwrap(), request);
     }
     let page = ScrubPage { checked: 5, repaired: 4, unrepairable: Vec::new(), next };
-    for (answer, golden) in [
+    for (result, golden) in [
         (InspectionResult::Health(HEALTH), &[0, 9, 1, 2, 1, 3, 1, 4, 1, 5, 1, 6, 1, 1, 1, 7, 0, 1, 8][..]),
         (InspectionResult::Health(NodeHealth { is_shutting_down: true, ..HEALTH }), &[1, 7, 0, 1, 8, 1, 1]),
         (InspectionResult::Health(NodeHealth { unrepairable_digest: Some(9), ..HEALTH }), &[1, 7, 0, 1, 8, 0, 1, 9]),
@@ -70,9 +70,9 @@ fn inspections_and_answers_have_golden_bytes() {
         (InspectionResult::Setting(SettingStatus::Unusable), &[12, 10, 2]),
         (InspectionResult::Setting(SettingStatus::Unconfirmed), &[12, 10, 3]),
     ] {
-        let (head, tail) = answer.clone().encode().unwrap().into_parts();
+        let (head, tail) = result.clone().encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
-        assert_eq!(InspectionResult::decode_parts(head, tail).unwrap(), answer);
+        assert_eq!(InspectionResult::decode_parts(head, tail).unwrap(), result);
     }
 }
 

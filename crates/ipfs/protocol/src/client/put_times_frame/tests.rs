@@ -41,7 +41,7 @@ fn what_was_counted_before_is_left_out() {
 }
 
 #[test]
-fn question_and_answer_are_read_by_their_own_types_alone() {
+fn request_and_result_are_read_by_their_own_types_alone() {
     let (head, tail) = PutTimesRequest.encode().unwrap().into_parts();
     PutTimesRequest::decode_parts(head.clone(), tail.clone()).unwrap();
     Request::decode_parts(head, tail).unwrap_err();
@@ -60,11 +60,11 @@ fn question_and_answer_are_read_by_their_own_types_alone() {
 }
 
 #[test]
-fn an_answer_has_its_bounds() {
+fn a_result_has_its_bounds() {
     let stage = |bytes, steps| StageTimes { stage: "x".repeat(bytes), times: Histogram { counts: vec![1; steps] } };
-    let answer = |stages| PutTimes { stages }.encode();
-    assert!(answer(vec![stage(STAGE_BYTES_MAX, Histogram::STEPS); STAGES_MAX]).is_ok());
-    assert!(answer(vec![stage(1, 1); STAGES_MAX + 1]).is_err());
-    assert!(answer(vec![stage(STAGE_BYTES_MAX + 1, 1)]).is_err());
-    assert!(answer(vec![stage(1, Histogram::STEPS + 1)]).is_err());
+    let result = |stages| PutTimes { stages }.encode();
+    assert!(result(vec![stage(STAGE_BYTES_MAX, Histogram::STEPS); STAGES_MAX]).is_ok());
+    assert!(result(vec![stage(1, 1); STAGES_MAX + 1]).is_err());
+    assert!(result(vec![stage(STAGE_BYTES_MAX + 1, 1)]).is_err());
+    assert!(result(vec![stage(1, Histogram::STEPS + 1)]).is_err());
 }

@@ -8,8 +8,8 @@ use crate::client::dag::{PinId, PinProgress};
 use crate::client::owner::PinTerms;
 use crate::client::pin_options::PinOptions;
 use crate::client::swarm::{
-    FetchPhase, FetchStatus, IpnsKey, ORIGINS_MAX, PRIVATE_KEY_BYTES_MAX, PrivateKey, SwarmResult, SwarmFailureKind,
-    SwarmOperation,
+    FetchPhase, FetchStatus, IpnsKey, ORIGINS_MAX, PRIVATE_KEY_BYTES_MAX, PrivateKey, SwarmFailureKind, SwarmOperation,
+    SwarmResult,
 };
 
 const PIN: PinId = PinId { opened: LogIndex(7), number: 8 };
@@ -22,7 +22,7 @@ fn key() -> IpnsKey {
     IpnsKey { name: Some("a".into()), id: "k".into(), reference: None }
 }
 
-fn order(origins: Vec<String>) -> SwarmOperation {
+fn fetch_request(origins: Vec<String>) -> SwarmOperation {
     SwarmOperation::OrderFetch { root: root(), options: PinOptions::default(), origins }
 }
 
@@ -30,7 +30,7 @@ fn order(origins: Vec<String>) -> SwarmOperation {
 fn requests_have_golden_bytes() {
     let (lifetime_seconds, ttl_seconds) = (Some(9), None);
     for (request, golden) in [
-        (order(vec!["o".into()]), &[0, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o'][..]),
+        (fetch_request(vec!["o".into()]), &[0, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o'][..]),
         (SwarmOperation::Fetch(PIN), &[1, 7, 8]),
         (SwarmOperation::FetchOf(root(), PinOptions::default()), &[2, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0]),
         (SwarmOperation::Keys(Some(key())), &[3, 1, 1, 1, b'a', 1, b'k', 0]),
@@ -73,7 +73,7 @@ fn requests_have_golden_bytes() {
 }
 
 #[test]
-fn answers_have_golden_bytes() {
+fn results_have_golden_bytes() {
     let fetch = |phase| SwarmResult::Fetch(Box::new(FetchStatus { phase, ..FetchStatus::default() }));
     let stuck = FetchStatus {
         phase: FetchPhase::Running(NodeId(3)),
@@ -81,7 +81,7 @@ fn answers_have_golden_bytes() {
         missing: Some(root()),
         asked: vec!["p".into()],
     };
-    for (answer, golden) in [
+    for (result, golden) in [
         (SwarmResult::failed(SwarmFailureKind::Invalid, "a"), &[0, 0, 1, b'a'][..]),
         (SwarmResult::failed(SwarmFailureKind::Off, ""), &[0, 1, 0]),
         (SwarmResult::failed(SwarmFailureKind::Absent, ""), &[0, 2, 0]),
@@ -99,16 +99,16 @@ fn answers_have_golden_bytes() {
         (SwarmResult::Resolved { path: "p".into(), ttl_seconds: 9 }, &[6, 1, b'p', 9]),
     ] {
         let position = Position { term: Term(1), index: LogIndex(1) };
-        let (head, tail) = answer.clone().encode(position).unwrap().into_parts();
+        let (head, tail) = result.clone().encode(position).unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [&[0, 1, 1, 14], golden].concat());
-        assert_eq!(SwarmResult::decode_parts(head, tail).unwrap(), (position, answer));
+        assert_eq!(SwarmResult::decode_parts(head, tail).unwrap(), (position, result));
     }
 }
 
 #[test]
 fn requests_are_bounded() {
-    assert!(order(vec![String::new(); ORIGINS_MAX]).encode().is_ok());
-    assert!(order(vec![String::new(); ORIGINS_MAX + 1]).encode().is_err());
+    assert!(fetch_request(vec![String::new(); ORIGINS_MAX]).encode().is_ok());
+    assert!(fetch_request(vec![String::new(); ORIGINS_MAX + 1]).encode().is_err());
     assert!(SwarmOperation::ExportKey("a".repeat(32 << 10)).encode().is_err());
     assert_eq!(PrivateKey::new(vec![0; PRIVATE_KEY_BYTES_MAX + 1]), None);
 }

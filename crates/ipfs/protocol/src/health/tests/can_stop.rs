@@ -7,7 +7,7 @@ use crate::client::StoreHealth;
 use crate::health::tests::cluster::{
     LAST, LOST_TAIL, attach, cluster, disconnect, group, health, report, set_clock, stop,
 };
-use crate::health::{ClusterObservations, StopVerdict, HealthVerdict, can_stop};
+use crate::health::{ClusterObservations, HealthVerdict, StopVerdict, can_stop};
 
 type Fault = fn(&mut ClusterObservations, usize);
 

@@ -8,7 +8,7 @@ use crate::client::{
     BucketMember, BucketStatus, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth,
     NodeStatus, PeerReport, StoreHealth,
 };
-use crate::health::{ClockOffset, NoReport, NodeObservation, ClusterObservations};
+use crate::health::{ClockOffset, ClusterObservations, NoReport, NodeObservation};
 
 pub(super) const LAST: Position = Position { term: Term(5), index: LogIndex(30) };
 
@@ -101,10 +101,10 @@ pub(super) fn set_clock(seen: &mut ClusterObservations, node: usize, clock: u64,
     seen.members[node - 1].clock = ClockOffset::of(report(seen, node), sent, received);
 }
 
-/// Gives all members a bucket, which fails for node 2 with `trouble`.
-pub(super) fn attach(seen: &mut ClusterObservations, trouble: Option<&str>, change: fn(&mut BucketStatus)) {
+/// Gives all members a bucket, which fails for node 2 with `failure`.
+pub(super) fn attach(seen: &mut ClusterObservations, failure: Option<&str>, change: fn(&mut BucketStatus)) {
     let mut bucket = BucketStatus::default();
-    let member = |node| BucketMember::new(node, true, trouble.filter(|_| node == NodeId(2)).map(str::to_owned));
+    let member = |node| BucketMember::new(node, true, failure.filter(|_| node == NodeId(2)).map(str::to_owned));
     bucket.members = seen.members.iter().map(|it| member(it.node)).collect();
     change(&mut bucket);
     (1..=seen.members.len()).for_each(|node| report(seen, node).bucket = Some(bucket.clone()));

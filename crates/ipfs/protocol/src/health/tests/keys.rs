@@ -5,7 +5,7 @@ use blockraft_types::NodeId;
 use crate::client::MemberKind::Voter;
 use crate::client::{KeyReport, MissingKey};
 use crate::health::tests::cluster::{LAST, cluster, report, stop};
-use crate::health::{NextStep, ClusterObservations, HealthState, StopVerdict, HealthVerdict, can_stop};
+use crate::health::{ClusterObservations, HealthState, HealthVerdict, NextStep, StopVerdict, can_stop};
 
 fn with(reports: [Option<KeyReport>; 3]) -> ClusterObservations {
     let mut seen = cluster(&[Voter; 3]);

@@ -4,7 +4,7 @@ use blockraft_types::NodeId;
 
 use crate::client::MemberKind::{Learner, Voter};
 use crate::health::tests::cluster::{LAST, cluster, lose};
-use crate::health::{NodeNames, NoReport, StopVerdict, HealthVerdict, can_stop_named};
+use crate::health::{HealthVerdict, NoReport, NodeNames, StopVerdict, can_stop_named};
 
 /// Node 2 has no name.
 fn names() -> NodeNames {

@@ -4,16 +4,16 @@ use blockraft_types::{LogIndex, NodeId};
 
 use crate::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
 use crate::client::{CatalogAlarm, CatalogAudit, StoreHealth};
+use crate::health::HealthState::{self, Degraded, Healthy, NoQuorum};
 use crate::health::NextStep::{
     self, AddLostContent, Admit, AdoptBucket, AwaitElection, AwaitHealth, CheckAgain, CheckDisk, CheckLog,
     CompareCatalogs, Connect, ConnectToLeader, FixBucket, FreeSpace, RebuildCatalog, RestoreVolumes, SetClock, Start,
     StartCluster, StartVoters, StopRemoved, UseSuccessor,
 };
-use crate::health::HealthState::{self, Degraded, Healthy, NoQuorum};
 use crate::health::tests::cluster::{
     LOST_TAIL, attach, cluster, disconnect, group, health, hide, lose, recover, report, set_clock, set_leader, stop,
 };
-use crate::health::{NoReport, ClusterObservations, HealthVerdict};
+use crate::health::{ClusterObservations, HealthVerdict, NoReport};
 
 type Fault = fn(&mut ClusterObservations);
 

@@ -12,7 +12,7 @@ use crate::tests::simulation::run_state::RunState;
 pub(crate) type Ledger = Arc<Mutex<Vec<u64>>>;
 
 pub(crate) struct Replica {
-    pub(crate) world: Weak<RunState>,
+    pub(crate) simulation: Weak<RunState>,
     pub(crate) group: &'static str,
     pub(crate) ledger: Ledger,
     pub(crate) applied: Vec<u64>,
@@ -25,8 +25,8 @@ impl Replica {
             ledger.push(number);
         }
         let expected = ledger[self.applied.len()];
-        if let Some(world) = self.world.upgrade().filter(|_| group != self.group || number != expected) {
-            world.fail(format!("a member of {} applies {number} of {group} instead of {expected}", self.group));
+        if let Some(simulation) = self.simulation.upgrade().filter(|_| group != self.group || number != expected) {
+            simulation.fail(format!("a member of {} applies {number} of {group} instead of {expected}", self.group));
         }
         self.applied.push(number);
     }
@@ -51,7 +51,7 @@ impl App for Replica {
         for number in numbers {
             self.push(&group, number);
         }
-        self.world.upgrade().inspect(|world| world.count("restores"));
+        self.simulation.upgrade().inspect(|simulation| simulation.count("restores"));
         Ok(())
     }
 }

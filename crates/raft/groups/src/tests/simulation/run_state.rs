@@ -41,7 +41,7 @@ pub(crate) struct RunState {
     directory: TempDir,
     config: RaftConfig,
     began: Instant,
-    chance: Mutex<StdRng>,
+    rng: Mutex<StdRng>,
     counts: Mutex<BTreeMap<&'static str, u64>>,
     failures: mpsc::UnboundedSender<String>,
 }
@@ -84,8 +84,8 @@ impl RunState {
         tasks: Tasks,
         failures: mpsc::UnboundedSender<String>,
     ) -> Self {
-        let mut chance = StdRng::seed_from_u64(seed);
-        let config = RaftConfig::default().with_max_log_entries(chance.random_range(2..40));
+        let mut rng = StdRng::seed_from_u64(seed);
+        let config = RaftConfig::default().with_max_log_entries(rng.random_range(2..40));
         Self {
             tasks,
             sabotage,
@@ -95,7 +95,7 @@ impl RunState {
             directory: TempDir::new().unwrap(),
             config: config.with_request_timeout(Duration::from_secs(2)),
             began: Instant::now(),
-            chance: Mutex::new(chance),
+            rng: Mutex::new(rng),
             counts: Mutex::default(),
             failures,
         }
@@ -164,11 +164,11 @@ impl RunState {
                 2 => self.network.cut(pair[0], pair[1]),
                 _ => self.network.disconnect(pair[0], pair[1]),
             }
-            let world = Arc::clone(&self);
+            let simulation = Arc::clone(&self);
             self.tasks.spawn(async move {
-                world.wait(1..2_000).await;
-                world.network.heal(pair[0], pair[1]);
-                world.network.reconnect(pair[0], pair[1]);
+                simulation.wait(1..2_000).await;
+                simulation.network.heal(pair[0], pair[1]);
+                simulation.network.reconnect(pair[0], pair[1]);
             });
             self.wait(1..800).await;
         }
@@ -199,9 +199,9 @@ impl RunState {
     pub(crate) async fn start_member(self: &Arc<Self>, name @ (group, id): MemberName) {
         let Member { host, priority, stage, ledger, storage, lost, .. } = self.member(name);
         let process = self.process(host).await;
-        let place = match (process.host.group(group, id).await, stage) {
+        let group_slot = match (process.host.group(group, id).await, stage) {
             (Err(Error::Deleted { .. }), Stage::Deleted) => return self.count("refused"),
-            (Ok(place), Stage::Wanted | Stage::Leaving) => place,
+            (Ok(group_slot), Stage::Wanted | Stage::Leaving) => group_slot,
             (Ok(_), Stage::Deleted) => return self.fail(format!("the deleted member {name:?} has started again")),
             (Err(Error::InUse { .. } | Error::OtherMember { .. }), Stage::Deleted) => return,
             (Err(error), _) => return self.fail(format!("{name:?} doesn't start: {error:?}")),
@@ -210,28 +210,28 @@ impl RunState {
         listed.insert(id, host);
         let list = Vec::from_iter(listed.iter().map(|(id, host)| format!("{id}={}", address(*host)))).join(",");
         let builder =
-            RaftNode::builder(id, Replica { world: Arc::downgrade(self), group, ledger, applied: Vec::new() })
+            RaftNode::builder(id, Replica { simulation: Arc::downgrade(self), group, ledger, applied: Vec::new() })
                 .members(list)
                 .config(self.config)
                 .leader_priority(if self.sabotage == Some(Sabotage::IgnorePriorities) { 0 } else { priority })
                 .in_memory(&storage)
-                .transport(place);
+                .transport(group_slot);
         let builder = if lost.is_empty() { builder } else { builder.force_recovery(lost) };
-        let world = Arc::clone(self);
+        let simulation = Arc::clone(self);
         let crashed = process.crashed.clone();
         self.spawn_in(&process.crashed, async move {
-            let chance = StdRng::seed_from_u64(world.draw(0..u64::MAX));
-            let reason = match builder.start_with(chance, |task| world.spawn_in(&crashed, task)).await {
+            let rng = StdRng::seed_from_u64(simulation.draw(0..u64::MAX));
+            let reason = match builder.start_with(rng, |task| simulation.spawn_in(&crashed, task)).await {
                 Ok(node) => {
-                    world.change(name, |member| member.node = Some(node.clone()));
+                    simulation.change(name, |member| member.node = Some(node.clone()));
                     node.stopped().await
                 }
                 Err(reason) => reason,
             };
-            world.change(name, |member| member.knows_its_removal |= reason.kind() == ErrorKind::Removed);
+            simulation.change(name, |member| member.knows_its_removal |= reason.kind() == ErrorKind::Removed);
             let has_left = matches!(reason.kind(), ErrorKind::Removed | ErrorKind::Stopped | ErrorKind::Invalid);
-            if !has_left || world.member(name).stage == Stage::Wanted {
-                world.fail(format!("{name:?} has stopped: {reason:?}"));
+            if !has_left || simulation.member(name).stage == Stage::Wanted {
+                simulation.fail(format!("{name:?} has stopped: {reason:?}"));
             }
         });
     }
@@ -270,7 +270,7 @@ impl RunState {
     }
 
     pub(crate) fn draw(&self, range: Range<u64>) -> u64 {
-        self.chance.lock().random_range(range)
+        self.rng.lock().random_range(range)
     }
 
     pub(crate) fn pick<T: Clone>(&self, all: &[T]) -> T {

@@ -82,26 +82,26 @@ impl<A: TestApp> Model<A> {
 
 /// Makes one request at a time, for blocks that no other client uses.
 pub(super) struct Client {
-    chance: StdRng,
+    rng: StdRng,
     used: Range<u32>,
 }
 
 impl Client {
-    pub(super) const fn new(id: u32, chance: StdRng) -> Self {
-        Self { chance, used: id << 20..id << 20 }
+    pub(super) const fn new(id: u32, rng: StdRng) -> Self {
+        Self { rng, used: id << 20..id << 20 }
     }
 
     pub(super) async fn work<A: TestApp>(&mut self, model: &Model<A>) {
         for _ in 0..12 {
-            pass(self.chance.random_range(0..150)).await;
-            let node = model.nodes.borrow().choose(&mut self.chance).unwrap().clone();
-            let old = model.known.borrow().range(self.used.clone()).map(|(number, _)| *number).choose(&mut self.chance);
-            let (old, name) = (old.filter(|_| self.chance.random_bool(0.6)), usize::from(self.chance.random_bool(0.3)));
+            pass(self.rng.random_range(0..150)).await;
+            let node = model.nodes.borrow().choose(&mut self.rng).unwrap().clone();
+            let old = model.known.borrow().range(self.used.clone()).map(|(number, _)| *number).choose(&mut self.rng);
+            let (old, name) = (old.filter(|_| self.rng.random_bool(0.6)), usize::from(self.rng.random_bool(0.3)));
             let number = old.unwrap_or(self.used.end);
             self.used.end += 1;
             let mut block = model.known.borrow().get(&number).copied().unwrap_or_else(|| Known::new(number));
             let (cid, was_present) = (block.cids[name], model.finds(&block, name));
-            if old.is_some() && self.chance.random_bool(0.3) {
+            if old.is_some() && self.rng.random_bool(0.3) {
                 if let Ok(read) = node.read(|app| app.cid_blocks().get(&cid)).await
                     && let Ok(bytes) = in_time(read).await
                 {
@@ -110,7 +110,7 @@ impl Client {
                 }
                 continue;
             }
-            let is_put = old.is_none() || self.chance.random();
+            let is_put = old.is_none() || self.rng.random();
             let command = if is_put { Change::put(cid, data(number)).unwrap() } else { Change::delete(cid) };
             model.known.borrow_mut().remove(&number);
             match soon(node.append_entry(A::command(command))).await.map(|reply| A::has_changed(&reply)) {

@@ -40,8 +40,8 @@ impl<A: TestApp> Nemesis<'_, A> {
         process.store.0.lock().before_delete = Some(Box::new(move |file, bytes, is_readable| {
             let Some(number) = number_in(file, bytes) else { return };
             let replica = replica.upgrade().unwrap();
-            let copies = replica.copies.read();
-            let is_held = copies.list().aliases(&key(file)).any(|alias| copies.held_block(&alias).is_some());
+            let copies = replica.tracker.read();
+            let is_held = copies.list().aliases(&key(file)).any(|alias| copies.pending_block(&alias).is_some());
             if is_held && !is_readable {
                 return;
             }
@@ -59,7 +59,7 @@ impl<A: TestApp> Nemesis<'_, A> {
     pub(super) async fn check_deletions(&mut self) {
         let Deletions { of_listed_blocks, moments } = core::mem::take(&mut *self.deletions.lock());
         assert_eq!(of_listed_blocks, [], "members have deleted the files of listed blocks");
-        let Some(((id, _), moment)) = moments.into_iter().choose(&mut self.chance) else { return };
+        let Some(((id, _), moment)) = moments.into_iter().choose(&mut self.rng) else { return };
         // A start refuses a damaged log.
         moment.storage.log_disk().repair();
         let mut alone: Group<A> = Group {
@@ -77,7 +77,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         }
         let check = |app: &A| {
             let blocks = app.cid_blocks();
-            let copies = blocks.0.copies.read();
+            let copies = blocks.0.tracker.read();
             for (number, file) in &moment.files {
                 for alias in copies.list().aliases(&key(file)) {
                     let is_needed = copies.list().has(&alias).unwrap() && copies.expects_file(&alias).unwrap();

@@ -12,11 +12,11 @@ impl<A: TestApp> Nemesis<'_, A> {
     /// Such members serve nothing, and leave the labels and the files as they are.
     pub(super) async fn unmount_directories(&mut self) {
         let mut ids = self.group.listed.clone();
-        ids.shuffle(&mut self.chance);
-        ids.truncate(self.chance.random_range(1..=4));
+        ids.shuffle(&mut self.rng);
+        ids.truncate(self.rng.random_range(1..=4));
         let mut unmounted = Vec::new();
         for id in &ids {
-            if self.chance.random() {
+            if self.rng.random() {
                 self.cut_power(*id).await;
             } else {
                 self.group.shut_down(*id).await;
@@ -49,9 +49,9 @@ impl<A: TestApp> Nemesis<'_, A> {
     async fn start_on_empty_directories(&mut self, ids: &[u64]) {
         let has_label = ids.iter().any(|id| self.group.stores[id].0.lock().owner.is_some());
         let needs_option = ids.len() == self.group.listed.len() && !has_label;
-        let vetoing = needs_option.then(|| ids[self.chance.random_range(0..ids.len())]);
+        let vetoing = needs_option.then(|| ids[self.rng.random_range(0..ids.len())]);
         for id in ids {
-            let option = match self.chance.random_range(0..5) {
+            let option = match self.rng.random_range(0..5) {
                 _ if vetoing == Some(*id) => Some(false),
                 0 => Some(false),
                 1 => Some(true),
@@ -61,7 +61,7 @@ impl<A: TestApp> Nemesis<'_, A> {
             let app = self.group.app(*id);
             let options = |builder| option.into_iter().fold(builder, blockraft_raft::Builder::bootstrap_if);
             let _may_refuse_at_once = self.group.start_with(*id, app, options).await;
-            if self.chance.random() {
+            if self.rng.random() {
                 self.pause().await;
             }
         }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::tests::faults::nemesis::Nemesis;
 use crate::tests::group::volume::rows;
-use crate::tests::group::{PATIENCE, TestApp, pass, until};
+use crate::tests::group::{TEST_TIMEOUT, TestApp, pass, until};
 use crate::tests::store::{delete, put};
 
 /// The commands of a logic that enlarge and shrink its state without any block.
@@ -25,14 +25,14 @@ impl<A: TestApp> Nemesis<'_, A> {
         let notes = self.new_numbers(4);
         self.insert_note(notes[0]).await;
         let mut blocks = self.put_own(2).await;
-        volume.set_rows_max(Some(rows(&table) + self.chance.random_range(0..12)));
+        volume.set_rows_max(Some(rows(&table) + self.rng.random_range(0..12)));
         blocks.extend(self.grow_until_full(id).await);
         // From now on, the clients' deletes don't free enough.
         volume.set_rows_max(Some(0));
         self.until_all_know_full(id).await;
         self.assert_growth_is_refused(&notes[1..]).await;
 
-        if self.chance.random() {
+        if self.rng.random() {
             let member = self.any_member();
             self.cut_short(member).await;
             self.start_stopped().await;
@@ -54,7 +54,7 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     /// Returns the blocks that were put.
     async fn grow_until_full(&mut self, id: u64) -> Vec<u32> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         let mut numbers = Vec::new();
         while !self.is_volume_full(id) {
             assert!(Instant::now() < deadline, "member {id} doesn't notice its full volume");

@@ -51,11 +51,11 @@ struct Outcome {
 
 /// Returns the first call whose end no order can explain.
 pub(super) fn first_violation(history: &[Record]) -> Option<Record> {
-    let moments = history.iter().enumerate().flat_map(|(place, record)| [(record.began, place), (record.ended, place)]);
+    let moments = history.iter().enumerate().flat_map(|(index, record)| [(record.began, index), (record.ended, index)]);
     let mut running = BTreeMap::new();
     let mut outcomes = BTreeSet::from([Outcome::default()]);
-    for (moment, place) in BTreeSet::from_iter(moments) {
-        let record = history[place];
+    for (moment, index) in BTreeSet::from_iter(moments) {
+        let record = history[index];
         match (record.call, moment == record.began) {
             (Call::Unknown(change), true) => {
                 let with_call = |mut outcome: Outcome| {
@@ -65,11 +65,11 @@ pub(super) fn first_violation(history: &[Record]) -> Option<Record> {
                 outcomes = outcomes.into_iter().map(with_call).collect();
             }
             (Call::Unknown(_), false) => {}
-            (call, true) => _ = running.insert(place, call),
+            (call, true) => _ = running.insert(index, call),
             (_, false) => {
-                let has_ended = |mut outcome: Outcome| outcome.done.remove(&place).then_some(outcome);
+                let has_ended = |mut outcome: Outcome| outcome.done.remove(&index).then_some(outcome);
                 outcomes = reachable(outcomes, &running).into_iter().filter_map(has_ended).collect();
-                running.remove(&place);
+                running.remove(&index);
                 if outcomes.is_empty() {
                     return Some(record);
                 }
@@ -87,7 +87,7 @@ fn reachable(start: BTreeSet<Outcome>, running: &BTreeMap<usize, Call>) -> Vec<O
         if found.iter().any(|other| other.covers(&outcome)) {
             continue;
         }
-        pending.extend(running.iter().filter_map(|(place, call)| outcome.after_running(*place, *call)));
+        pending.extend(running.iter().filter_map(|(index, call)| outcome.after_running(*index, *call)));
         pending.extend(CHANGES.into_iter().filter_map(|change| outcome.after_unknown(change)));
         found.retain(|other| !outcome.covers(other));
         found.push(outcome);
@@ -102,7 +102,7 @@ impl Outcome {
         self.holders == other.holders && self.done == other.done && has_more_left
     }
 
-    fn after_running(&self, place: usize, call: Call) -> Option<Self> {
+    fn after_running(&self, index: usize, call: Call) -> Option<Self> {
         let mut next = self.clone();
         match call {
             Call::Acknowledged(change) | Call::Unknown(change) => next.holders.apply(change),
@@ -113,7 +113,7 @@ impl Outcome {
                 }
             }
         }
-        next.done.insert(place).then_some(next)
+        next.done.insert(index).then_some(next)
     }
 
     fn after_unknown(&self, change: Change) -> Option<Self> {

@@ -16,7 +16,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         others.iter().for_each(|id| self.group.network.disconnect(NodeId(late), NodeId(*id)));
         let first = self.group[late].last_entry().map_or(0, |entry| entry.index.0) + 1;
         self.restart_with_long_logs(&others).await;
-        let count = self.chance.random_range(1..6);
+        let count = self.rng.random_range(1..6);
         for number in self.new_numbers(count) {
             until(async || self.group[others[0]].append_entry(A::command(delete(number))).await.is_ok()).await;
         }
@@ -26,14 +26,14 @@ impl<A: TestApp> Nemesis<'_, A> {
         for id in self.group.listed.clone() {
             let applied = self.group[id].stats().last_applied.0;
             let lowest = if id == late { applied.saturating_sub(8) } else { first.min(applied) };
-            for _ in 0..self.chance.random_range(0..4) {
-                self.group.storages[&id].log_disk().damage(LogIndex(self.chance.random_range(lowest..=applied)));
+            for _ in 0..self.rng.random_range(0..4) {
+                self.group.storages[&id].log_disk().damage(LogIndex(self.rng.random_range(lowest..=applied)));
             }
             println!("  the log of {id} is damaged: {}", self.group.storages[&id].log_disk().is_damaged());
         }
 
         // Perhaps the quorum needs the late member.
-        let leaving = self.chance.random_bool(0.3).then(|| others[self.chance.random_range(0..2)]);
+        let leaving = self.rng.random_bool(0.3).then(|| others[self.rng.random_range(0..2)]);
         if leaving.is_some() {
             self.group.network.disconnect(NodeId(others[0]), NodeId(others[1]));
         }

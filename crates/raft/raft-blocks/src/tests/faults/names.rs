@@ -116,24 +116,24 @@ fn names(state: &State<'_>) -> BTreeMap<Vec<u8>, Vec<Cid>> {
 
 /// Makes one upload at a time. Its blocks overlap with those of the last uploads, and no other client uses them.
 pub(super) struct Uploader {
-    chance: StdRng,
+    rng: StdRng,
     next_name: u32,
     /// The newest name whose upload was acknowledged.
     acknowledged: Option<u32>,
 }
 
 impl Uploader {
-    pub(super) const fn new(chance: StdRng) -> Self {
-        Self { chance, next_name: 0, acknowledged: None }
+    pub(super) const fn new(rng: StdRng) -> Self {
+        Self { rng, next_name: 0, acknowledged: None }
     }
 
     pub(super) async fn work<const C: bool>(&mut self, model: &Model<Named<C>>) {
         for _ in 0..8 {
-            pass(self.chance.random_range(0..200)).await;
-            let node = model.nodes.borrow().choose(&mut self.chance).unwrap().clone();
+            pass(self.rng.random_range(0..200)).await;
+            let node = model.nodes.borrow().choose(&mut self.rng).unwrap().clone();
             // A member that lags or has just restarted must not have a name without its blocks either.
             let _unless_stopped = node.read_stale(check_names).await;
-            let numbers = [(); 2].map(|()| FIRST_NUMBER + self.next_name + self.chance.random_range(0..6));
+            let numbers = [(); 2].map(|()| FIRST_NUMBER + self.next_name + self.rng.random_range(0..6));
             if soon(
                 node.execute_with(
                     NameCommand::Upload(self.next_name),

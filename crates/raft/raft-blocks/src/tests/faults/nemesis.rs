@@ -24,7 +24,7 @@ use crate::tests::faults::deletions::Deletions;
 use crate::tests::faults::growth::Notes;
 use crate::tests::faults::operations::happens;
 use crate::tests::group::{Group, TestApp, assert_says, pass};
-use crate::tests::store::{FAILED_SYNC, WriteOutcome, Store, data};
+use crate::tests::store::{FAILED_SYNC, Store, WriteOutcome, data};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
@@ -75,7 +75,7 @@ pub(super) enum Fault {
 
 pub(super) struct Nemesis<'a, A: TestApp> {
     pub(super) group: Group<A>,
-    pub(super) chance: StdRng,
+    pub(super) rng: StdRng,
     pub(super) model: &'a Model<A>,
     /// The share of the stores that are keyed by multihash.
     by_multihash: f64,
@@ -102,19 +102,19 @@ pub(super) struct Nemesis<'a, A: TestApp> {
 }
 
 impl<'a, A: TestApp> Nemesis<'a, A> {
-    pub(super) async fn start(seed: u64, mut chance: StdRng, model: &'a Model<A>) -> Self {
+    pub(super) async fn start(seed: u64, mut rng: StdRng, model: &'a Model<A>) -> Self {
         let mut group = Group { tables: (seed % 2 == 1).then(BTreeMap::new), seed: seed << 32, ..Group::planned(3) };
         group.volumes = Some(BTreeMap::new());
         group.config = group.config.with_max_log_entries(16).with_request_timeout(REQUEST_TIMEOUT);
         let mut this = Self {
             group,
             model,
-            by_multihash: *SHARES.choose(&mut chance).unwrap(),
-            with_label: *SHARES.choose(&mut chance).unwrap(),
-            has_slow_work: chance.random(),
-            outdated: if chance.random_bool(0.15) { (1..=3).collect() } else { BTreeSet::new() },
+            by_multihash: *SHARES.choose(&mut rng).unwrap(),
+            with_label: *SHARES.choose(&mut rng).unwrap(),
+            has_slow_work: rng.random(),
+            outdated: if rng.random_bool(0.15) { (1..=3).collect() } else { BTreeSet::new() },
             notes: None,
-            chance,
+            rng,
             leaving: None,
             rotten: BTreeSet::new(),
             untidy: BTreeSet::new(),
@@ -133,23 +133,23 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
     pub(super) fn equip(&mut self, id: u64) {
         let store = self.group.store(id);
         let mut content = store.0.lock();
-        content.is_by_multihash = self.chance.random_bool(self.by_multihash);
-        content.keeps_label = self.chance.random_bool(self.with_label);
-        content.replaces_copies = self.chance.random_bool(0.3);
-        let chance = Mutex::new(StdRng::from_rng(&mut self.chance));
+        content.is_by_multihash = self.rng.random_bool(self.by_multihash);
+        content.keeps_label = self.rng.random_bool(self.with_label);
+        content.replaces_copies = self.rng.random_bool(0.3);
+        let rng = Mutex::new(StdRng::from_rng(&mut self.rng));
         let has_slow_writes = Arc::clone(self.slow_writes.entry(id).or_default());
         let has_slow_work = self.has_slow_work;
         self.group.storages.entry(id).or_default().delay_work(move |work| {
             let is_slow_write = matches!(work, StorageWork::Store) && has_slow_writes.load(Ordering::Relaxed);
             let limit = if is_slow_write { Some(SLOW_WRITE_MAX) } else { has_slow_work.then_some(20) };
-            let delay = limit.map(|limit| pass(chance.lock().random_range(0..limit)));
+            let delay = limit.map(|limit| pass(rng.lock().random_range(0..limit)));
             OptionFuture::from(delay).map(drop)
         });
     }
 
     /// Afterwards three connected members run again.
     pub(super) async fn inject(&mut self) {
-        let (fault, id) = (*FAULTS.choose(&mut self.chance).unwrap(), self.any_member());
+        let (fault, id) = (*FAULTS.choose(&mut self.rng).unwrap(), self.any_member());
         self.change_conditions();
         println!("{fault:?} of {id}");
         self.pause().await;
@@ -170,7 +170,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             }
             Fault::Deafness => {
                 self.group.traffic.lock().deaf = Some(id);
-                let time = self.chance.random_range(0..2 * REQUEST_TIMEOUT.as_millis() as u64);
+                let time = self.rng.random_range(0..2 * REQUEST_TIMEOUT.as_millis() as u64);
                 // The calls for many blocks wait 30 seconds longer than others.
                 pass(if time > 5_000 { time + 30_000 } else { time }).await;
                 self.group.traffic.lock().deaf = None;
@@ -198,32 +198,32 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                     node.snapshot().await.unwrap();
                 }
                 self.pause().await;
-                for _ in 0..self.chance.random_range(1..4) {
+                for _ in 0..self.rng.random_range(1..4) {
                     self.start_stopped().await;
                     self.cut_short(id).await;
                 }
             }
             Fault::EmptiedStore | Fault::RolledBackStore | Fault::DamagedStore => {
                 self.destroy(fault, id).await;
-                if self.chance.random() {
+                if self.rng.random() {
                     self.cut_short(id).await;
                 }
             }
             Fault::ReadErrors => {
                 for id in self.one_or_all(id) {
                     let store = self.group.store(id);
-                    let share = *[0.1, 0.5, 1.0].choose(&mut self.chance).unwrap();
-                    let keys = store.blocks().into_keys().filter(|_| self.chance.random_bool(share));
+                    let share = *[0.1, 0.5, 1.0].choose(&mut self.rng).unwrap();
+                    let keys = store.blocks().into_keys().filter(|_| self.rng.random_bool(share));
                     keys.for_each(|key| store.make_unreadable(&key));
                 }
-                if self.chance.random() {
+                if self.rng.random() {
                     self.cut_short(id).await;
                 }
             }
             Fault::HangingStore => {
                 for id in self.one_or_all(id) {
-                    self.group.store(id).0.lock().has_hanging_reads = self.chance.random_bool(0.7);
-                    self.slow_writes[&id].store(self.chance.random_bool(0.7), Ordering::Relaxed);
+                    self.group.store(id).0.lock().has_hanging_reads = self.rng.random_bool(0.7);
+                    self.slow_writes[&id].store(self.rng.random_bool(0.7), Ordering::Relaxed);
                 }
             }
             Fault::DeletesOnFullStores => self.delete_on_full_stores().await,
@@ -237,7 +237,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             Fault::FullStore => self.fill(id),
             Fault::AllStoresFull => self.group.listed.clone().into_iter().for_each(|id| self.fill(id)),
             Fault::Replacements => {
-                for _ in 0..self.chance.random_range(1..4) {
+                for _ in 0..self.rng.random_range(1..4) {
                     self.replace().await;
                 }
             }
@@ -249,17 +249,17 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
     }
 
     pub(super) fn change_conditions(&mut self) {
-        if self.chance.random_bool(0.4) {
+        if self.rng.random_bool(0.4) {
             self.heal();
         }
         let mut traffic = self.group.traffic.lock();
         traffic.transfers.clear();
-        traffic.loses_transfers = self.chance.random_bool(0.25);
-        traffic.transfer_time = *[0, 30, 300, 1_500].choose(&mut self.chance).unwrap();
+        traffic.loses_transfers = self.rng.random_bool(0.25);
+        traffic.transfer_time = *[0, 30, 300, 1_500].choose(&mut self.rng).unwrap();
     }
 
     fn one_or_all(&mut self, id: u64) -> Vec<u64> {
-        if self.chance.random_bool(0.3) { self.group.listed.clone() } else { vec![id] }
+        if self.rng.random_bool(0.3) { self.group.listed.clone() } else { vec![id] }
     }
 
     /// Gives all stores space, ends their read errors and hangs, and lets transfers arrive.
@@ -276,14 +276,14 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
 
     pub(super) fn fill(&mut self, id: u64) {
         let store = self.group.store(id);
-        store.set_capacity(Some(store.blocks().len() + self.chance.random_range(0..4)));
+        store.set_capacity(Some(store.blocks().len() + self.rng.random_range(0..4)));
     }
 
     /// Interrupts a member soon after it has begun to catch up.
     pub(super) async fn cut_short(&mut self, id: u64) {
-        let limit = *[10, 200, 2_000].choose(&mut self.chance).unwrap();
-        pass(self.chance.random_range(0..limit)).await;
-        let fault = *INTERRUPTIONS.choose(&mut self.chance).unwrap();
+        let limit = *[10, 200, 2_000].choose(&mut self.rng).unwrap();
+        pass(self.rng.random_range(0..limit)).await;
+        let fault = *INTERRUPTIONS.choose(&mut self.rng).unwrap();
         println!("  {fault:?} of {id}");
         self.interrupt(fault, id).await;
     }
@@ -294,11 +294,11 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             Fault::Partition => {
                 let all = self.group.listed.clone();
                 all.iter().for_each(|other| self.group.network.disconnect(NodeId(id), NodeId(*other)));
-                pass(self.chance.random_range(0..1_600)).await;
+                pass(self.rng.random_range(0..1_600)).await;
                 all.iter().for_each(|other| self.group.network.reconnect(NodeId(id), NodeId(*other)));
             }
             Fault::LaterPowerCut => {
-                self.group.storages[&id].cut_power_after(Some(self.chance.random_range(0..4)));
+                self.group.storages[&id].cut_power_after(Some(self.rng.random_range(0..4)));
                 for _ in 0..500 {
                     if self.group.storages[&id].awaits_power_cut() {
                         pass(2).await;
@@ -310,12 +310,12 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             Fault::PowerCutInFlush => {
                 // The failed call stands for the moment of the power cut: nothing after it takes effect.
                 let step =
-                    *[None, Some(memory::Fault::Write), Some(memory::Fault::Flush)].choose(&mut self.chance).unwrap();
+                    *[None, Some(memory::Fault::Write), Some(memory::Fault::Flush)].choose(&mut self.rng).unwrap();
                 match self.group.table(id).zip(step) {
                     Some((table, step)) => table.inject(step),
                     None => self.group.store(id).fail(Some("flush")),
                 }
-                pass(self.chance.random_range(0..300)).await;
+                pass(self.rng.random_range(0..300)).await;
                 let _fails = self.group[id].snapshot().await;
                 self.cut_power(id).await;
                 self.group.store(id).fail(None);
@@ -323,7 +323,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             Fault::FailedSync => {
                 let store = self.group.store(id);
                 store.0.lock().fails_next_sync = true;
-                pass(self.chance.random_range(0..300)).await;
+                pass(self.rng.random_range(0..300)).await;
                 let _fails = self.group[id].snapshot().await;
                 let has_failed = !core::mem::take(&mut store.0.lock().fails_next_sync);
                 if has_failed {
@@ -332,9 +332,10 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                 }
                 self.group.crash(id).await;
                 // `CidStore::flush` demands this of a store that is opened. Logged puts would also survive without it.
-                let had_repairs = self.processes.borrow()[&id].replica.copies.read().report().health.missing != Some(0);
+                let had_repairs =
+                    self.processes.borrow()[&id].replica.tracker.read().report().health.missing != Some(0);
                 if had_repairs || !store.0.lock().replaces_copies {
-                    store.evict_cache(|| *FATES.choose(&mut self.chance).unwrap());
+                    store.evict_cache(|| *OUTCOMES.choose(&mut self.rng).unwrap());
                 }
             }
             _ => self.cut_power(id).await,
@@ -360,10 +361,10 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             for cid in block.present() {
                 if fault != Fault::DamagedStore {
                     store.overwrite(&cid, None);
-                } else if store.copy(&cid).is_some() && self.chance.random() {
+                } else if store.copy(&cid).is_some() && self.rng.random() {
                     let bytes = data(*number);
-                    let truncated = bytes.slice(..self.chance.random_range(0..bytes.len()));
-                    store.overwrite(&cid, Some(if self.chance.random() { truncated } else { "damaged".into() }));
+                    let truncated = bytes.slice(..self.rng.random_range(0..bytes.len()));
+                    store.overwrite(&cid, Some(if self.rng.random() { truncated } else { "damaged".into() }));
                     self.rotten.insert((id, *number));
                 }
             }
@@ -380,7 +381,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
         let mut witnesses = Vec::new();
         for (other, node) in self.group.nodes.iter().filter(|(other, _)| **other != id) {
             if let Ok(Ok(())) = timeout(Duration::from_millis(300), node.read(|_| ())).await {
-                if self.chance.random() {
+                if self.rng.random() {
                     node.snapshot().await.unwrap();
                 }
                 witnesses.push(self.group.stores[other].clone());
@@ -391,9 +392,9 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
 
     pub(super) async fn cut_power(&mut self, id: u64) {
         self.group.crash(id).await;
-        self.group.store(id).cut_power(|| *FATES.choose(&mut self.chance).unwrap());
+        self.group.store(id).cut_power(|| *OUTCOMES.choose(&mut self.rng).unwrap());
         if let Some(table) = self.group.tables.as_mut().and_then(|tables| tables.get_mut(&id)) {
-            table.cut_power(self.chance.random_range(0..=table.unflushed()));
+            table.cut_power(self.rng.random_range(0..=table.unflushed()));
             // The copy has no injected fault.
             *table = table.copy();
         }
@@ -412,7 +413,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                 self.watch_deletions(id, &process);
                 let earlier = self.processes.borrow_mut().insert(id, process);
                 // A list in memory is gone, and with it the deletes of an unfinished install.
-                if self.group.tables.is_none() && earlier.is_some_and(|it| it.replica.copies.read().is_restoring()) {
+                if self.group.tables.is_none() && earlier.is_some_and(|it| it.replica.tracker.read().is_restoring()) {
                     self.untidy.insert(id);
                 }
                 let options =
@@ -421,7 +422,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                     self.handle_stop(id, &error);
                 }
                 // A catch-up then leaves the files that the earlier process has stored since its last saved state.
-                if self.processes.borrow()[&id].replica.copies.read().record().protects_untracked() {
+                if self.processes.borrow()[&id].replica.tracker.read().record().protects_untracked() {
                     self.untidy.insert(id);
                 }
             }
@@ -437,11 +438,11 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
     }
 
     pub(super) fn any_member(&mut self) -> u64 {
-        *self.group.listed.choose(&mut self.chance).unwrap()
+        *self.group.listed.choose(&mut self.rng).unwrap()
     }
 
     pub(super) async fn pause(&mut self) {
-        pass(self.chance.random_range(0..600)).await;
+        pass(self.rng.random_range(0..600)).await;
     }
 }
 
@@ -452,7 +453,7 @@ pub(super) const SLOW_WRITE_MAX: u64 = 2_000;
 
 const SHARES: [f64; 3] = [0.0, 0.5, 1.0];
 
-const FATES: [WriteOutcome; 3] = [WriteOutcome::Kept, WriteOutcome::Lost, WriteOutcome::Torn];
+const OUTCOMES: [WriteOutcome; 3] = [WriteOutcome::Kept, WriteOutcome::Lost, WriteOutcome::Torn];
 
 const INTERRUPTIONS: &[Fault] =
     &[Fault::Crash, Fault::PowerCut, Fault::LaterPowerCut, Fault::PowerCutInFlush, Fault::FailedSync, Fault::Partition];

@@ -36,7 +36,7 @@ impl<A: TestApp> Nemesis<'_, A> {
     }
 
     pub(super) fn any_node(&mut self) -> RaftNode<A> {
-        self.group.nodes.values().choose(&mut self.chance).unwrap().clone()
+        self.group.nodes.values().choose(&mut self.rng).unwrap().clone()
     }
 
     /// Puts blocks that no client uses.
@@ -64,7 +64,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         self.group.listed.clone().into_iter().for_each(|id| self.fill(id));
         self.pause().await;
         for id in self.group.listed.clone() {
-            if self.chance.random() {
+            if self.rng.random() {
                 self.cut_power(id).await;
             }
         }
@@ -79,7 +79,7 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     /// Writes new blocks into the store of member `id`, without its knowledge.
     pub(super) fn bring_files(&mut self, id: u64) -> Vec<u32> {
-        let count = self.chance.random_range(2..30);
+        let count = self.rng.random_range(2..30);
         let numbers = self.new_numbers(count);
         numbers.iter().for_each(|number| self.group.store(id).overwrite(&cid(*number), Some(data(*number))));
         numbers
@@ -94,12 +94,12 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     /// Adopts blocks that only the store of member `id` has. A second adoption, deletes and `delete_untracked` may race with it.
     pub(super) async fn adopt(&mut self, id: u64, numbers: Vec<u32>) {
-        let victim = self.chance.random::<bool>().then_some(numbers[0]);
+        let victim = self.rng.random::<bool>().then_some(numbers[0]);
         let mut is_deleted = false;
         for attempt in 0..ATTEMPTS_MAX {
             self.prepare_attempt(attempt).await;
             let deleter = self.any_node();
-            let rival_delay = self.chance.random::<bool>().then(|| self.chance.random_range(0..20));
+            let rival_delay = self.rng.random::<bool>().then(|| self.rng.random_range(0..20));
             let taken = AtomicUsize::new(0);
             let adopt = async |taken: &AtomicUsize| {
                 let cids = numbers.iter().map(|number| Ok(cid(*number)));
@@ -141,7 +141,7 @@ impl<A: TestApp> Nemesis<'_, A> {
     /// A tidy store has only the files of listed and of deleted blocks, so adopting them all lists no further block.
     async fn adopt_again(&mut self, id: u64) {
         for attempt in 0..ATTEMPTS_MAX {
-            if 0 < attempt && self.chance.random() {
+            if 0 < attempt && self.rng.random() {
                 self.interrupt(Fault::Crash, id).await;
             }
             self.prepare_attempt(attempt).await;
@@ -165,7 +165,7 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     /// The clients must be idle, since this changes the meaning of their requests.
     pub(super) async fn sometimes_ignore_codecs(&mut self) {
-        if self.chance.random_bool(0.06) {
+        if self.rng.random_bool(0.06) {
             println!("IgnoreCodecs");
             self.until_success("`ignore_codecs`", async |node| node.ignore_codecs().await).await;
             self.model.ignores_codecs.set(true);
@@ -191,9 +191,9 @@ impl<A: TestApp> Nemesis<'_, A> {
             let snapshot = blocks.0.snapshot_for(SnapshotPurpose::Backup(Arc::clone(&lost))).unwrap();
             (snapshot, self.model.settled(start))
         };
-        let node = self.group.nodes.values().choose(&mut self.chance).unwrap();
+        let node = self.group.nodes.values().choose(&mut self.rng).unwrap();
         let Ok((snapshot, expected)) = node.read(freeze).await else { return false };
-        pass(self.chance.random_range(0..1_500)).await;
+        pass(self.rng.random_range(0..1_500)).await;
         let mut bytes = Vec::new();
         if let Err(error) = snapshot.write_to(&mut bytes) {
             println!("    {error}");

@@ -37,12 +37,12 @@ impl<A: TestApp> Nemesis<'_, A> {
         let (old, new) = (self.any_member(), self.group.listed[2] + 1);
         let mut change = Replacement { old, new, voters: self.group.listed.clone() };
         let plans: [&[Step]; 4] = [&[Add, Remove], &[Remove, Add], &[AddLearner, Swap, Remove], &[Demote, Add, Remove]];
-        for step in *plans.choose(&mut self.chance).unwrap() {
+        for step in *plans.choose(&mut self.rng).unwrap() {
             self.change_conditions();
             self.start_stopped().await;
-            for _ in 0..self.chance.random_range(0..3) {
+            for _ in 0..self.rng.random_range(0..3) {
                 let fault =
-                    *[Fault::EmptiedStore, Fault::EmptiedStore, Fault::DamagedStore].choose(&mut self.chance).unwrap();
+                    *[Fault::EmptiedStore, Fault::EmptiedStore, Fault::DamagedStore].choose(&mut self.rng).unwrap();
                 let id = self.any_member();
                 println!("  {fault:?} of {id}");
                 self.destroy(fault, id).await;
@@ -50,7 +50,7 @@ impl<A: TestApp> Nemesis<'_, A> {
             println!("  {step:?}, to replace {old} by {new}");
             let brought = if matches!(step, Add | AddLearner) { self.prepare(new).await } else { Vec::new() };
             if *step == Remove {
-                self.leaving = Some((old, self.chance.random()));
+                self.leaving = Some((old, self.rng.random()));
                 if self.leaving == Some((old, true)) {
                     self.group.crash(old).await;
                 }
@@ -90,20 +90,20 @@ impl<A: TestApp> Nemesis<'_, A> {
     async fn prepare(&mut self, id: u64) -> Vec<u32> {
         self.equip(id);
         let mut brought = Vec::new();
-        if self.model.known.borrow().is_empty() || self.chance.random_bool(0.2) {
+        if self.model.known.borrow().is_empty() || self.rng.random_bool(0.2) {
             brought = self.put_own(2).await;
             self.delete_own(&brought).await;
             brought.iter().for_each(|number| self.group.store(id).overwrite(&cid(*number), Some(data(*number))));
             self.untidy.insert(id);
         }
-        if self.chance.random() {
+        if self.rng.random() {
             for (number, cid) in self.model.settled(Instant::now()) {
                 let bytes = [None, Some("torn".into()), Some(data(number)), Some(data(number))];
-                self.group.store(id).overwrite(&cid, bytes.choose(&mut self.chance).unwrap().clone());
+                self.group.store(id).overwrite(&cid, bytes.choose(&mut self.rng).unwrap().clone());
             }
             self.untidy.insert(id);
         }
-        if self.chance.random_bool(0.2) {
+        if self.rng.random_bool(0.2) {
             self.fill(id);
         }
         self.group.listed.push(id);
@@ -115,9 +115,9 @@ impl<A: TestApp> Nemesis<'_, A> {
         for attempt in 0..ATTEMPTS_MAX {
             self.prepare_attempt(attempt).await;
             let callers = self.group.nodes.iter().filter(|(id, _)| ![change.old, change.new].contains(id));
-            let node = callers.choose(&mut self.chance).unwrap().1.clone();
+            let node = callers.choose(&mut self.rng).unwrap().1.clone();
             let processes = Rc::clone(&self.processes);
-            let is_interrupted = attempt == 0 && self.chance.random();
+            let is_interrupted = attempt == 0 && self.rng.random();
             let checked_call = async {
                 let has_succeeded = succeeds(call(&node, step, change)).await;
                 if has_succeeded && matches!(step, Step::Swap | Step::Demote | Step::Remove) {
@@ -134,7 +134,7 @@ impl<A: TestApp> Nemesis<'_, A> {
                     self.cut_short(change.new).await;
                     self.start_stopped().await;
                 } else if is_interrupted {
-                    pass(self.chance.random_range(0..30)).await;
+                    pass(self.rng.random_range(0..30)).await;
                     let id = self.any_member();
                     self.interrupt(Fault::Partition, id).await;
                 }

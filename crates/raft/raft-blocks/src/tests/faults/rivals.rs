@@ -20,7 +20,7 @@ use crate::tests::store::{cid, data};
 pub(super) struct Rivals<'a, A: TestApp> {
     model: &'a Model<A>,
     logic: Option<LogicCommand<A>>,
-    chance: RefCell<StdRng>,
+    rng: RefCell<StdRng>,
     /// Counts the starts and the ends of calls.
     clock: Cell<u64>,
     /// By the number of the block.
@@ -32,18 +32,18 @@ pub(super) type LogicCommand<A> = fn(Change, u32) -> <A as blockraft_raft::App>:
 
 impl<'a, A: TestApp> Rivals<'a, A> {
     pub(super) fn new(seed: u64, model: &'a Model<A>, logic: Option<LogicCommand<A>>) -> Self {
-        let chance = RefCell::new(StdRng::seed_from_u64(seed.rotate_left(32) ^ 1));
-        Self { model, logic, chance, clock: Cell::new(0), histories: RefCell::default() }
+        let rng = RefCell::new(StdRng::seed_from_u64(seed.rotate_left(32) ^ 1));
+        Self { model, logic, rng, clock: Cell::new(0), histories: RefCell::default() }
     }
 
     pub(super) async fn work(&self) {
-        let client = async |mut chance: StdRng| {
+        let client = async |mut rng: StdRng| {
             for _ in 0..6 {
-                pass(chance.random_range(0..400)).await;
-                self.call(&mut chance).await;
+                pass(rng.random_range(0..400)).await;
+                self.call(&mut rng).await;
             }
         };
-        let chances = [(); 3].map(|()| StdRng::from_rng(&mut self.chance.borrow_mut()));
+        let chances = [(); 3].map(|()| StdRng::from_rng(&mut self.rng.borrow_mut()));
         join_all(chances.map(client)).await;
     }
 
@@ -60,12 +60,12 @@ impl<'a, A: TestApp> Rivals<'a, A> {
         }
     }
 
-    async fn call(&self, chance: &mut StdRng) {
-        let node = self.model.nodes.borrow().choose(chance).unwrap().clone();
-        let count = chance.random_range(1..=NUMBERS.len());
-        let numbers = Vec::from_iter(NUMBERS.sample(chance, count).copied());
-        let change = if chance.random() { Change::LogicPut } else { Change::LogicDelete };
-        match (chance.random_range(0..6), self.logic) {
+    async fn call(&self, rng: &mut StdRng) {
+        let node = self.model.nodes.borrow().choose(rng).unwrap().clone();
+        let count = rng.random_range(1..=NUMBERS.len());
+        let numbers = Vec::from_iter(NUMBERS.sample(rng, count).copied());
+        let change = if rng.random() { Change::LogicPut } else { Change::LogicDelete };
+        match (rng.random_range(0..6), self.logic) {
             (0, _) => {
                 let blocks = Vec::from_iter(numbers.iter().map(|number| (node_cid(*number), data(*number))));
                 self.change(Change::Put, &numbers, node.put_many(blocks)).await;

@@ -21,7 +21,7 @@ use crate::tests::store::{Cids, Store, cid, data};
 
 impl<A: TestApp> Nemesis<'_, A> {
     pub(super) async fn shut_down_in_call(&mut self, id: u64) {
-        match self.chance.random_range(0..9) {
+        match self.rng.random_range(0..9) {
             0 => self.stop_backup(id, true).await,
             1 => self.stop_backup(id, false).await,
             2 => self.stop_export(id).await,
@@ -42,9 +42,9 @@ impl<A: TestApp> Nemesis<'_, A> {
         call: impl AsyncFnOnce(&RaftNode<A>) -> Result<T, BlockError>,
     ) -> Option<T> {
         let node = self.group[id].clone();
-        let limit = *[8, 60, 400].choose(&mut self.chance).unwrap();
-        let call_delay = self.chance.random_range(0..limit / 4);
-        let stop_delay = self.chance.random_range(0..limit);
+        let limit = *[8, 60, 400].choose(&mut self.rng).unwrap();
+        let call_delay = self.rng.random_range(0..limit / 4);
+        let stop_delay = self.rng.random_range(0..limit);
         let call = async {
             pass(call_delay).await;
             (soon(call(&node)).await, Instant::now())
@@ -81,7 +81,7 @@ impl<A: TestApp> Nemesis<'_, A> {
     /// A member in memory writes a backup in one step, so this lets time pass between the freeze and the write.
     async fn stop_export(&mut self, id: u64) {
         let start = Instant::now();
-        let delay = self.chance.random_range(0..40);
+        let delay = self.rng.random_range(0..40);
         let export = async |node: &RaftNode<A>| {
             let snapshot = node.read(App::snapshot).await?;
             pass(delay).await;
@@ -98,7 +98,7 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     async fn stop_gets(&mut self, id: u64) {
         let start = Instant::now();
-        let delay = self.chance.random_range(0..40);
+        let delay = self.rng.random_range(0..40);
         let cids = Vec::from_iter(self.model.settled(start).into_iter().map(|(_, cid)| cid));
         let get = async |node: &RaftNode<A>| -> Result<Vec<Option<Bytes>>, BlockError> {
             let reads = node.read(|app| Vec::from_iter(cids.iter().map(|cid| app.cid_blocks().get(cid)))).await?;
@@ -107,8 +107,8 @@ impl<A: TestApp> Nemesis<'_, A> {
         };
         let Some(found) = self.race(id, "reading", get).await else { return };
         for (number, cid) in self.model.settled(start) {
-            let place = cids.iter().position(|asked| *asked == cid).unwrap();
-            assert_eq!(found[place], Some(data(number)), "block {number}");
+            let index = cids.iter().position(|asked| *asked == cid).unwrap();
+            assert_eq!(found[index], Some(data(number)), "block {number}");
         }
     }
 

@@ -11,15 +11,15 @@ impl<A: TestApp> Nemesis<'_, A> {
     /// No member may record holds while one has the earlier protocol.
     pub(super) async fn upgrade_one(&mut self) {
         self.change_conditions();
-        if self.chance.random() {
+        if self.rng.random() {
             let id = self.any_member();
             self.cut_short(id).await;
             self.start_stopped().await;
         }
         self.pause().await;
-        let id = *self.outdated.iter().choose(&mut self.chance).unwrap();
+        let id = *self.outdated.iter().choose(&mut self.rng).unwrap();
         println!("Upgrade of {id}");
-        if self.chance.random_bool(0.7) {
+        if self.rng.random_bool(0.7) {
             self.group.shut_down(id).await;
         } else {
             self.cut_power(id).await;
@@ -45,7 +45,7 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     fn members_with_holds(&self) -> usize {
         let processes = self.processes.borrow();
-        processes.values().filter(|process| process.replica.copies.read().list().rules().holds.is_some()).count()
+        processes.values().filter(|process| process.replica.tracker.read().list().rules().holds.is_some()).count()
     }
 
     /// The fingerprints contain the lists, the holds and the logic's state. A member that lags isn't compared yet.

@@ -10,7 +10,7 @@ use crate::tests::faults::checks::{assert_majority_has, has_flushed, number_in};
 use crate::tests::faults::nemesis::Nemesis;
 use crate::tests::faults::replacements::succeeds;
 use crate::tests::group::{TestApp, assert_says, pass};
-use crate::tests::store::{WriteOutcome, Store, cid, data};
+use crate::tests::store::{Store, WriteOutcome, cid, data};
 
 impl<A: TestApp> Nemesis<'_, A> {
     /// The member may refill its empty mount point before its volume returns.
@@ -30,7 +30,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         }
         let id = self.any_member();
         self.run_without_volume(id).await;
-        if self.chance.random() && self.try_removal(id).await {
+        if self.rng.random() && self.try_removal(id).await {
             volumes.retain(|(member, _)| *member != id);
             self.add_successor(id).await;
             for (id, volume) in volumes {
@@ -39,7 +39,7 @@ impl<A: TestApp> Nemesis<'_, A> {
             }
             return;
         }
-        let returns_alone = self.chance.random_bool(0.3);
+        let returns_alone = self.rng.random_bool(0.3);
         let later = volumes.split_off(if returns_alone { 1 } else { volumes.len() });
         for (id, volume) in volumes {
             self.group.crash(id).await;
@@ -66,7 +66,7 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     /// Two members exchange their volumes, and keep them.
     pub(super) async fn swap_volumes(&mut self, id: u64) {
-        let other = *self.group.listed.iter().filter(|other| **other != id).choose(&mut self.chance).unwrap();
+        let other = *self.group.listed.iter().filter(|other| **other != id).choose(&mut self.rng).unwrap();
         self.reveal_damage().await;
         let first = self.take_volume(id).await;
         let second = self.take_volume(other).await;
@@ -109,13 +109,13 @@ impl<A: TestApp> Nemesis<'_, A> {
             self.group.crash(id).await;
             self.group.store(id).overwrite(&cid(numbers[0]), None);
         }
-        if self.chance.random() {
+        if self.rng.random() {
             self.group.store(id).0.lock().owner = None;
         }
         self.start_stopped().await;
-        pass(self.chance.random_range(0..2_000)).await;
+        pass(self.rng.random_range(0..2_000)).await;
         self.back_up(1).await;
-        if self.chance.random() && succeeds(async { Ok(self.group[id].accept_store().await?) }).await {
+        if self.rng.random() && succeeds(async { Ok(self.group[id].accept_store().await?) }).await {
             self.pause().await;
             self.back_up(1).await;
         }
@@ -126,7 +126,7 @@ impl<A: TestApp> Nemesis<'_, A> {
     async fn take_volume(&mut self, id: u64) -> Store {
         let volume = self.group.store(id);
         // Only a label tells a member that the volume has missed the replay of its log, and may have torn copies.
-        if volume.0.lock().keeps_label && self.chance.random() {
+        if volume.0.lock().keeps_label && self.rng.random() {
             self.cut_power(id).await;
         } else {
             self.group.crash(id).await;
@@ -145,13 +145,13 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     async fn run_without_volume(&mut self, id: u64) {
         self.start_stopped().await;
-        pass(self.chance.random_range(0..2_500)).await;
-        if self.chance.random_bool(0.3) {
+        pass(self.rng.random_range(0..2_500)).await;
+        if self.rng.random_bool(0.3) {
             self.cut_short(id).await;
             self.start_stopped().await;
             self.pause().await;
         }
-        if self.chance.random_bool(0.3) {
+        if self.rng.random_bool(0.3) {
             self.back_up(0).await;
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, WriteError};
-use blockraft_table::{KeyRange, MemoryTable, TableSpace, Table, View, WriteBatch};
+use blockraft_table::{KeyRange, MemoryTable, Table, TableSpace, View, WriteBatch};
 use parking_lot::Mutex;
 
 /// The number of rows at which the volume is nearly full, if there is one. Clones are handles of the same volume.

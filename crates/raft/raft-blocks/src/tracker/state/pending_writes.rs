@@ -29,7 +29,7 @@ impl<Block> PendingWrites<Block> {
             order: BTreeMap::new(),
             next_number: 0,
             bytes: 0,
-            bytes_max: HELD_BYTES_MAX,
+            bytes_max: PENDING_BYTES_MAX,
             batch_blocks: PAGE_KEYS,
         }
     }
@@ -47,7 +47,7 @@ impl<Block> PendingWrites<Block> {
         self.batch_blocks < PAGE_KEYS
     }
 
-    /// The blocks that were held before `held_mark` returned `mark`, oldest first.
+    /// The blocks that were held before `pending_mark` returned `mark`, oldest first.
     pub(crate) fn before(&self, mark: u64) -> impl Iterator<Item = (&Key, &Block)> {
         self.order.range(..mark).filter_map(|(_, key)| Some((key, self.get(key)?)))
     }
@@ -74,4 +74,4 @@ impl<Block> PendingWrites<Block> {
 }
 
 /// The least limit for the held blocks. It must exceed what the log can have before the members hear of a full store.
-pub(crate) const HELD_BYTES_MAX: usize = 1 << 30;
+pub(crate) const PENDING_BYTES_MAX: usize = 1 << 30;

@@ -91,8 +91,8 @@ impl Verdict {
             let burst = workload.burst_period.unwrap_or(0.0) * offered * per_command;
             burst + workload.leader_task + workload.round() * per_command / workload.pacemaker().per_command
         };
-        let keeps_up = |place: usize| {
-            let member = &workload.members[place];
+        let keeps_up = |index: usize| {
+            let member = &workload.members[index];
             let applies = (offered / workload.mean_call_size()).min(JOINED_APPLIES / workload.timeout);
             let busy = offered * member.per_command + applies * (member.fixed + TIMER_STEP);
             let blocked = workload.leader_task / (TASK_PERIOD * workload.timeout);
@@ -103,9 +103,9 @@ impl Verdict {
             let pile_up = (busy - 0.5).max(0.0) * workload.largest_call() / offered;
             let wait = wait_at(member) + SHORT_GAPS * pile_up;
             // A slow leader also waits for the commands that have arrived during its task.
-            let wait = wait + if place == period.leader { busy * workload.leader_task } else { 0.0 };
+            let wait = wait + if index == period.leader { busy * workload.leader_task } else { 0.0 };
             let has_time = busy + blocked < 0.9 && backlog < spare && wait <= 0.75 * workload.timeout;
-            let is_spare = place == period.leader && workload.is_outpaced_as_leader(member);
+            let is_spare = index == period.leader && workload.is_outpaced_as_leader(member);
             workload.is_in_fastest_quorum(member) && !is_spare || has_time
         };
         let may_hand_over = !keeps_up(period.leader);
@@ -139,14 +139,14 @@ impl Verdict {
     fn check_overload_row(&mut self, workload: &Workload, period: &Period) {
         let capacity = workload.capacity() * period.seconds;
         let mut at_quorum = 0.0;
-        for (place, member) in workload.members.iter().enumerate().filter(|(_, at)| workload.is_in_fastest_quorum(at)) {
-            let calls = || period.calls.iter().filter(|call| call.member == place);
+        for (index, member) in workload.members.iter().enumerate().filter(|(_, at)| workload.is_in_fastest_quorum(at)) {
+            let calls = || period.calls.iter().filter(|call| call.member == index);
             let offered = calls().map(|call| call.commands).sum::<usize>() as f64;
             let completed = calls().filter(|call| call.result.is_ok()).map(|call| call.commands).sum::<usize>() as f64;
             let fair = offered.min(capacity / workload.writers());
-            let text = format!("member {place} completed {completed}, and its fair share is {fair:.0}");
+            let text = format!("member {index} completed {completed}, and its fair share is {fair:.0}");
             let is_served = fair / 4.0 <= completed;
-            if place == period.leader && 0.0 < offered && workload.is_outpaced_as_leader(member) {
+            if index == period.leader && 0.0 < offered && workload.is_outpaced_as_leader(member) {
                 self.exempt(Exemption::OutpacedLeader, !is_served);
             } else {
                 self.require(is_served, Violation::Starvation, text);

@@ -48,20 +48,20 @@ pub(super) struct Record {
 }
 
 #[tokio::main(flavor = "current_thread", start_paused = true)]
-pub(super) async fn run(workload: &Workload, chance: &mut StdRng) -> Record {
+pub(super) async fn run(workload: &Workload, rng: &mut StdRng) -> Record {
     let mut group = start(workload).await;
     let mut periods = Vec::new();
     for load in workload.loads {
         sleep(seconds(workload.pause)).await;
-        let mut settling = offer(&group, workload, load, SETTLING_TIMEOUTS, chance).await;
+        let mut settling = offer(&group, workload, load, SETTLING_TIMEOUTS, rng).await;
         settling.detach_all();
         let (leader, term) = (leader(&group).await, group[1].current_term());
-        let calls = offer(&group, workload, load, MEASURED_TIMEOUTS, chance).await;
+        let calls = offer(&group, workload, load, MEASURED_TIMEOUTS, rng).await;
         let elections = group[1].current_term().0 - term.0;
         periods.push((load, calls, leader as usize - 1, elections));
     }
     // The calls of the measured period end before the stop, and these keep up the load until then.
-    offer(&group, workload, workload.loads[1], 1.2, chance).await.detach_all();
+    offer(&group, workload, workload.loads[1], 1.2, rng).await.detach_all();
     let outage = if 3 <= workload.members.len() { Some(stop_leader(&mut group, workload).await) } else { None };
     let mut record = Record { periods: Vec::new(), outage };
     for (load, calls, leader, elections) in periods {
@@ -106,14 +106,14 @@ async fn start(workload: &Workload) -> Group {
 }
 
 /// Starts calls for so many request timeouts, whatever becomes of the earlier ones.
-async fn offer(group: &Group, workload: &Workload, load: Load, timeouts: f64, chance: &mut StdRng) -> JoinSet<Outcome> {
+async fn offer(group: &Group, workload: &Workload, load: Load, timeouts: f64, rng: &mut StdRng) -> JoinSet<Outcome> {
     let (began, end) = (Instant::now(), timeouts * workload.timeout);
     let (mut calls, mut due) = (JoinSet::new(), 0.0);
     let mut credits = vec![0.0; workload.members.len()];
     while due < end {
         let arrival = workload.burst_period.map_or(due, |period| (due / period).floor() * period);
         sleep_until(began + seconds(arrival)).await;
-        let commands = pick(chance, &workload.call_sizes);
+        let commands = pick(rng, &workload.call_sizes);
         // The member that is furthest below its share takes the call.
         credits.iter_mut().zip(&workload.members).for_each(|(credit, to)| *credit += to.share * commands as f64);
         let member = (0..credits.len()).max_by(|a, b| f64::total_cmp(&credits[*a], &credits[*b])).unwrap();
@@ -123,7 +123,7 @@ async fn offer(group: &Group, workload: &Workload, load: Load, timeouts: f64, ch
             let result = node.append_entries((0..commands).map(|_| Command::Since(0))).await;
             Outcome { member, commands, result: result.map(drop).map_err(|error| error.kind()) }
         });
-        due += commands as f64 / workload.offered(load) * chance.random_range(0.5..1.5);
+        due += commands as f64 / workload.offered(load) * rng.random_range(0.5..1.5);
     }
     sleep_until(began + seconds(end)).await;
     calls

@@ -43,39 +43,39 @@ pub(super) enum Load {
 }
 
 impl Workload {
-    pub(super) fn draw(chance: &mut StdRng) -> Self {
-        let timeout = pick(chance, &[1.0, 1.0, 1.0, 2.0, 2.0, 3.0, 5.0, 10.0]);
-        let commands_per_timeout = spread(chance, 40.0..1_000.0);
-        let fixed = timeout * sometimes(chance, 0.001..0.04).unwrap_or(0.0);
-        let delay = timeout * spread(chance, 0.001..0.05);
-        let size = pick(chance, &[1, 2, 3, 3, 3, 4, 5, 5, 7]);
-        let (is_uniform, writers) = (chance.random_ratio(1, 3), chance.random_range(1..=size));
+    pub(super) fn draw(rng: &mut StdRng) -> Self {
+        let timeout = pick(rng, &[1.0, 1.0, 1.0, 2.0, 2.0, 3.0, 5.0, 10.0]);
+        let commands_per_timeout = spread(rng, 40.0..1_000.0);
+        let fixed = timeout * sometimes(rng, 0.001..0.04).unwrap_or(0.0);
+        let delay = timeout * spread(rng, 0.001..0.05);
+        let size = pick(rng, &[1, 2, 3, 3, 3, 4, 5, 5, 7]);
+        let (is_uniform, writers) = (rng.random_ratio(1, 3), rng.random_range(1..=size));
         let mut members = Vec::new();
-        for place in 0..size {
-            let slowness = sometimes(chance, 1.0..4.0).filter(|_| !is_uniform).unwrap_or(1.0);
+        for index in 0..size {
+            let slowness = sometimes(rng, 1.0..4.0).filter(|_| !is_uniform).unwrap_or(1.0);
             members.push(Member {
                 fixed: fixed * slowness,
                 per_command: timeout / commands_per_timeout * slowness,
-                delay: delay * chance.random_range(0.3..1.0),
-                share: if place < writers { spread(chance, 1.0..10.0) } else { 0.0 },
+                delay: delay * rng.random_range(0.3..1.0),
+                share: if index < writers { spread(rng, 1.0..10.0) } else { 0.0 },
             });
         }
-        members.rotate_left(chance.random_range(0..size));
+        members.rotate_left(rng.random_range(0..size));
         let shares: f64 = members.iter().map(|member| member.share).sum();
         members.iter_mut().for_each(|member| member.share /= shares);
-        let call_size = |chance: &mut StdRng| (commands_per_timeout * spread(chance, 0.005..0.08)) as usize;
-        let mut call_sizes = Vec::from_iter((0..chance.random_range(1..=3)).map(|_| call_size(chance).max(1)));
-        call_sizes.extend(chance.random_bool(0.5).then_some(1));
+        let call_size = |rng: &mut StdRng| (commands_per_timeout * spread(rng, 0.005..0.08)) as usize;
+        let mut call_sizes = Vec::from_iter((0..rng.random_range(1..=3)).map(|_| call_size(rng).max(1)));
+        call_sizes.extend(rng.random_bool(0.5).then_some(1));
         Self {
             timeout,
-            heartbeat: timeout * pick(chance, &[0.03, 0.05]),
+            heartbeat: timeout * pick(rng, &[0.03, 0.05]),
             members,
             call_sizes,
-            burst_period: sometimes(chance, 0.05..0.5).map(|share| timeout * share),
-            leader_task: timeout * sometimes(chance, 0.02..0.3).unwrap_or(0.0),
-            pause: timeout * sometimes(chance, 0.1..3.0).unwrap_or(0.0),
-            loads: pick(chance, &[[Load::Half, Load::Double], [Load::Double, Load::Half]]),
-            crashes: chance.random(),
+            burst_period: sometimes(rng, 0.05..0.5).map(|share| timeout * share),
+            leader_task: timeout * sometimes(rng, 0.02..0.3).unwrap_or(0.0),
+            pause: timeout * sometimes(rng, 0.1..3.0).unwrap_or(0.0),
+            loads: pick(rng, &[[Load::Half, Load::Double], [Load::Double, Load::Half]]),
+            crashes: rng.random(),
         }
     }
 
@@ -132,17 +132,17 @@ impl Workload {
     }
 }
 
-pub(super) fn pick<T: Copy>(chance: &mut StdRng, values: &[T]) -> T {
-    values[chance.random_range(0..values.len())]
+pub(super) fn pick<T: Copy>(rng: &mut StdRng, values: &[T]) -> T {
+    values[rng.random_range(0..values.len())]
 }
 
 /// Each order of magnitude is equally likely.
-fn spread(chance: &mut StdRng, range: Range<f64>) -> f64 {
-    chance.random_range(range.start.ln()..range.end.ln()).exp()
+fn spread(rng: &mut StdRng, range: Range<f64>) -> f64 {
+    rng.random_range(range.start.ln()..range.end.ln()).exp()
 }
 
-fn sometimes(chance: &mut StdRng, range: Range<f64>) -> Option<f64> {
-    chance.random_bool(0.5).then(|| spread(chance, range))
+fn sometimes(rng: &mut StdRng, range: Range<f64>) -> Option<f64> {
+    rng.random_bool(0.5).then(|| spread(rng, range))
 }
 
 pub(super) const TASK_PERIOD: f64 = 4.0;

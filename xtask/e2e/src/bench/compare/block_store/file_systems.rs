@@ -67,13 +67,13 @@ impl FileSystems {
         }
     }
 
-    /// Calls `turn` with the path for a new directory, which is gone afterwards. `turn` must end its processes.
-    pub(super) fn with_new<T>(&self, turn: impl FnOnce(&Path) -> T) -> Result<T> {
+    /// Calls `system_run` with the path for a new directory, which is gone afterwards. `system_run` must end its processes.
+    pub(super) fn with_new<T>(&self, system_run: impl FnOnce(&Path) -> T) -> Result<T> {
         let path = self.directory.join("members");
         match &self.source {
-            Source::Image(image) => image.while_mounted(&self.directory, || turn(&path)),
+            Source::Image(image) => image.while_mounted(&self.directory, || system_run(&path)),
             Source::Shared(_) => {
-                let result = turn(&path);
+                let result = system_run(&path);
                 if path.try_exists()? {
                     fs::remove_dir_all(&path).with_context(|| format!("can't remove {}", path.display()))?;
                 }
@@ -137,7 +137,7 @@ mod tests {
     use super::{FileSystems, Journal, fs};
 
     #[test]
-    fn turns_on_a_shared_file_system_say_so_and_find_no_earlier_files() {
+    fn runs_on_a_shared_file_system_say_so_and_find_no_earlier_files() {
         let scratch = tempfile::tempdir().unwrap();
         let disk = FileSystems::prepare(scratch.path(), 0, Journal::Off).unwrap();
         assert!(disk.words().contains("SHARE ONE FILE SYSTEM (--store-disk-gib is 0)"), "{}", disk.words());

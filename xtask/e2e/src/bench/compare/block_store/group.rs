@@ -16,7 +16,7 @@ use xtask::live::wait;
 
 use crate::bench::compare::system_under_test::Servers;
 use crate::bench::stage::{LOAD_TIME_MAX, START_TIME_MAX};
-use crate::cluster::key_value::member::{Member, PATIENCE};
+use crate::cluster::key_value::member::{Member, TIMEOUT};
 
 /// When dropped, prints the members' warnings and kills them.
 pub(super) struct Group {
@@ -30,7 +30,7 @@ pub(super) struct Group {
     store: &'static str,
     /// `None` without Raft.
     log: Option<&'static str>,
-    folder: PathBuf,
+    dir: PathBuf,
     network: Network,
     secret: String,
 }
@@ -48,7 +48,7 @@ impl Group {
         program: &Path,
         store: &'static str,
         log: Option<&'static str>,
-        folder: &Path,
+        dir: &Path,
         network: Network,
     ) -> Result<Self> {
         let mut secret = [0; 16];
@@ -61,7 +61,7 @@ impl Group {
             program: program.to_owned(),
             store,
             log,
-            folder: folder.to_owned(),
+            dir: dir.to_owned(),
             network,
             secret: format!("{:032x}", u128::from_le_bytes(secret)),
         };
@@ -71,23 +71,23 @@ impl Group {
     }
 
     fn start_member(&mut self) -> Result<()> {
-        let place = self.members.len();
-        let (id, count) = ((place + 1).to_string(), MEMBERS.max(place + 1));
-        let directory = self.folder.join(&id);
+        let index = self.members.len();
+        let (id, count) = ((index + 1).to_string(), MEMBERS.max(index + 1));
+        let directory = self.dir.join(&id);
         fs::create_dir_all(&directory).with_context(|| format!("can't create {}", directory.display()))?;
-        let mut command = self.network.command(place, &self.program);
-        command.args(["--id", &id, "--store", self.store, "--listen", &self.clients[place].to_string()]);
+        let mut command = self.network.command(index, &self.program);
+        command.args(["--id", &id, "--store", self.store, "--listen", &self.clients[index].to_string()]);
         command.arg("--dir").arg(&directory).env("SECRET", &self.secret).env("NO_COLOR", "1");
         if let Some(log) = self.log {
             let list = Vec::from_iter((1..=count).zip(&self.peers).map(|(id, peer)| format!("{id}={peer}")));
             command.args(["--log", log, "--members", &list.join(",")]);
         }
-        self.members.push(Member::start(&mut command, self.log_file(place))?);
+        self.members.push(Member::start(&mut command, self.log_file(index))?);
         Ok(())
     }
 
-    fn log_file(&self, place: usize) -> PathBuf {
-        self.folder.join(format!("{}.log", place + 1))
+    fn log_file(&self, index: usize) -> PathBuf {
+        self.dir.join(format!("{}.log", index + 1))
     }
 
     /// Each member reads back the puts that it acknowledged. With Raft, each must also have those of the others.
@@ -123,7 +123,7 @@ impl Group {
         self.members[MEMBERS].ask("ping")?;
         let begun = Instant::now();
         self.members[leader].send(&format!("add {} {}", MEMBERS + 1, self.peers[MEMBERS]))?;
-        self.members[leader].answer_within(LOAD_TIME_MAX)?.context("the new member didn't catch up")?;
+        self.members[leader].response_within(LOAD_TIME_MAX)?.context("the new member didn't catch up")?;
         let time = begun.elapsed();
         self.check_counts(stored.blocks).map(|()| Some(time))
     }
@@ -137,9 +137,9 @@ impl Group {
     fn ask_all(&self, request: &str) -> Result<Vec<String>> {
         self.members.iter().try_for_each(|member| member.send(request))?;
         // A check reads all blocks back, however many the stores were filled with.
-        let limit = if request == "check" { LOAD_TIME_MAX } else { PATIENCE };
+        let limit = if request == "check" { LOAD_TIME_MAX } else { TIMEOUT };
         let response = |member: &Member| {
-            member.answer_within(limit)?.with_context(|| format!("no response; {}", member.last_words()))
+            member.response_within(limit)?.with_context(|| format!("no response; {}", member.last_words()))
         };
         self.members.iter().map(response).collect::<Result<_>>().with_context(|| format!("`{request}` failed"))
     }
@@ -165,14 +165,14 @@ impl Servers for Group {
 
 impl Drop for Group {
     fn drop(&mut self) {
-        for place in 0..self.members.len() {
-            let log = fs::read_to_string(self.log_file(place)).unwrap_or_default();
+        for index in 0..self.members.len() {
+            let log = fs::read_to_string(self.log_file(index)).unwrap_or_default();
             let warnings = count_lines(&log);
             for (line, count) in warnings.iter().take(WARNINGS_MAX) {
-                eprintln!("  member {} logged {count} × {line}", place + 1);
+                eprintln!("  member {} logged {count} × {line}", index + 1);
             }
             if WARNINGS_MAX < warnings.len() {
-                eprintln!("  member {} logged {} other lines", place + 1, warnings.len() - WARNINGS_MAX);
+                eprintln!("  member {} logged {} other lines", index + 1, warnings.len() - WARNINGS_MAX);
             }
         }
     }

@@ -10,11 +10,11 @@ use xtask::live::event::value_of;
 
 use crate::bench::compare::block_store::group::Group;
 use crate::bench::compare::block_store::results::{CatchUp, SystemRun};
-use crate::bench::compare::system_under_test::{SystemUnderTest, Servers};
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::rounds;
 use crate::bench::compare::score::Round;
+use crate::bench::compare::system_under_test::{Servers, SystemUnderTest};
 use crate::bench::kind::Kind;
 use crate::bench::stage::{LOAD_TIME_MAX, Stage};
 
@@ -40,9 +40,15 @@ impl Load<'_> {
         self.run(stage, servers.as_mut(), directory, round)
     }
 
-    pub(super) fn on_group(self, stage: &mut Stage, mut group: Group, directory: &Path, round: usize) -> Result<SystemRun> {
-        let mut turn = self.run(stage, &mut group, directory, round)?;
-        let puts = turn.rounds.iter().filter(|(cell, _)| cell.kind == Kind::Put);
+    pub(super) fn on_group(
+        self,
+        stage: &mut Stage,
+        mut group: Group,
+        directory: &Path,
+        round: usize,
+    ) -> Result<SystemRun> {
+        let mut system_run = self.run(stage, &mut group, directory, round)?;
+        let puts = system_run.rounds.iter().filter(|(cell, _)| cell.kind == Kind::Put);
         let puts = puts.map(|(_, round)| value_of(&round.events, "acknowledged blocks")).sum::<Result<f64>>()?;
         let puts = puts + self.fill_blocks as f64;
         let stored = group.check()?;
@@ -51,9 +57,10 @@ impl Load<'_> {
         if let (0, [kib]) = (self.fill_blocks, self.sizes_kib)
             && !self.skipped.contains(&Work::CatchUp)
         {
-            turn.catch_up = group.add_member(stored)?.map(|time| CatchUp { block_bytes: kib << 10, stored, time });
+            system_run.catch_up =
+                group.add_member(stored)?.map(|time| CatchUp { block_bytes: kib << 10, stored, time });
         }
-        Ok(turn)
+        Ok(system_run)
     }
 
     /// Runs all cells on the same servers. A single failed operation is an error.

@@ -70,15 +70,15 @@ impl Results {
         Self { entrants: entrants.to_vec(), tables: BTreeMap::new() }
     }
 
-    pub(super) fn add(&mut self, entrant: Entrant, turn: &SystemRun) -> Result<()> {
-        for (cell, Round { events, before, after, .. }) in &turn.rounds {
+    pub(super) fn add(&mut self, entrant: Entrant, system_run: &SystemRun) -> Result<()> {
+        for (cell, Round { events, before, after, .. }) in &system_run.rounds {
             let count = value_of(events, "acknowledged blocks")?;
             ensure!(0.0 < count, "no {} was acknowledged", cell.kind.name());
             let spent = before.until(after, count);
-            let table = self.tables.entry((turn.fill_blocks, Section::of(*cell), cell.block_bytes)).or_default();
+            let table = self.tables.entry((system_run.fill_blocks, Section::of(*cell), cell.block_bytes)).or_default();
             table.work = format!("{}, {}", cell.kind.name(), cell.load());
-            if 0 < turn.fill_blocks {
-                table.work += &format!(", filled with {} blocks", turn.fill_blocks);
+            if 0 < system_run.fill_blocks {
+                table.work += &format!(", filled with {} blocks", system_run.fill_blocks);
             }
             table.add(entrant, RATE, "blocks/s", value_of(events, "throughput")?);
             table.add(entrant, "median", "ms", value_of(events, "median latency")?);
@@ -89,9 +89,9 @@ impl Results {
                 spent.device_kib.into_iter().for_each(|kib| table.add(entrant, "device writes", "KiB", kib));
             }
         }
-        if let Some(CatchUp { block_bytes, stored, time }) = turn.catch_up {
+        if let Some(CatchUp { block_bytes, stored, time }) = system_run.catch_up {
             let mib = stored.bytes as f64 / f64::from(1 << 20);
-            let table = self.tables.entry((turn.fill_blocks, Section::CatchUp, block_bytes)).or_default();
+            let table = self.tables.entry((system_run.fill_blocks, Section::CatchUp, block_bytes)).or_default();
             table.work = format!("catch-up, {} KiB", block_bytes >> 10);
             table.add(entrant, RATE, "MiB/s", mib / time.as_secs_f64());
             table.add(entrant, "size", "MiB", mib);
@@ -209,7 +209,7 @@ mod tests {
 
     use super::{Build, Cell, Entrant, Kind, Results, Round, System, SystemRun};
 
-    fn turn(fill_blocks: u64, rate: f64) -> SystemRun {
+    fn system_run(fill_blocks: u64, rate: f64) -> SystemRun {
         let names = ["acknowledged blocks", "throughput", "median latency", "latency of 99 %"];
         let events = names.map(|name| Event::Measured { name: name.to_owned(), value: rate, unit: String::new() });
         let cell = Cell { kind: Kind::Put, block_bytes: 4 << 10, clients: 64 };
@@ -230,7 +230,7 @@ mod tests {
             (Entrant::current(System::PlainSegments), 900.0),
         ];
         let mut results = Results::of(&rates.map(|(entrant, _)| entrant));
-        rates.iter().rev().for_each(|(entrant, rate)| results.add(*entrant, &turn(0, *rate)).unwrap());
+        rates.iter().rev().for_each(|(entrant, rate)| results.add(*entrant, &system_run(0, *rate)).unwrap());
         let text = Vec::from_iter(results.tables().split_whitespace()).join(" ");
         assert!(text.contains("Flatfs, file log 200 (200 to 200) 2.00 0.50 4.00 "), "{text}");
         let drawn = results.rows().into_iter().filter_map(|row| Some((row.bar?[1].clone(), row.ratio)));
@@ -241,8 +241,8 @@ mod tests {
     fn filled_stores_get_rows_of_their_own_after_the_released_ones() {
         let entrant = Entrant::current(System::Redb);
         let mut results = Results::of(&[entrant]);
-        results.add(entrant, &turn(500, 1.0)).unwrap();
-        results.add(entrant, &turn(0, 2.0)).unwrap();
+        results.add(entrant, &system_run(500, 1.0)).unwrap();
+        results.add(entrant, &system_run(0, 2.0)).unwrap();
         let rates = results.rows().into_iter().filter(|row| row.unit == "blocks/s").map(|row| row.name);
         assert_eq!(
             Vec::from_iter(rates),

@@ -8,7 +8,6 @@ use cid::Version::{V0, V1};
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::rng::SeededRng;
 use crate::cluster::features::pins::checker::{self, Filter, Operation, Outcome, Pin, Request};
 use crate::cluster::features::pins::requests::{Interface, SharedFile};
 use crate::cluster::model::clock::Clock;
@@ -16,6 +15,7 @@ use crate::cluster::model::endpoint::Endpoint;
 use crate::cluster::model::history::Facts;
 use crate::cluster::model::model_checker;
 use crate::cluster::model::run_state::Case;
+use crate::cluster::rng::SeededRng;
 
 pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
     let race = Race { file: SharedFile::new(case)?, clock: Clock::default(), history: Mutex::default() };
@@ -31,12 +31,12 @@ pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
     case.history.restrict(race.states(|filter, found| checker::may_end_with(&history, filter, found)));
     played?;
 
-    let world = case.world;
+    let run_state = case.run_state;
     let keys = case.history.keys();
-    let facts = case.ask("look", |at| world.observe(at, &keys))?;
+    let facts = case.ask("look", |at| run_state.observe(at, &keys))?;
     case.history.objection(&facts, None).map_or(Ok(()), |objection| Err(anyhow!(objection)))?;
     case.count("pin races");
-    if case.dice.below(4) == 0 {
+    if case.rng.below(4) == 0 {
         // The checker of the whole run reads these pins at every node.
         return Ok(());
     }
@@ -53,12 +53,12 @@ struct Race<'a> {
 
 impl Race<'_> {
     fn play(&self, case: &mut Case<'_>) -> Result<()> {
-        if !case.is_under_load || case.dice.below(3) == 0 {
+        if !case.is_under_load || case.rng.below(3) == 0 {
             self.unpin_one_version(case)?;
         }
         let mut clients = Vec::new();
         for (interface, count) in CLIENTS {
-            let requests: Vec<Request> = (0..count).map(|_| self.draw(&mut case.dice, interface)).collect();
+            let requests: Vec<Request> = (0..count).map(|_| self.draw(&mut case.rng, interface)).collect();
             clients.push((case.endpoint()?, interface, requests));
         }
         let work = |(at, interface, requests): &(Endpoint, Interface, Vec<Request>)| {
@@ -76,7 +76,7 @@ impl Race<'_> {
 
     /// Random requests seldom make this sequence without interference.
     fn unpin_one_version(&self, case: &mut Case<'_>) -> Result<()> {
-        let has_control = case.world.control == Some(Control::WideUnpin) && !case.is_under_load;
+        let has_control = case.run_state.control == Some(Control::WideUnpin) && !case.is_under_load;
         case.ask("pin both CID versions, and unpin one", |at| {
             self.send(at, Interface::Rpc, Request::Add(Pin { version: V0, is_named: false }))?;
             self.send(at, Interface::Rpc, Request::Pin(Pin { version: V1, is_named: false }))?;
@@ -88,15 +88,15 @@ impl Race<'_> {
         })
     }
 
-    fn draw(&self, dice: &mut SeededRng, interface: Interface) -> Request {
-        let version = if dice.below(2) == 0 { V0 } else { V1 };
-        let pin = Pin { version, is_named: dice.below(2) == 0 };
+    fn draw(&self, rng: &mut SeededRng, interface: Interface) -> Request {
+        let version = if rng.below(2) == 0 { V0 } else { V1 };
+        let pin = Pin { version, is_named: rng.below(2) == 0 };
         // The RPC selects pins by their CID version, and the command line by their name.
         let filter = match interface {
             Interface::Rpc => Filter::of_version(version),
-            Interface::CommandLine => Filter { version: None, is_named: (dice.below(2) == 0).then_some(pin.is_named) },
+            Interface::CommandLine => Filter { version: None, is_named: (rng.below(2) == 0).then_some(pin.is_named) },
         };
-        match dice.below(20) {
+        match rng.below(20) {
             0 => Request::Disconnect,
             1 => Request::Put,
             2..6 => Request::Pin(pin),

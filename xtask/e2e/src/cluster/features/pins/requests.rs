@@ -9,19 +9,19 @@ use cid::Version::{self, V0};
 use xtask::live::wait;
 
 use crate::cluster::features::pins::checker::{Filter, Outcome, Pin, Request};
-use crate::cluster::model::endpoint::{Endpoint, first, unless};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, first, unless};
 use crate::cluster::model::run_state::{ABSENT, Case, Fact, RunState};
 
 /// A file of one case, which has chunks in common with the files of other cases.
 pub(crate) struct SharedFile<'a> {
-    world: &'a RunState,
+    run_state: &'a RunState,
     /// Of the named pins.
     name: String,
     bytes: Vec<u8>,
     path: String,
     /// With the root as a CIDv0.
-    graph: Dag,
+    dag: Dag,
     root_v1: Cid,
     /// The unnamed and the named pin, as facts. `pin ls` doesn't tell CID versions apart.
     pub(crate) pins: [(Filter, Fact); 2],
@@ -41,12 +41,12 @@ impl<'a> SharedFile<'a> {
         let v0 = Dag::file(&bytes, CHUNK_BYTES)?;
         let v1 = Dag { root: v0.root.into_v1()?, ..v0.clone() };
         let pins = [(Filter::of_name(false), case.pin(&v1, "")), (Filter::of_name(true), case.pin(&v1, &case.name))];
-        let directory = case.world.folder.join("uploads");
+        let directory = case.run_state.dir.join("uploads");
         let path = directory.join(&case.name);
         fs::create_dir_all(&directory)?;
         fs::write(&path, &bytes)?;
         let path = std::path::absolute(path)?.to_string_lossy().into_owned();
-        Ok(Self { world: case.world, name: case.name.clone(), bytes, path, graph: v0, root_v1: v1.root, pins })
+        Ok(Self { run_state: case.run_state, name: case.name.clone(), bytes, path, dag: v0, root_v1: v1.root, pins })
     }
 
     pub(crate) fn send(&self, at: &Endpoint, interface: Interface, request: Request) -> Result<Outcome> {
@@ -58,7 +58,7 @@ impl<'a> SharedFile<'a> {
             Request::List(filter) => self.list(at, interface, filter).map(found),
             Request::Read => self.read(at),
             Request::Disconnect => {
-                let _connection = at.begin_upload(&self.graph)?;
+                let _connection = at.begin_upload(&self.dag)?;
                 wait::pause(DISCONNECT_AFTER);
                 Ok(Outcome::Done)
             }
@@ -66,7 +66,7 @@ impl<'a> SharedFile<'a> {
         if matches!(request, Request::List(_) | Request::Read | Request::Disconnect) {
             return send();
         }
-        self.world.record_write((interface == Interface::Rpc).then_some(at.node), send)
+        self.run_state.record_write((interface == Interface::Rpc).then_some(at.node), send)
     }
 
     fn add(&self, at: &Endpoint, interface: Interface, pin: Option<Pin>) -> Result<()> {
@@ -81,7 +81,7 @@ impl<'a> SharedFile<'a> {
                 (at.run(&format!("add --cid-version 0 --chunker size-{CHUNK_BYTES}{pinning}"), &[&self.path])?, "cid")
             }
         };
-        let root = self.graph.root.to_string();
+        let root = self.dag.root.to_string();
         ensure!(lines.iter().any(|line| line[field] == root), "an upload of {root} returned {lines:?}");
         Ok(())
     }
@@ -120,7 +120,7 @@ impl<'a> SharedFile<'a> {
             .filter(|(own, _)| filter.is_named.is_none() || *own == filter)
             .map(|(_, (key, _))| key.clone())
             .collect();
-        let facts = self.world.observe(at, &keys)?;
+        let facts = self.run_state.observe(at, &keys)?;
         Ok(keys.iter().any(|key| facts.contains_key(key)))
     }
 
@@ -133,7 +133,7 @@ impl<'a> SharedFile<'a> {
     }
 
     fn root(&self, version: Option<Version>) -> Cid {
-        if version == Some(V0) { self.graph.root } else { self.root_v1 }
+        if version == Some(V0) { self.dag.root } else { self.root_v1 }
     }
 
     fn name(&self, pin: Pin) -> &str {

@@ -7,13 +7,14 @@ use anyhow::{Context, Result};
 use crate::cluster::control::Control;
 use crate::cluster::features::references::checker::{self, Access, Kind};
 use crate::cluster::model::clock::Clock;
-use crate::cluster::model::endpoint::{Endpoint, first, unless};
 use crate::cluster::model::dag::Dag;
+use crate::cluster::model::endpoint::{Endpoint, first, unless};
 use crate::cluster::model::model_checker;
 use crate::cluster::model::run_state::{Case, Fact, RunState};
 
 pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
-    let race = Race { world: case.world, name: case.name.clone(), clock: Clock::default(), history: Mutex::default() };
+    let race =
+        Race { run_state: case.run_state, name: case.name.clone(), clock: Clock::default(), history: Mutex::default() };
     let set_first = format!("ref set {} {} --no-pin", race.name, race.cid(FIRST));
     case.change("ref set --new", &[&race.fact(FIRST)], |at| at.cli(&format!("{set_first} --new")))?;
     race.record(race.clock.tick(), 0, Kind::UpdatedTo(FIRST));
@@ -26,7 +27,7 @@ pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
     }
     let work = |(at, targets): &(Endpoint, [u64; 2])| targets.iter().try_for_each(|target| race.update(at, *target));
     let played = case.ask("three clients at once", |_| model_checker::each_of_race(&clients, work));
-    if case.world.control == Some(Control::RevertedReference) && !case.is_under_load {
+    if case.run_state.control == Some(Control::RevertedReference) && !case.is_under_load {
         case.ask("the control", |at| at.cli(&set_first))?;
     }
     let last = case.ask("ref get", |at| race.read(at));
@@ -47,7 +48,7 @@ pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
 }
 
 struct Race<'a> {
-    world: &'a RunState,
+    run_state: &'a RunState,
     name: String,
     clock: Clock,
     history: Mutex<Vec<Access>>,
@@ -58,7 +59,7 @@ impl Race<'_> {
         let old = self.read(at)?;
         let line = format!("ref set {} {} --no-pin --expect {}", self.name, self.cid(new), self.cid(old));
         let invoked = self.clock.tick();
-        let response = self.world.record_write(None, || unless(DIFFERS, at.cli(&line)));
+        let response = self.run_state.record_write(None, || unless(DIFFERS, at.cli(&line)));
         let kind = match response {
             Ok(Some(_)) => Kind::UpdatedTo(new),
             Ok(None) => Kind::Refused,

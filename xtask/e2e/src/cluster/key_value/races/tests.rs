@@ -5,8 +5,8 @@ use std::process::Command;
 use anyhow::Result;
 
 use super::{Clients, Request};
-use crate::cluster::rng::SeededRng;
 use crate::cluster::key_value::member::Member;
+use crate::cluster::rng::SeededRng;
 
 /// A key-value store that responds to every write with an error. With `apply`, the write takes effect anyway.
 const PROGRAM: &str = r#"

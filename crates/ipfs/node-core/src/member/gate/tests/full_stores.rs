@@ -16,14 +16,14 @@ use crate::member::payload::BlockPayload;
 use crate::payloads::effect::WriteSpace;
 use crate::payloads::input::StoreFailure;
 use crate::payloads::status::StoreStatus;
-use crate::payloads::{ExchangeConfig, ExchangeEffect, Exchange, ProcessIdentity, ExchangeInput, PutId};
+use crate::payloads::{Exchange, ExchangeConfig, ExchangeEffect, ExchangeInput, ProcessIdentity, PutId};
 
 struct Member {
     id: NodeId,
     gate: NodeGate,
     effects: mpsc::UnboundedReceiver<ExchangeEffect<BlockPayload>>,
     /// The longest new block that fits outside the reserve.
-    room: usize,
+    space: usize,
     stored: BTreeSet<Multihash>,
     writes: usize,
 }
@@ -33,13 +33,14 @@ impl Member {
         let incarnation = |id: NodeId| Incarnation::from_bytes([id.0 as u8; 16]);
         let identity = ProcessIdentity { node: id, incarnation: incarnation(id), boot: BootNonce(1) };
         let mut exchange = Exchange::new(identity, ExchangeConfig::for_ticks_of(10)).unwrap();
-        exchange.step(ExchangeInput::Membership { membership: Membership::of_voters(IDS.map(|id| (id, incarnation(id)))) });
+        exchange
+            .step(ExchangeInput::Membership { membership: Membership::of_voters(IDS.map(|id| (id, incarnation(id)))) });
         exchange.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
         IDS.into_iter().for_each(|peer| exchange.step(ExchangeInput::PeerConnected { peer }));
         let ((sender, effects), (status, _)) = (mpsc::unbounded_channel(), watch::channel(exchange.status()));
         let inline = Arc::new(InlinePending::new(1_000));
         let gate = NodeGate::new(exchange, LogIndex::ZERO, inline, sender, status, Arc::default());
-        Self { id, gate, effects, room: 0, stored: BTreeSet::new(), writes: 0 }
+        Self { id, gate, effects, space: 0, stored: BTreeSet::new(), writes: 0 }
     }
 
     fn put(&mut self, length: usize) {
@@ -60,7 +61,7 @@ impl Member {
                 ExchangeEffect::Store { payload: BlockPayload(block), space, .. } => {
                     let name = *block.multihash();
                     self.writes += 1;
-                    if space == WriteSpace::Reserve || block.bytes().len() <= self.room {
+                    if space == WriteSpace::Reserve || block.bytes().len() <= self.space {
                         self.stored.insert(name);
                     }
                     let result = self.stored.contains(&name).then_some(()).ok_or(StoreFailure::Full);
@@ -70,7 +71,9 @@ impl Member {
                     self.stored.remove(&name);
                     (self.id, ExchangeInput::Removed { name, result: Ok(()) })
                 }
-                ExchangeEffect::CheckRows { ticket, names } => (self.id, ExchangeInput::RowsChecked { ticket, absent: names }),
+                ExchangeEffect::CheckRows { ticket, names } => {
+                    (self.id, ExchangeInput::RowsChecked { ticket, absent: names })
+                }
                 _ => continue,
             });
         }
@@ -101,7 +104,7 @@ fn is_full(member: &Member) -> bool {
 #[test]
 fn a_store_is_full_until_the_refused_block_would_fit() {
     let mut members = IDS.map(Member::new);
-    members[0].room = 999;
+    members[0].space = 999;
     members[0].put(1_000);
     members[0].put(100);
     assert_eq!(run(&mut members, 1_000, is_full), 1_000);
@@ -110,7 +113,7 @@ fn a_store_is_full_until_the_refused_block_would_fit() {
     assert_eq!(small, Admission::Enter, "a shorter block may fit");
 
     let before = members[0].stored.clone();
-    members[0].room = 1_000;
+    members[0].space = 1_000;
     run(&mut members, 110, is_full);
     let writes = members[0].writes;
     assert_eq!(run(&mut members, 500, is_full), 0);
@@ -121,19 +124,19 @@ fn a_store_is_full_until_the_refused_block_would_fit() {
 #[test]
 fn a_store_that_is_assumed_full_says_so_without_a_put_until_a_probe_fits() {
     let mut members = IDS.map(Member::new);
-    members[0].room = 999;
+    members[0].space = 999;
     members[0].gate.call(|exchange| exchange.assume_full(1_000));
     assert_eq!(run(&mut members, 500, is_full), 500);
     assert_eq!(members[1].gate.full_peers(), [IDS[0]]);
 
-    members[0].room = 1_000;
+    members[0].space = 1_000;
     run(&mut members, 110, is_full);
     assert_eq!(run(&mut members, 500, is_full), 0);
     assert!(members[0].stored.is_empty(), "the probe is reclaimed");
 }
 
 #[test]
-fn a_write_to_the_reserve_is_no_sign_of_room() {
+fn a_write_to_the_reserve_is_no_sign_of_space() {
     let mut members = IDS.map(Member::new);
     members[0].gate.step(ExchangeInput::InlineApplied { index: LogIndex(1), payload: payload(1) });
     assert_eq!(run(&mut members, 500, is_full), 500);
@@ -141,7 +144,7 @@ fn a_write_to_the_reserve_is_no_sign_of_room() {
 }
 
 #[test]
-fn a_full_member_gives_way_only_to_a_quorum_with_room() {
+fn a_full_member_gives_way_only_to_a_quorum_with_space() {
     let is_obstructed = |member: &Member| member.gate.is_obstructed();
     for full in 1..=3 {
         let mut members = IDS.map(Member::new);
@@ -152,7 +155,7 @@ fn a_full_member_gives_way_only_to_a_quorum_with_room() {
         members[0].put(1_001);
         assert_eq!(0 < run(&mut members, 200, is_obstructed), full == 1, "{full} are still full");
 
-        members[1..].iter_mut().for_each(|member| member.room = usize::MAX);
+        members[1..].iter_mut().for_each(|member| member.space = usize::MAX);
         run(&mut members, 500, is_obstructed);
         members[0].put(1_002);
         assert!(0 < run(&mut members, 5, is_obstructed), "the peers have room again");
@@ -162,13 +165,13 @@ fn a_full_member_gives_way_only_to_a_quorum_with_room() {
 #[test]
 fn small_puts_are_put_off_while_a_full_member_waits_for_news_of_its_peers() {
     let mut members = IDS.map(Member::new);
-    let mut after_refusal_at = |place: usize| {
-        members[place].put(1_000);
+    let mut after_refusal_at = |index: usize| {
+        members[index].put(1_000);
         run(&mut members, 3, is_full);
         members[0].gate.admit_proposal(ProposalTicket(1), &batch_of(put(1).1))
     };
     assert!(matches!(after_refusal_at(0), Admission::Refuse(GateRefusal::Later(_))));
-    assert_eq!(after_refusal_at(1), Admission::Refuse(GateRefusal::NoRoom));
+    assert_eq!(after_refusal_at(1), Admission::Refuse(GateRefusal::NoSpace));
 }
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];

@@ -5,13 +5,13 @@ use rand::RngExt;
 use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, Entry};
-use crate::payloads::{ProposalAdmission, ExchangeInput, BlockDescriptor, ProposalTicket, PutId};
+use crate::payloads::{BlockDescriptor, ExchangeInput, ProposalAdmission, ProposalTicket, PutId};
 
 impl SimulatedCluster {
     pub(super) fn client_put(&mut self) -> Result<(), String> {
         let Some(node) = self.any_up() else { return Ok(()) };
         let named = self.blocks[self.rng.random_range(0..self.blocks.len())];
-        if !self.life(node).exchange.has_room_for_put(named.length) {
+        if !self.life(node).exchange.has_capacity_for_put(named.length) {
             return Ok(());
         }
         let op = PutId(self.number());
@@ -37,7 +37,12 @@ impl SimulatedCluster {
         }
     }
 
-    pub(super) fn forwarded(&mut self, node: usize, named: BlockDescriptor, origin: Option<usize>) -> Result<(), String> {
+    pub(super) fn forwarded(
+        &mut self,
+        node: usize,
+        named: BlockDescriptor,
+        origin: Option<usize>,
+    ) -> Result<(), String> {
         if !self.life(node).believes_leader {
             return Ok(());
         }
@@ -60,7 +65,12 @@ impl SimulatedCluster {
     }
 
     /// Appends an admitted proposal at the proposer's core; a former leader appends to its own log in its own term.
-    pub(super) fn enter(&mut self, node: usize, ticket: ProposalTicket, names: Vec<BlockDescriptor>) -> Result<(), String> {
+    pub(super) fn enter(
+        &mut self,
+        node: usize,
+        ticket: ProposalTicket,
+        names: Vec<BlockDescriptor>,
+    ) -> Result<(), String> {
         if self.life(node).believes_leader {
             let term = if self.leader == Some(node) { self.term } else { self.life(node).log.last().0 };
             self.append_at(node, Entry { term, command: Command::Put(names) })?;

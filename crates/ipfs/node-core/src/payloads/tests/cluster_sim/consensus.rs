@@ -162,7 +162,7 @@ impl SimulatedCluster {
             if *own != entry || self.nodes[node].log.entry(index) != Some(&entry) {
                 return Ok(());
             }
-            if !self.life(node).exchange.has_room_for_inline() {
+            if !self.life(node).exchange.has_capacity_for_inline() {
                 return Ok(());
             }
             let life = self.life(node);

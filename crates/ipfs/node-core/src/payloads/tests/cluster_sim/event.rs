@@ -5,7 +5,7 @@ use blockraft_blocks::Multihash;
 use super::log::Log;
 use crate::payloads::message::ExchangeMessage;
 use crate::payloads::ticket::{CheckTicket, ExportTicket, ServeTicket};
-use crate::payloads::{BulkHeader, SnapshotChunk, SnapshotManifest, BlockDescriptor, ProposalTicket};
+use crate::payloads::{BlockDescriptor, BulkHeader, ProposalTicket, SnapshotChunk, SnapshotManifest};
 
 #[derive(Clone, Debug)]
 pub(super) struct Event {

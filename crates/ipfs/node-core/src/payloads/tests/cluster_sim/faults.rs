@@ -9,7 +9,7 @@ use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, position};
 use super::node::{Life, incarnation};
-use crate::payloads::{ExchangeConfig, Exchange, ProcessIdentity, ExchangeInput, PutId};
+use crate::payloads::{Exchange, ExchangeConfig, ExchangeInput, ProcessIdentity, PutId};
 
 impl SimulatedCluster {
     pub(super) fn tick_one(&mut self) -> Result<(), String> {
@@ -40,8 +40,8 @@ impl SimulatedCluster {
                 let applied = LogIndex(self.life(node).catalog.applied as u64);
                 return self.step(node, ExchangeInput::ReplayFinished { applied });
             }
-            let has_room = self.life(node).exchange.has_room_for_inline();
-            let body = if has_room { backlog.pop_front() } else { None };
+            let has_capacity = self.life(node).exchange.has_capacity_for_inline();
+            let body = if has_capacity { backlog.pop_front() } else { None };
             self.life(node).backlog = Some(backlog);
             match body {
                 Some((index, payload)) => self.step(node, ExchangeInput::InlineApplied { index, payload })?,

@@ -113,22 +113,22 @@ impl SimulatedCluster {
 }
 
 impl Node {
-    fn has_payloads_of(&self, log: &Log, whose: &str) -> Result<(), String> {
+    fn has_payloads_of(&self, log: &Log, owner: &str) -> Result<(), String> {
         for (index, entry) in log.after(log.base) {
             if let Some(named) = entry.payload_names().iter().find(|named| !self.store.contains_key(&named.name)) {
-                return Err(format!("{}: {whose} names {} at {index} without its payload", self.id, named.name));
+                return Err(format!("{}: {owner} names {} at {index} without its payload", self.id, named.name));
             }
         }
         Ok(())
     }
 
     /// A row's bytes are in the store, or still in the log.
-    fn has_rows_of(&self, catalog: &Catalog, log: &Log, whose: &str) -> Result<(), String> {
+    fn has_rows_of(&self, catalog: &Catalog, log: &Log, owner: &str) -> Result<(), String> {
         let inlined = |name: &Multihash| {
             log.entries.iter().any(|entry| matches!(&entry.command, Command::PutInline(named) if named.name == *name))
         };
         match catalog.rows.keys().find(|name| !self.store.contains_key(name) && !inlined(name)) {
-            Some(name) => Err(format!("{}: {whose} has a row for {name}, which is gone", self.id)),
+            Some(name) => Err(format!("{}: {owner} has a row for {name}, which is gone", self.id)),
             None => Ok(()),
         }
     }

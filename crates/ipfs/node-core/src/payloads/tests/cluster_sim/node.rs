@@ -7,7 +7,7 @@ use blockraft_types::{Incarnation, LogIndex, NodeId, Position};
 
 use super::log::Log;
 use crate::payloads::ticket::ExportTicket;
-use crate::payloads::{Exchange, BlockDescriptor, ProposalTicket, PutId};
+use crate::payloads::{BlockDescriptor, Exchange, ProposalTicket, PutId};
 
 #[derive(Debug)]
 pub(super) struct Node {

@@ -9,7 +9,7 @@ use super::event::{Event, What};
 use super::node::{Catalog, index_of};
 use crate::payloads::input::{PushOutcome, ServeOutcome, StoreFailure};
 use crate::payloads::message::ExchangeMessage;
-use crate::payloads::{BulkHeader, ExchangeEffect, ExchangeInput, BlockDescriptor, PutId};
+use crate::payloads::{BlockDescriptor, BulkHeader, ExchangeEffect, ExchangeInput, PutId};
 
 impl SimulatedCluster {
     pub(super) fn step(&mut self, node: usize, input: ExchangeInput<BlockDescriptor>) -> Result<(), String> {
@@ -26,7 +26,9 @@ impl SimulatedCluster {
                 ExchangeEffect::Delete { name } => What::Delete(name),
                 ExchangeEffect::ListStore { after, limit } => What::List(after, limit),
                 ExchangeEffect::CheckRows { ticket, names } => What::Rows(ticket, names),
-                ExchangeEffect::Serve { to, serve, ticket, name } => What::Serve { to: index_of(to), serve, ticket, name },
+                ExchangeEffect::Serve { to, serve, ticket, name } => {
+                    What::Serve { to: index_of(to), serve, ticket, name }
+                }
                 ExchangeEffect::Send { to, message } => {
                     self.check_message(node, &message)?;
                     if matches!(message, ExchangeMessage::Receipt(receipt) if receipt.verdict != crate::payloads::message::PushVerdict::Durable)

@@ -11,7 +11,9 @@ use super::event::{Event, What};
 use super::log::{Command, Log, position};
 use super::node::{Catalog, Rows};
 use crate::payloads::ticket::ExportTicket;
-use crate::payloads::{SnapshotChunk, ExchangeInput, SnapshotManifest, ManifestRow, BlockDescriptor, MoreRows, SealOutcome};
+use crate::payloads::{
+    BlockDescriptor, ExchangeInput, ManifestRow, MoreRows, SealOutcome, SnapshotChunk, SnapshotManifest,
+};
 
 impl SimulatedCluster {
     /// Offers a snapshot from a leader without the entries needed by the follower.
@@ -72,7 +74,7 @@ impl SimulatedCluster {
             let row = |(name, length): (&Multihash, &u32)| ManifestRow {
                 named: BlockDescriptor { name: *name, length: *length },
                 created: position(1, 1),
-                bond: Bytes::new(),
+                block_refs: Bytes::new(),
             };
             let mut rows: Vec<ManifestRow> = behind.map(row).take(rows_max + 1).collect();
             let rest = if rows_max < rows.len() { MoreRows::More } else { MoreRows::Nothing };
