@@ -64,7 +64,7 @@ impl Service {
     /// As [`run`](Self::run), but `other` sees the head of each request first, and may give the head of the answer.
     ///
     /// For short questions outside of the native protocol, whose heads begin with `bR`.
-    pub async fn run_with(self, listener: ClientListener, other: impl Fn(&[u8]) -> Option<Bytes> + Send) {
+    pub(crate) async fn run_with(self, listener: ClientListener, other: impl Fn(&[u8]) -> Option<Bytes> + Send) {
         while let Some(ClientRequest { client, header, body, responder }) = listener.accept().await {
             let permit = Arc::clone(&self.requests).try_acquire_owned().ok();
             let Some(permit) = permit.filter(|_| !self.is_finishing.load(Ordering::SeqCst)) else {

@@ -105,7 +105,7 @@ impl Denylist {
 
     /// Why the content at the end of a path isn't served, if so. Empty files and directories are always served.
     #[must_use]
-    pub fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<DenialReason> {
+    pub(crate) fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<DenialReason> {
         if self.is_empty() {
             return None;
         }

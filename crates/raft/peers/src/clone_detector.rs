@@ -79,7 +79,7 @@ impl CloneDetector {
 
     /// Whether another process of the same node has taken the place of `peer`.
     #[must_use]
-    pub fn is_superseded(&self, peer: Peer) -> bool {
+    pub(crate) fn is_superseded(&self, peer: Peer) -> bool {
         let is_copy = self.copies.lock().contains(&peer);
         is_copy
             || self

@@ -16,7 +16,7 @@ pub fn decode_key(key: &str) -> Option<Vec<u8>> {
 }
 
 /// Follows the key in the name of a block's file. Other files in a shard directory are unfinished writes.
-pub const EXTENSION: &str = ".data";
+pub(crate) const EXTENSION: &str = ".data";
 /// The file with the shard function.
 pub const SHARDING: &str = "SHARDING";
 /// Kubo's description of the layout.

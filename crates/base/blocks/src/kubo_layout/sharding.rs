@@ -38,7 +38,7 @@ impl Sharding {
 
     /// Whether `name` has the length and the alphabet of this function's directories, and belongs to no file.
     #[must_use]
-    pub fn is_shard(self, name: &str) -> bool {
+    pub(crate) fn is_shard(self, name: &str) -> bool {
         name.len() == self.width
             && name.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'2'..=b'7' | b'_'))
             && ![SHARDING, OWNER, README].contains(&name)

@@ -270,7 +270,7 @@ impl Prelude {
 
     /// The bytes of the whole frame.
     #[must_use]
-    pub const fn frame_bytes(&self) -> u64 {
+    pub(crate) const fn frame_bytes(&self) -> u64 {
         PRELUDE_BYTES as u64 + self.header_bytes as u64 + self.body_bytes as u64
     }
 

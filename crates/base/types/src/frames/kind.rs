@@ -52,7 +52,7 @@ impl FrameKind {
 
     /// The kind with this number, if known.
     #[must_use]
-    pub fn of_number(number: u8) -> Option<Self> {
+    pub(crate) fn of_number(number: u8) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.number() == number)
     }
 

@@ -56,7 +56,7 @@ impl Repository {
     ///
     /// # Errors
     /// See [`BackupError`].
-    pub async fn restore_blocks(
+    pub(crate) async fn restore_blocks(
         &self,
         backup: &BackupManifest,
         destination: &dyn BlockAccess,

@@ -225,7 +225,7 @@ impl ChangedSessions {
 pub const SESSIONS_MAX: usize = 4_096;
 
 /// The most outcomes in all sessions of a catalog together.
-pub const OUTCOMES_MAX: usize = 131_072;
+pub(crate) const OUTCOMES_MAX: usize = 131_072;
 
 /// More bytes than a table at both limits takes, with all integers of the maximum size.
 pub(crate) const ENCODED_BYTES_MAX: usize = SESSIONS_MAX * 64 + OUTCOMES_MAX * 32;

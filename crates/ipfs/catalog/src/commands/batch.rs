@@ -225,7 +225,7 @@ impl BatchBuilder {
 
     /// The most bytes that the encoded batch takes.
     #[must_use]
-    pub const fn encoded_bytes(&self) -> usize {
+    pub(crate) const fn encoded_bytes(&self) -> usize {
         1 + COUNT_BYTES_MAX + self.heads.len() + self.body_bytes
     }
 
@@ -441,17 +441,17 @@ impl WireCommand {
 }
 
 /// The most commands that the format allows in a batch.
-pub const COMMANDS_MAX: usize = 4_096;
+pub(crate) const COMMANDS_MAX: usize = 4_096;
 
 /// The most recursive pins that the format lets a batch set or remove, steps of gradual pins, and commands with lists
 /// of blocks: each may touch many blocks.
-pub const WALKS_MAX: usize = 16;
+pub(crate) const WALKS_MAX: usize = 16;
 
 /// The longest inlined block that the format allows, in bytes.
 pub const INLINE_BYTES_MAX: usize = 64 * KIB;
 
 /// The most bytes that the format allows for a batch: the space in a control frame.
-pub const BATCH_BYTES_MAX: usize = 4 * 1024 * KIB;
+pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * KIB;
 
 /// The version in which batches are written. It takes no further command: its readers would stop at that entry.
 const BATCH_VERSION: u8 = 9;

@@ -120,7 +120,7 @@ fn encoded_bytes(link: &DagNodeId) -> usize {
 pub const LINKS_MAX: usize = 10_000;
 
 /// The most bytes for the links of one vertex that all releases decode.
-pub const LINKS_BYTES_MAX: usize = 512 * 1024;
+pub(crate) const LINKS_BYTES_MAX: usize = 512 * 1024;
 
 /// The most bytes for the links of one vertex. The rest of the command fits beside them in one batch.
-pub const WIDE_LINKS_BYTES_MAX: usize = (4 * 1024 - 64) * 1024;
+pub(crate) const WIDE_LINKS_BYTES_MAX: usize = (4 * 1024 - 64) * 1024;

@@ -217,7 +217,7 @@ impl Command {
     ///
     /// An unused session or import expires; links, and the statement that an import goes on, stay true.
     #[must_use]
-    pub const fn is_idempotent(&self) -> bool {
+    pub(crate) const fn is_idempotent(&self) -> bool {
         match self {
             Self::OpenSession
             | Self::OpenImport

@@ -44,4 +44,4 @@ impl PinChanges {
 }
 
 /// The number of changes that are remembered.
-pub const CHANGES_MAX: usize = 4_096;
+pub(crate) const CHANGES_MAX: usize = 4_096;

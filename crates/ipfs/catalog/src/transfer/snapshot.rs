@@ -546,7 +546,7 @@ fn put_block_refs(
 /// The limit for the bonds in a page, in bytes.
 ///
 /// A single bond may take up to 16 MiB, and is then alone in its page.
-pub const PAGE_BLOCK_REFS_BYTES_MAX: usize = 512 * 1024;
+pub(crate) const PAGE_BLOCK_REFS_BYTES_MAX: usize = 512 * 1024;
 
 impl core::fmt::Debug for CatalogExport<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {

@@ -105,13 +105,13 @@ impl DecodedBody {
 
     /// Whether the body has any inlined blocks.
     #[must_use]
-    pub const fn has_inlined(&self) -> bool {
+    pub(crate) const fn has_inlined(&self) -> bool {
         0 < self.inlined_count
     }
 
     /// Whether all inlined blocks have the right hash, as found here or by the leader that sent the body.
     #[must_use]
-    pub const fn is_true(&self) -> bool {
+    pub(crate) const fn is_true(&self) -> bool {
         self.inlined.len() == self.inlined_count
     }
 

@@ -75,7 +75,7 @@ impl ReadFreshness {
 
     /// The highest index of any answer so far.
     #[must_use]
-    pub fn highest_returned(&self) -> LogIndex {
+    pub(crate) fn highest_returned(&self) -> LogIndex {
         LogIndex(self.returned.load(Ordering::Acquire))
     }
 

@@ -25,7 +25,7 @@ use crate::payloads::{
 ///
 /// `page` begins after `after`.
 #[must_use]
-pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u64) -> SnapshotChunk {
+pub(crate) fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u64) -> SnapshotChunk {
     let mut payload_bytes = 0_u64;
     let found = page.rows.len();
     let fits = |row: &ExportRow| {
@@ -42,12 +42,12 @@ pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u
 ///
 /// # Errors
 /// The table is damaged or can't be read.
-pub fn clients_of(held: &CatalogExport<'_>) -> Result<Bytes, RowError> {
+pub(crate) fn clients_of(held: &CatalogExport<'_>) -> Result<Bytes, RowError> {
     held.clients().map(|clients| if clients.is_empty() { Bytes::new() } else { clients.encode().into() })
 }
 
 /// The rows of `chunk` that name blocks. Another row only marks a place among the records of gradual pins.
-pub fn block_rows(chunk: &SnapshotChunk) -> impl Iterator<Item = &ManifestRow> {
+pub(crate) fn block_rows(chunk: &SnapshotChunk) -> impl Iterator<Item = &ManifestRow> {
     chunk.rows.iter().filter(|row| !is_marker(row))
 }
 

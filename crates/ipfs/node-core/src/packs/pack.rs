@@ -83,4 +83,4 @@ fn block_in(section: &[u8]) -> Option<(Multihash, &[u8])> {
 pub const BLOCKS_MAX: usize = 32_768;
 
 /// The length of a section, and the longest CID.
-pub const HEAD_BYTES_MAX: usize = 80;
+pub(crate) const HEAD_BYTES_MAX: usize = 80;

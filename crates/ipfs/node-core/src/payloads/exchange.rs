@@ -224,7 +224,7 @@ impl<P: Payload> Exchange<P> {
 
     /// As [`take_effects`](Self::take_effects), without an allocation for each call.
     #[must_use = "effects that aren't performed are promises that aren't kept"]
-    pub fn drain_effects(&mut self) -> impl Iterator<Item = ExchangeEffect<P>> {
+    pub(crate) fn drain_effects(&mut self) -> impl Iterator<Item = ExchangeEffect<P>> {
         self.out.drain(..)
     }
 
@@ -236,7 +236,7 @@ impl<P: Payload> Exchange<P> {
     ///
     /// Entries held by an earlier call are forgotten unless they are in `entries` again: the caller keeps the held
     /// messages in order and always passes the first.
-    pub fn reserve_append(&mut self, entries: &[EntryBlocks]) -> usize {
+    pub(crate) fn reserve_append(&mut self, entries: &[EntryBlocks]) -> usize {
         let (admitted, held) = self.gate.reserve(entries, self.config.gate_names_max, &mut self.ledger);
         self.length_conflicts += held.conflicts;
         for name in held.unwanted {

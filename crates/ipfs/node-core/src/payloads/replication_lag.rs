@@ -53,7 +53,7 @@ pub enum QuorumReserve {
 impl ReplicationLag {
     /// Whether the member could catch up quickly: at most [`CLOSE_BYTES_MAX`] and [`CLOSE_ENTRIES_MAX`] behind.
     #[must_use]
-    pub const fn is_close(&self) -> bool {
+    pub(crate) const fn is_close(&self) -> bool {
         self.bytes <= CLOSE_BYTES_MAX && self.entries <= CLOSE_ENTRIES_MAX
     }
 }
@@ -92,12 +92,12 @@ fn of_configuration(voters: &BTreeMap<NodeId, Incarnation>, close: &BTreeSet<Nod
 /// The most payload bytes a close voter may lack: a few seconds of copying.
 ///
 /// The data plane accepts 64 MiB of puts at once.
-pub const CLOSE_BYTES_MAX: u64 = 256 << 20;
+pub(crate) const CLOSE_BYTES_MAX: u64 = 256 << 20;
 
 /// The most entries a close voter may lack.
 ///
 /// By default a leader has at most 6,400 in flight per follower: 64 appends of 100.
-pub const CLOSE_ENTRIES_MAX: u64 = 10_000;
+pub(crate) const CLOSE_ENTRIES_MAX: u64 = 10_000;
 
 #[cfg(test)]
 mod tests;

@@ -16,7 +16,7 @@ impl<P: Payload> Exchange<P> {
     /// payload of the probe's bytes.
     ///
     /// During such a shortage, the import of a snapshot first deletes the blocks that the snapshot doesn't name.
-    pub fn monitor_capacity(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
+    pub(crate) fn monitor_capacity(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
         let Some(refused) = self.ledger.refused() else { return self.capacity_monitor.end_shortage() };
         let Some(notice) = self.capacity_monitor.next_notice(self.now, &self.tickets) else { return };
         self.out.extend(self.view.targets().iter().map(|&to| ExchangeEffect::Send { to, message: notice.clone() }));
@@ -37,27 +37,27 @@ impl<P: Payload> Exchange<P> {
     ///
     /// Without calls of [`monitor_capacity`](Self::monitor_capacity), the same as [`is_full`](Self::is_full).
     #[must_use]
-    pub const fn lacks_space(&self) -> bool {
+    pub(crate) const fn lacks_space(&self) -> bool {
         self.is_full() || self.capacity_monitor.has_shortage()
     }
 
     /// The peers that report a full store.
     #[must_use]
-    pub fn full_peers(&self) -> Vec<NodeId> {
+    pub(crate) fn full_peers(&self) -> Vec<NodeId> {
         self.capacity_monitor.full_peers(self.now)
     }
 
     /// The bytes of the snapshot being imported, once a lack of room has stopped the import although the store had
     /// dropped the other blocks.
     #[must_use]
-    pub const fn unfit_snapshot_bytes(&self) -> Option<u64> {
+    pub(crate) const fn unfit_snapshot_bytes(&self) -> Option<u64> {
         self.import.unfit_bytes()
     }
 
     /// The ticks after which a follower that waits for the payloads of a committed entry should get a snapshot: as
     /// long as a put may take.
     #[must_use]
-    pub const fn held_ticks_max(&self) -> u64 {
+    pub(crate) const fn held_ticks_max(&self) -> u64 {
         self.config.put_ticks_max
     }
 
@@ -72,7 +72,7 @@ impl<P: Payload> Exchange<P> {
 
     /// Whether a quorum remains without this node and without the peers that report a full store.
     #[must_use]
-    pub fn peers_have_space(&self) -> bool {
+    pub(crate) fn peers_have_space(&self) -> bool {
         self.view.is_quorum(|node| node != self.view.me() && !self.capacity_monitor.is_full(node, self.now))
     }
 }

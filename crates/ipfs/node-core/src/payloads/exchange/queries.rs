@@ -19,7 +19,7 @@ impl<P: Payload> Exchange<P> {
     ///
     /// A node that checks before reading a client's bytes stays within the memory limits.
     #[must_use]
-    pub fn has_capacity_for_put(&self, length: u32) -> bool {
+    pub(crate) fn has_capacity_for_put(&self, length: u32) -> bool {
         let (blocks, bytes) = self.dissemination.staged(&self.ledger);
         let may_stage = blocks < self.config.staged_blocks_max.saturating_add(self.config.puts_max)
             && bytes + u64::from(length) <= self.config.staged_bytes_max.saturating_add(self.config.put_bytes_max);
@@ -28,7 +28,7 @@ impl<P: Payload> Exchange<P> {
 
     /// Whether the node should go on applying entries with inlined bodies.
     #[must_use]
-    pub const fn has_capacity_for_inline(&self) -> bool {
+    pub(crate) const fn has_capacity_for_inline(&self) -> bool {
         self.inlines.bytes() < self.config.inline_bytes_max
     }
 
@@ -53,7 +53,7 @@ impl<P: Payload> Exchange<P> {
     /// The compaction index that reclaims all deleted blocks, if they are worth a flush. It isn't urgent, so the node
     /// should first let lagging members catch up.
     #[must_use]
-    pub fn compaction_suggested(&self) -> Option<LogIndex> {
+    pub(crate) fn compaction_suggested(&self) -> Option<LogIndex> {
         let (_, blocks) = self.ledger.held_back()?;
         self.ledger.last_delete().filter(|_| MANY_BLOCKS < blocks)
     }
@@ -70,13 +70,13 @@ impl<P: Payload> Exchange<P> {
 
     /// Whether a recent write to the store failed for lack of space.
     #[must_use]
-    pub const fn is_full(&self) -> bool {
+    pub(crate) const fn is_full(&self) -> bool {
         self.ledger.is_full()
     }
 
     /// Whether payload writes are in progress and none has ended for `stall_ticks`.
     #[must_use]
-    pub const fn is_stalled(&self) -> bool {
+    pub(crate) const fn is_stalled(&self) -> bool {
         self.ledger.is_stalled()
     }
 
@@ -88,14 +88,14 @@ impl<P: Payload> Exchange<P> {
 
     /// Whether a held entry or a proposal waits for the block.
     #[must_use]
-    pub fn is_awaited(&self, name: Multihash) -> bool {
+    pub(crate) fn is_awaited(&self, name: Multihash) -> bool {
         self.gate.lacks(name) || 0 < self.proposals.waiting_for(name)
     }
 
     /// At the leader, the lag of every member according to the last [measurement](crate::payloads::ExchangeInput::Measured); empty
     /// elsewhere.
     #[must_use]
-    pub fn lags(&self) -> Vec<ReplicationLag> {
+    pub(crate) fn lags(&self) -> Vec<ReplicationLag> {
         let Some(lag_inputs) = &self.lag_inputs else { return Vec::new() };
         // The log may have been compacted since.
         let compacted = lag_inputs.compacted.max(self.log.compacted());

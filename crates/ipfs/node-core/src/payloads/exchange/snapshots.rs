@@ -14,7 +14,7 @@ impl<P: Payload> Exchange<P> {
     /// Holds the sweep for orphans until an entry or a snapshot makes the loss good; to be called before the replay.
     ///
     /// A full store still drops the blocks that a snapshot doesn't name.
-    pub const fn await_lost_tail(&mut self, lost: LostTail) {
+    pub(crate) const fn await_lost_tail(&mut self, lost: LostTail) {
         self.reclamation.log_lost(lost);
     }
 
