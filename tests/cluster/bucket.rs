@@ -42,7 +42,7 @@ async fn each_node_keeps_a_bounded_part_and_serves_all_blocks_also_after_a_resta
     for node in cluster.running() {
         read_all(node, 0..420).await;
         let status = until(node, "the node is within its room", |it| it.local_bytes < Some(64 * BLOCK_BYTES)).await;
-        assert!(336 <= status.traffic.cold_reads && status.traffic.failed_reads == 0, "{status:?}");
+        assert!(status.traffic.cold_reads >= 336 && status.traffic.failed_reads == 0, "{status:?}");
         let mut scrub = node.scrub_now();
         while let Some(step) = scrub.step().await.unwrap() {
             assert_eq!((step.repaired, step.unrepairable), (0, Vec::new()), "an evicted copy is no damage");

@@ -65,7 +65,7 @@ async fn a_member_does_not_report_a_count_of_its_missing_copies_from_before_a_sn
     cluster.rejoin(follower);
     let installed = until(node, "the snapshot is installed", |status| status.cold_blocks == 60).await;
     assert_ne!(installed.lacking_bytes, Some(0));
-    until(node, "the next count", |status| Some(0) < status.lacking_bytes).await;
+    until(node, "the next count", |status| status.lacking_bytes > Some(0)).await;
     cluster.bucket.set([follower], None);
     until(node, "the blocks are fetched", |status| status.lacking_bytes == Some(0)).await;
     cluster.stop().await;

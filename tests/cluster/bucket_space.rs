@@ -33,7 +33,7 @@ async fn deleted_blocks_leave_the_bucket_after_their_checkpoints_and_the_delay()
     cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = Duration::MAX);
     checkpoint(node).await;
     delete_all(node, (0..160).filter(|number| number % 4 != 0)).await;
-    until(node, "the rest is repacked", |status| 190 * BLOCK_BYTES < status.pack_bytes).await;
+    until(node, "the rest is repacked", |status| status.pack_bytes > 190 * BLOCK_BYTES).await;
     cluster.bucket.tune(cluster.running(), |policy| policy.checkpoint_interval = Duration::ZERO);
     checkpoint(node).await;
     checkpoint(node).await;
@@ -66,7 +66,7 @@ async fn a_checkpoint_keeps_deleted_blocks_until_a_purge_erases_them() {
     cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = Duration::MAX);
     purge(node).await;
     assert!(gone().all(|number| !cluster.bucket.holds(&block(number))));
-    assert!(0 < node.bucket_status().checkpoints);
+    assert!(node.bucket_status().checkpoints > 0);
     read_all(node, (16..100).filter(|number| *number != 50)).await;
     cluster.stop().await;
 }
@@ -139,8 +139,8 @@ async fn leaders_that_each_scrub_few_packs_reach_the_last_pack() {
         assert!(starts < 40, "the last pack is never read");
         cluster.crash(id).await;
         cluster.restart(id).await;
-        let status = until(cluster.node(id), "two packs are read", |it| 10 * BLOCK_BYTES < it.traffic.read_bytes).await;
-        if 0 < status.damaged_packs || cluster.bucket.holds(&block(39)) {
+        let status = until(cluster.node(id), "two packs are read", |it| it.traffic.read_bytes > 10 * BLOCK_BYTES).await;
+        if status.damaged_packs > 0 || cluster.bucket.holds(&block(39)) {
             break;
         }
     }
@@ -215,7 +215,7 @@ async fn a_vanished_prefix_gets_no_pack_and_replaces_no_copy() {
     for (key, bytes) in away.into_iter().rev() {
         objects.put(&key, bytes).await.unwrap();
     }
-    until(node, "the work goes on", |it| it.cold_blocks == 60 && 0 < it.traffic.evicted_bytes).await;
+    until(node, "the work goes on", |it| it.cold_blocks == 60 && it.traffic.evicted_bytes > 0).await;
     read_all(node, 0..60).await;
     cluster.stop().await;
 }
@@ -238,7 +238,7 @@ async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_befor
     cluster.recover_alone(survivor).await;
     cluster.restart(survivor).await;
     let node = cluster.node(survivor);
-    until(node, "the missing packs are marked", |status| status.awaits_adoption && 0 < status.damaged_packs).await;
+    until(node, "the missing packs are marked", |status| status.awaits_adoption && status.damaged_packs > 0).await;
     // The survivor still lists these blocks, and has lost them with the history that deleted them.
     delete_all(node, deleted()).await;
     until(node, "the moved blocks are found", |status| status.damaged_packs == 0).await;

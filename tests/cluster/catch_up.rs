@@ -37,7 +37,7 @@ async fn transfers(way: Way) -> u64 {
         assert!(cluster.node(leader).put_many(some.to_vec()).await.iter().all(Result::is_ok));
     }
     if way == Way::Snapshot {
-        let has_compacted = |node: &Node| 10 < node.status().driver.core.anchor.index.0;
+        let has_compacted = |node: &Node| node.status().driver.core.anchor.index.0 > 10;
         eventually("the logs are compacted", TEST_TIMEOUT, || cluster.running().all(has_compacted).then_some(())).await;
     }
     assert!(cluster.member(leader).blocks.damage(block(333).multihash()));

@@ -112,7 +112,7 @@ async fn puts_and_deletes_while_leadership_moves_happen_once_or_not_at_all() {
         async move {
             let (mut present, mut open) = (BTreeSet::<Multihash>::new(), BTreeSet::<Multihash>::new());
             for seed in 0.. {
-                if 40 <= seed && MOVES <= moved.load(Ordering::Relaxed) {
+                if seed >= 40 && moved.load(Ordering::Relaxed) >= MOVES {
                     break;
                 }
                 let block = block(seed * 4 + id.0 as u32, if seed % 2 == 0 { 600 } else { 20_000 });

@@ -98,7 +98,7 @@ async fn under_load_two_nodes_come_the_leader_goes_and_a_dead_node_is_replaced_b
 
     stop.store(true, Ordering::Relaxed);
     let acknowledged = writing.await.expect("the writer ends");
-    assert!(0 < acknowledged, "there was load");
+    assert!(acknowledged > 0, "there was load");
     // Reading through the newcomers is enough: nodes 2 and 3 were members from the start.
     for seed in 0..acknowledged {
         for id in [4, 6] {

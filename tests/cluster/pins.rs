@@ -112,7 +112,7 @@ async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_ref
 
     cluster.restart(late).await;
     cluster.level().await;
-    let imported = || (0 < cluster.node(late).status().exchange.imported_names).then_some(());
+    let imported = || (cluster.node(late).status().exchange.imported_names > 0).then_some(());
     eventually("the member tells that names came by a snapshot", TEST_TIMEOUT, imported).await;
     lead(&cluster, late).await;
     let node = cluster.node(late);

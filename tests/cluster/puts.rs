@@ -31,7 +31,7 @@ async fn a_put_through_any_node_is_readable_through_every_node() {
         for bytes in [0, 1, 4096, 4097, 300_000] {
             let block = block(seed as u32 + 1, bytes);
             let written = node.put(block.clone()).await.expect("a healthy cluster takes a put");
-            let expected = if bytes == 0 && 0 < seed { Outcome::AlreadyPresent } else { Outcome::Created };
+            let expected = if bytes == 0 && seed > 0 { Outcome::AlreadyPresent } else { Outcome::Created };
             assert_eq!(written.outcome, expected);
             read_everywhere(&cluster, &block).await;
         }
@@ -106,7 +106,7 @@ async fn blocks_ride_in_the_log_up_to_the_limit_and_beside_it_above() {
         node.put(block(seed, bytes)).await.expect("put");
         let grown =
             eventually("the log grows", TEST_TIMEOUT, || Some(logged() - before).filter(|grown| *grown != 0)).await;
-        assert_eq!(grown < 200, 4096 < bytes, "{bytes} bytes made the log grow by {grown}");
+        assert_eq!(grown < 200, bytes > 4096, "{bytes} bytes made the log grow by {grown}");
     }
     cluster.stop().await;
 }
@@ -234,7 +234,7 @@ async fn small_blocks_of_one_call_are_put_across_an_election_and_cost_no_entry_a
     }
     let log_bytes = || node.status().driver.log_bytes;
     let logged =
-        eventually("the status has the puts", TEST_TIMEOUT, || Some(log_bytes()).filter(|bytes| 12_000 < *bytes));
+        eventually("the status has the puts", TEST_TIMEOUT, || Some(log_bytes()).filter(|bytes| *bytes > 12_000));
     let logged = logged.await;
     // The node looks a few blocks up one by one, and more blocks together.
     for count in [2, 20] {
@@ -278,7 +278,7 @@ async fn many_small_blocks_of_one_call_go_beside_the_log_unless_they_are_tiny() 
     for block in small.iter().chain(&tiny) {
         read_everywhere(&cluster, block).await;
     }
-    let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 60 * 512 < *bytes);
+    let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| *bytes > 60 * 512);
     let logged = eventually("the log has the tiny blocks", TEST_TIMEOUT, log_bytes).await;
     assert!(logged < 60 * 1_000, "the log has {logged} bytes");
 
@@ -380,7 +380,7 @@ async fn the_small_blocks_of_a_large_mixed_call_are_put_in_groups() {
     let node = cluster.node(cluster.leader().await);
     let blocks = (0..128).map(|seed| block(seed, 4_000)).chain([block(0, 50_000)]).collect();
     assert!(node.put_many_once(blocks).await.iter().all(Result::is_ok));
-    let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 128 * 32 < *bytes);
+    let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| *bytes > 128 * 32);
     let logged = eventually("the log has the puts", TEST_TIMEOUT, log_bytes).await;
     assert!(logged < 128 * 300, "the log has {logged} bytes");
     cluster.stop().await;

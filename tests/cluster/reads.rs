@@ -34,7 +34,7 @@ async fn a_follower_far_from_the_leader_reports_absent_after_one_round_trip() {
         begun.elapsed()
     };
     // The first read waits for the term's first commit.
-    timeout(TEST_TIMEOUT, async { while 4 * ONE_WAY <= timed_read().await {} }).await.expect("a read without a round");
+    timeout(TEST_TIMEOUT, async { while timed_read().await >= 4 * ONE_WAY {} }).await.expect("a read without a round");
     assert!((2 * ONE_WAY..4 * ONE_WAY).contains(&timed_read().await));
     cluster.stop().await;
 }

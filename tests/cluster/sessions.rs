@@ -182,7 +182,7 @@ async fn a_member_that_got_a_snapshot_knows_what_was_carried_out_before() {
     .await;
     cluster.restart(late).await;
     cluster.level().await;
-    let imported = || (0 < cluster.node(late).status().exchange.imported_names).then_some(());
+    let imported = || (cluster.node(late).status().exchange.imported_names > 0).then_some(());
     eventually("the member tells that names came by a snapshot", TEST_TIMEOUT, imported).await;
     // From now on the member's own table decides.
     lead(&cluster, late).await;

@@ -68,7 +68,7 @@ async fn a_new_member_gets_all_blocks_but_a_lost_one_which_it_lists_until_the_ne
     let new = cluster.join().await;
     cluster.node(leader).add_member(cluster.newcomer(new)).await.expect("add");
     eventually("the other rows and blocks arrive, twice", TEST_TIMEOUT, || {
-        (2 * 29 <= cluster.node(new).status().exchange.imported_names).then_some(())
+        (cluster.node(new).status().exchange.imported_names >= 2 * 29).then_some(())
     })
     .await;
     assert!(holds(&cluster, new, 1..30));

@@ -90,7 +90,7 @@ async fn a_member_that_is_far_behind_catches_up_by_a_snapshot_while_others_write
         assert!(deleted || held.is_some(), "block {number} is held by the member itself");
     }
     // The status of the data plane is some ticks old.
-    let imported = || (0 < cluster.node(late).status().exchange.imported_names).then_some(());
+    let imported = || (cluster.node(late).status().exchange.imported_names > 0).then_some(());
     eventually("the member tells that names came by a snapshot", WATCHDOG, imported).await;
     cluster.stop().await;
 }
@@ -104,7 +104,7 @@ async fn a_member_that_dies_during_a_transfer_goes_on_and_fetches_hardly_anythin
     compacted(&cluster).await;
     cluster.restart(late).await;
     let held = |cluster: &Cluster| cluster.member(late).store.written();
-    eventually("most of it has come", TEST_TIMEOUT, || (100 <= held(&cluster)).then_some(())).await;
+    eventually("most of it has come", TEST_TIMEOUT, || (held(&cluster) >= 100).then_some(())).await;
     cluster.crash(late).await;
     let kept = held(&cluster);
     assert!(kept < 150, "the transfer was under way");
@@ -124,7 +124,7 @@ async fn a_transfer_survives_the_death_of_the_leader_that_gave_it() {
     compacted(&cluster).await;
     cluster.restart(late).await;
     let held = |cluster: &Cluster| cluster.member(late).store.written();
-    eventually("a part of it has come", TEST_TIMEOUT, || (40 <= held(&cluster)).then_some(())).await;
+    eventually("a part of it has come", TEST_TIMEOUT, || (held(&cluster) >= 40).then_some(())).await;
     let leader = cluster.leader().await;
     cluster.crash(leader).await;
     cluster.leader().await;

@@ -86,7 +86,7 @@ fn echo(from: impl Read, to: &mut impl Write, mut line: impl FnMut(&str)) -> Vec
         let _ = writeln!(to, "{text}");
         line(&text);
         last.push_back(text);
-        if QUOTED_LINES_MAX < last.len() {
+        if last.len() > QUOTED_LINES_MAX {
             last.pop_front();
         }
     }

@@ -36,7 +36,7 @@ fn upload(workspace: &Workspace, position: usize, name: &str) -> Result<()> {
     if exists(&format!("{name}@{}", env!("CARGO_PKG_VERSION"))) {
         return Ok(());
     }
-    if UPLOADS_AT_ONCE <= position {
+    if position >= UPLOADS_AT_ONCE {
         let minutes = if exists(name) { 1 } else { 10 };
         println!("Waiting {minutes} min for the rate limit.");
         std::thread::sleep(Duration::from_secs(minutes * 60));

@@ -77,7 +77,7 @@ impl Blockstore for ClusterBlockstore {
             let Some(block) = checked(&cid, data.as_ref())? else { continue };
             bytes += block.bytes().len();
             batch.push(block);
-            if BATCH_BLOCKS <= batch.len() || BATCH_BYTES <= bytes {
+            if batch.len() >= BATCH_BLOCKS || bytes >= BATCH_BYTES {
                 self.put_blocks(core::mem::take(&mut batch)).await?;
                 bytes = 0;
             }

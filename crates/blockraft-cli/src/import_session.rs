@@ -95,7 +95,7 @@ impl ImportSession {
                 }
                 exit = exit.max(of_dag(&error));
                 let left = roots.len() - index - 1;
-                if of_dag(&error) == Exit::Unreachable && 0 < left {
+                if of_dag(&error) == Exit::Unreachable && left > 0 {
                     output.complain(format_args!("no member can be reached: the last {left} roots may have no pin"));
                     break;
                 }

@@ -79,7 +79,7 @@ impl LineQueue {
     /// [`WAIT_PERIOD`], and once that is used up, not again until the queue is empty.
     pub(crate) fn push(&self, mut line: &[u8]) {
         let (mut state, now) = (self.state.lock(), Instant::now());
-        state.is_full |= self.bytes_max <= state.bytes;
+        state.is_full |= state.bytes >= self.bytes_max;
         if state.is_full {
             state.unreported += 1;
             return (self.losses.count)();
@@ -150,7 +150,7 @@ impl LineQueue {
     fn release(&self, bytes: usize, is_written: bool) -> u64 {
         let mut state = self.state.lock();
         state.bytes -= bytes;
-        state.is_full &= self.bytes_max / 2 < state.bytes;
+        state.is_full &= state.bytes > self.bytes_max / 2;
         if !is_written {
             state.unreported += 1;
             (self.losses.count)();

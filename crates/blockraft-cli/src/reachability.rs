@@ -32,7 +32,7 @@ impl Reachability {
     /// Reports to standard error how many of the `all` items were not requested, if any.
     pub(crate) fn report(&self, all: usize, output: &Output) {
         let left = all.saturating_sub(self.asked.load(Ordering::Relaxed));
-        if 0 < left {
+        if left > 0 {
             output.complain(format_args!("no member can be reached: the last {left} blocks were not tried"));
         }
     }

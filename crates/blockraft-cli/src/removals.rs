@@ -77,7 +77,7 @@ impl PinRemovals {
             let mut pins = pins_of(client, &setting.target).await?;
             pins.retain(|pin| pin.is_complete && pin.name == search.text);
             self.before.extend(pins.first().map(|pin| pin.root.clone()).zip(Some(pins)));
-            if most <= self.before.len() {
+            if self.before.len() >= most {
                 return Some(());
             }
         }
@@ -86,7 +86,7 @@ impl PinRemovals {
         }
         self.before.clear();
         for _ in 0..PAGES_MAX {
-            if most <= self.before.len() {
+            if self.before.len() >= most {
                 return Some(());
             }
             let page = client.pin_set().search(&search).await.ok()?;

@@ -29,7 +29,7 @@ impl ThreadCount {
     /// The builder of a runtime with these threads.
     pub(crate) fn builder(self) -> Builder {
         match self {
-            Self::Auto if 2 < thread::available_parallelism().map_or(1, NonZero::get) => Builder::new_multi_thread(),
+            Self::Auto if thread::available_parallelism().map_or(1, NonZero::get) > 2 => Builder::new_multi_thread(),
             // Catalog, log and stores have separate threads. So two cores leave no room for a second worker, and waking
             // a worker for each datagram costs more than the worker contributes.
             Self::Auto | Self::One => Builder::new_current_thread(),

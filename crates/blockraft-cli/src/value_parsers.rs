@@ -91,7 +91,7 @@ pub(crate) fn without_secrets(mut error: clap::Error) -> clap::Error {
 
 /// Refuses a second mention of standard input, which would be read as an empty file.
 pub(crate) fn check_stdin_once(paths: &[PathBuf]) -> Result<(), CommandError> {
-    if 1 < paths.iter().filter(|path| matches!(path.to_str(), Some("-" | "/dev/stdin"))).count() {
+    if paths.iter().filter(|path| matches!(path.to_str(), Some("-" | "/dev/stdin"))).count() > 1 {
         return Err(CommandError::usage("standard input can be read only once: name it once"));
     }
     Ok(())

@@ -27,7 +27,7 @@ impl StagingPin {
         if before < versions {
             client.keep_versions(name, versions).await?;
         }
-        let version = (0 < versions).then(|| format!("{VERSION_PINS}{name}"));
+        let version = (versions > 0).then(|| format!("{VERSION_PINS}{name}"));
         Ok(Self { version, lower_keep: (versions < before).then_some(versions) })
     }
 

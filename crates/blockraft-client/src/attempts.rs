@@ -133,7 +133,7 @@ impl RetryState {
 
     /// Whether the time is over.
     pub(crate) fn is_over(&self) -> bool {
-        self.deadline <= Instant::now()
+        Instant::now() >= self.deadline
     }
 
     /// The error for a caller at the deadline.

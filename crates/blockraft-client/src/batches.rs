@@ -18,9 +18,9 @@ pub(crate) fn cut(weights: &[RequestWeight], body_bytes_max: usize) -> Vec<Range
     let mut batches = Vec::new();
     let (mut start, mut header_bytes, mut body_bytes) = (0, 0, 0);
     for (index, weight) in weights.iter().enumerate() {
-        let full = BLOCKS_MAX <= index - start
-            || HEADER_BYTES_MAX < header_bytes + weight.header_bytes + LENGTH_BYTES
-            || body_bytes_max < body_bytes + weight.body_bytes;
+        let full = index - start >= BLOCKS_MAX
+            || header_bytes + weight.header_bytes + LENGTH_BYTES > HEADER_BYTES_MAX
+            || body_bytes + weight.body_bytes > body_bytes_max;
         if full && start < index {
             batches.push(start..index);
             (start, header_bytes, body_bytes) = (index, 0, 0);

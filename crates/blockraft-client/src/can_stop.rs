@@ -40,7 +40,7 @@ impl Client {
         let (verdict, seen) = loop {
             // Under writes, no follower has the leader's commit index of the same moment.
             commits.retain(|(seen, _)| seen.elapsed() < LAG_MAX);
-            let is_last = timeout <= began.elapsed();
+            let is_last = began.elapsed() >= timeout;
             let seen = reports(self, &self.status_all().await).await;
             commits.extend(committed(&seen).map(|index| (Instant::now(), index)));
             match can_stop_named(&seen, node, commits.front().map_or(LogIndex::ZERO, |(_, index)| *index), names) {

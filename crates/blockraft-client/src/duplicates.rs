@@ -38,7 +38,7 @@ impl DuplicatePredictor {
         if self.are_likely.load(Ordering::Relaxed) {
             count_down(&self.unasked)
         } else {
-            LARGE_BYTES_MIN <= bytes && count_down(&self.large_unasked)
+            bytes >= LARGE_BYTES_MIN && count_down(&self.large_unasked)
         }
     }
 }

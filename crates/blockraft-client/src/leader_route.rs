@@ -77,7 +77,7 @@ impl LeaderRoute {
             state.score = state.score.saturating_sub(OTHER_REQUEST_COST);
             return None;
         }
-        let is_wanted = state.is_allowed && SCORE_MIN <= state.score && !state.failed_at.is_some_and(is_recent);
+        let is_wanted = state.is_allowed && state.score >= SCORE_MIN && !state.failed_at.is_some_and(is_recent);
         state.score = SCORE_MAX.min(state.score + small_writes);
         let (_, leader) = state.leader.filter(|(_, leader)| is_wanted && *leader != current)?;
         let slot = known_members.slot(leader)?;

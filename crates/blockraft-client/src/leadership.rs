@@ -69,7 +69,7 @@ impl Client {
                     }
                 }
             }
-            if deadline <= Instant::now() {
+            if Instant::now() >= deadline {
                 return Err(TransferError::NoLeader);
             }
             sleep(PAUSE).await;

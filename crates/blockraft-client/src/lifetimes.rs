@@ -34,7 +34,7 @@ impl PinSet {
     pub async fn edit(&self, root: &Cid, options: &PinOptions, edit: &PinEdit) -> Result<bool, DagError> {
         check(&options.name)?;
         let meta = edit.meta.as_deref().unwrap_or_default();
-        if NOTES_MAX < meta.len() {
+        if meta.len() > NOTES_MAX {
             return Err(DagError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
         }
         let texts = meta.iter().flat_map(|note| [&note.key, &note.value]);

@@ -81,7 +81,7 @@ impl MemberHandle {
 
     /// Whether the member has more than one possible address.
     pub(crate) fn may_have_moved(&self) -> bool {
-        1 < self.candidates().len()
+        self.candidates().len() > 1
     }
 
     /// The connection, dialled if necessary. When the caller's patience ends, the dial goes on in the background, so
@@ -212,7 +212,7 @@ impl MemberHandle {
                 }
                 (begun, Liveness::Silent) => {
                     let time_limit = silence.max((busy / 2).min(PACE_INTERVAL));
-                    if time_limit <= silent_since.get_or_insert(begun).elapsed() && link.bytes_received() <= received {
+                    if silent_since.get_or_insert(begun).elapsed() >= time_limit && link.bytes_received() <= received {
                         return;
                     }
                     sleep(LIVENESS_FRESH_FOR).await;
@@ -361,7 +361,7 @@ async fn dial_one_of(
     configured: &MemberAddress,
 ) -> Result<(Arc<dyn MemberConnection>, MemberAddress), MemberFailureKind> {
     let dial = |(dial_index, endpoint)| async move {
-        if 0 < dial_index {
+        if dial_index > 0 {
             sleep(HEAD_START * dial_index).await;
         }
         (dialer.dial(&endpoint).await, endpoint)

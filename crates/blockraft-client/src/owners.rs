@@ -22,7 +22,7 @@ impl Client {
     pub async fn set_owner(&self, owner: &str, update: OwnerUpdate) -> Result<(), DagError> {
         check(owner)?;
         update.grant.iter().chain(&update.revoke).try_for_each(|name| check(name))?;
-        if GRANTS_MAX < update.grant.len().max(update.revoke.len()) {
+        if update.grant.len().max(update.revoke.len()) > GRANTS_MAX {
             return Err(DagError::Impossible { reason: format!("an owner has at most {GRANTS_MAX} references") });
         }
         match self.change(DagChange::SetOwner(owner.to_owned(), update)).await? {

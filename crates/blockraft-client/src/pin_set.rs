@@ -72,7 +72,7 @@ impl PinSet {
     /// [`DagError`].
     pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<PinOutcome, DagError> {
         check(&options.name)?;
-        if NOTES_MAX < options.meta.len() {
+        if options.meta.len() > NOTES_MAX {
             return Err(DagError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
         }
         options.meta.iter().try_for_each(|note| check(&note.key).and(check(&note.value)))?;

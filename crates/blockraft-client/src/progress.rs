@@ -40,7 +40,7 @@ pub(crate) async fn until_stalled(
         tokio::select! {
             biased;
             () = ended => return,
-            () = until_step(link, blocks, deadline), if STEP_BYTES <= bytes => {
+            () = until_step(link, blocks, deadline), if bytes >= STEP_BYTES => {
                 attempts.extend(Instant::now() + STEP_TIME_MAX, delay_max);
             }
             () = until_bucket_step(link, deadline, reads), if reads || !blocks.is_empty() => {
@@ -68,7 +68,7 @@ async fn until_step(link: &dyn MemberConnection, blocks: &[UnverifiedBlock], dea
         };
         // The count falls when the node loses a connection.
         lowest = lowest.min(delivered);
-        if STEP_BYTES <= delivered - lowest {
+        if delivered - lowest >= STEP_BYTES {
             return;
         }
     }
@@ -89,11 +89,11 @@ async fn until_bucket_step(link: &dyn MemberConnection, deadline: Instant, reads
                 (false, Some(_)) => continue,
                 (false, None) => None,
             },
-            Ok(InspectionResult::Bucket(status)) if 0 < status.cold_blocks => Some(status.traffic.read_bytes),
+            Ok(InspectionResult::Bucket(status)) if status.cold_blocks > 0 => Some(status.traffic.read_bytes),
             _ => None,
         };
         let Some(read_bytes) = read_bytes else { return pending().await };
-        if STEP_BYTES <= read_bytes.saturating_sub(*first.get_or_insert(read_bytes)) {
+        if read_bytes.saturating_sub(*first.get_or_insert(read_bytes)) >= STEP_BYTES {
             return;
         }
     }

@@ -122,7 +122,7 @@ impl Client {
                         let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
                         match self.pool.write_keeping_request_ids(&names, put_in, &mut attempts).await {
                             Err((AskError::Unknown { node }, Some(begun)))
-                                if (1 < blocks.len() && attempts.was_told_unknown())
+                                if (blocks.len() > 1 && attempts.was_told_unknown())
                                     || self.pool.full_since(started).is_some() =>
                             {
                                 let each = Box::pin(PartialPutOutcomes::new(&self.pool, started).run(
@@ -204,7 +204,7 @@ fn refuse_oversized(
     let bytes_max = u64::from(BLOCK_BYTES_MAX);
     for number in (0..blocks.len()).rev() {
         let bytes = blocks.get(number).map_or(0, |block| block.bytes().len() as u64);
-        if bytes_max < bytes {
+        if bytes > bytes_max {
             let (index, block) = (pending.remove(number), blocks.remove(number));
             settle(outcomes, index, Err(PutError::BlockTooLong { multihash: *block.multihash(), bytes, bytes_max }));
         }

@@ -63,8 +63,8 @@ impl BlockAccess for ReadAhead {
 
     fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
         let mut groups = self.groups.lock();
-        groups.retain(|group| 0 < group.strong_count());
-        if GROUPS_MAX <= groups.len() || self.is_cold.get() == Some(&false) {
+        groups.retain(|group| group.strong_count() > 0);
+        if groups.len() >= GROUPS_MAX || self.is_cold.get() == Some(&false) {
             return None;
         }
         let (task, blocks) = get_early(self.access.clone(), Arc::clone(&self.is_cold), names.to_vec()).remote_handle();
@@ -78,7 +78,7 @@ impl BlockAccess for ReadAhead {
 async fn get_early(access: ClientAccess, is_cold: Arc<OnceCell<bool>>, names: Vec<Multihash>) -> Arc<[Block]> {
     let ask = || async {
         let status = access.client.bucket_status_of(access.client.pool.current()).await;
-        status.is_ok_and(|status| 0 < status.traffic.cold_reads)
+        status.is_ok_and(|status| status.traffic.cold_reads > 0)
     };
     if !*is_cold.get_or_init(ask).await {
         return Arc::default();

@@ -82,5 +82,5 @@ impl Client {
 
 /// Nodes refuse a longer name as they refuse a request of a later release.
 pub(crate) const fn check(name: &str) -> Result<(), DagError> {
-    if NAME_BYTES_MAX < name.len() { Err(DagError::NameTooLong { bytes: name.len() }) } else { Ok(()) }
+    if name.len() > NAME_BYTES_MAX { Err(DagError::NameTooLong { bytes: name.len() }) } else { Ok(()) }
 }

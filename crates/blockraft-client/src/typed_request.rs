@@ -25,7 +25,7 @@ pub(crate) trait TypedRequest: Sync {
 
     /// Whether the node may need blocks from a bucket for the answer.
     fn reads_blocks(&self) -> bool {
-        0 < self.response_bytes()
+        self.response_bytes() > 0
     }
 
     /// The number of writes, if the request is short, may be repeated, and has only deletes or blocks of at most

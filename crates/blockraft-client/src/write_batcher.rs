@@ -222,7 +222,7 @@ impl<T, O> WriteBatcher<T, O> {
     fn is_one_more_full(&self) -> bool {
         let mut state = self.state.lock();
         let waiting = state.waiting.len();
-        let is_full = 0 < waiting && waiting.is_multiple_of(WRITES_MAX) && state.requests < REQUESTS_MAX;
+        let is_full = waiting > 0 && waiting.is_multiple_of(WRITES_MAX) && state.requests < REQUESTS_MAX;
         state.requests += usize::from(is_full);
         is_full
     }
@@ -244,7 +244,7 @@ impl<T, O> WriteBatcher<T, O> {
     fn next_request(&self) -> Option<(u64, Vec<QueuedWrite<T, O>>)> {
         let mut state = self.state.lock();
         let requests_max = if state.waiting.len() < WRITES_MAX { state.requests_max() } else { REQUESTS_MAX };
-        let is_spare = requests_max < state.requests
+        let is_spare = state.requests > requests_max
             && state.waiting.front().is_some_and(|oldest| oldest.since.elapsed() < WAIT_MAX);
         state.is_one_more = false;
         let count = state.waiting.len().min(WRITES_MAX);

@@ -206,7 +206,7 @@ impl CaDirectory {
             return Err(CertificateError::NoPredecessor);
         }
         let still =
-            |client: &IssuedClient| client.signer == SigningAuthority::Predecessor && 0 <= client.validity.days_left();
+            |client: &IssuedClient| client.signer == SigningAuthority::Predecessor && client.validity.days_left() >= 0;
         let clients: Vec<_> = self.unrevoked_clients()?.into_iter().filter(still).map(|client| client.name).collect();
         if clients.is_empty() { Ok(()) } else { Err(CertificateError::StillInUse { clients }) }
     }
@@ -320,7 +320,7 @@ impl CaDirectory {
         let copied = self.copied_records()?;
         let revoked = copied.iter().filter(|it| it.is_revoked).map(|it| it.record.key).collect();
         // Revoking a name skips its expired keys, whose records would then hold the name for ever.
-        let unexpired = copied.into_iter().map(|copied| copied.record).filter(|it| 0 <= it.validity.days_left());
+        let unexpired = copied.into_iter().map(|copied| copied.record).filter(|it| it.validity.days_left() >= 0);
         self.clients_by(unexpired, &revoked)
     }
 
@@ -417,7 +417,7 @@ impl CaDirectory {
         let mut keys = Vec::new();
         for held in held_certificates(&text) {
             let is_theirs = matches!(&held.subject, Subject::Client { name: holder, .. } if holder == name);
-            if is_theirs && 0 <= held.validity.days_left() && !keys.contains(&held.key) {
+            if is_theirs && held.validity.days_left() >= 0 && !keys.contains(&held.key) {
                 keys.push(held.key);
             }
         }
@@ -432,7 +432,7 @@ impl CaDirectory {
         let path = self.noted(name);
         let mut text = credentials.certificate_pem.trim_end().to_owned() + "\n";
         for held in held_certificates(&(read_if_present(&path)? + replaced)) {
-            if 0 <= held.validity.days_left() && !text.contains(&held.pem) {
+            if held.validity.days_left() >= 0 && !text.contains(&held.pem) {
                 text += &held.pem;
             }
         }

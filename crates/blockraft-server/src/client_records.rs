@@ -39,7 +39,7 @@ pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<Ke
     let in_use: BTreeSet<_> =
         in_use.values().filter_map(|it| it.record().ok().map(KeyFingerprint::from_bytes)).collect();
     let records = listing.iter().filter_map(|(key, target)| KeyRecord::of_reference(&format!("{name}/{key}"), target));
-    Ok(records.filter(|it| 0 <= it.validity.days_left() && !in_use.contains(&it.key)).map(|it| it.key).collect())
+    Ok(records.filter(|it| it.validity.days_left() >= 0 && !in_use.contains(&it.key)).map(|it| it.key).collect())
 }
 
 /// The members whose keys [`keys_to_revoke`] may miss, because they haven't replicated their records.
@@ -68,7 +68,7 @@ pub fn await_replication(dir: &CaDirectory, name: &ClientName) -> bool {
     }
     let (newest, begun) = (dir.keys_of(name).ok().and_then(|keys| keys.first().copied()), Instant::now());
     while !dir.copied_records().is_ok_and(|copied| copied.iter().any(|it| Some(it.record.key) == newest)) {
-        if REPLICATION_TIMEOUT <= begun.elapsed() {
+        if begun.elapsed() >= REPLICATION_TIMEOUT {
             return false;
         }
         #[expect(

@@ -480,7 +480,7 @@ fn read_identity(path: &Path) -> Result<NodeFile, DataDirError> {
     // The format version is checked first: this release may be unable to parse the other fields of a newer format.
     let version: FormatHeader =
         toml::from_str(&text).map_err(|source| DataDirError::Malformed { path: file.clone(), source })?;
-    if FORMAT < version.format {
+    if version.format > FORMAT {
         return Err(DataDirError::Newer { path: file, found: version.format });
     }
     let identity: NodeFile =

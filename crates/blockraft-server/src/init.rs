@@ -139,7 +139,7 @@ pub(crate) fn form_with(
         .collect();
 
     let unreadable = |source| DataDirError::Io { attempt: "reading", path: dir.clone(), source };
-    if 1 < members.len() && is_present(&dir.join("blockraft.toml")).map_err(unreadable)? {
+    if members.len() > 1 && is_present(&dir.join("blockraft.toml")).map_err(unreadable)? {
         // Only a lone node reads the settings beside its data directory.
         return Err(DataDirError::Exists { path: dir.join("blockraft.toml") }.into());
     }

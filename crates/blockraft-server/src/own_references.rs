@@ -18,7 +18,7 @@ pub(crate) async fn list(node: &Node, prefix: &str, consistency: Consistency) ->
             listing.extend(name.as_str().strip_prefix(prefix).map(|key| (key.to_owned(), reference.target)));
         }
         after = page.next;
-        if after.is_none() || LISTED_MAX <= listing.len() {
+        if after.is_none() || listing.len() >= LISTED_MAX {
             return Ok(listing);
         }
     }
@@ -38,7 +38,7 @@ pub(crate) async fn list_through(
             );
         }
         after = page.next;
-        if after.is_none() || LISTED_MAX <= listing.len() {
+        if after.is_none() || listing.len() >= LISTED_MAX {
             return Ok(listing);
         }
     }

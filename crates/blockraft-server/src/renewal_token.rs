@@ -99,7 +99,7 @@ impl RenewalToken {
     pub fn read(path: &Path) -> Result<Self, RenewalError> {
         let text = read_secret(path)?;
         let token: Self = toml::from_str(&text).map_err(|_| RenewalError::Malformed)?;
-        if FORMAT < token.renewal_format {
+        if token.renewal_format > FORMAT {
             return Err(RenewalError::Newer { found: token.renewal_format });
         }
         Ok(token)
@@ -118,7 +118,7 @@ impl RenewalToken {
         };
         credentials.check_for_node(Subject::Node { cluster, node, incarnation })?;
         let late = since_1970(SystemTime::now()).as_secs().saturating_sub(self.expires);
-        if 0 < late {
+        if late > 0 {
             return Err(RenewalError::Expired { ago: Duration::from_secs(late) });
         }
         // Missing or damaged credentials are a reason to renew, not to refuse.

@@ -118,7 +118,7 @@ async fn listed(node: &Node, consistency: Consistency) -> Result<BTreeSet<KeyFin
         let page = node.references(LOST_KEYS.to_owned(), after, PAGE, consistency).await?.value;
         keys.extend(page.references.iter().filter_map(|(name, _)| key_of(name.as_str())));
         after = page.next;
-        if after.is_none() || LOST_KEYS_MAX <= keys.len() {
+        if after.is_none() || keys.len() >= LOST_KEYS_MAX {
             return Ok(keys);
         }
     }

@@ -213,7 +213,7 @@ impl Supervisor {
         let Self { assembled: AssembledNode { node, blocks, table, .. }, service, directory, .. } = self;
         drop((node, service));
         let closing = tokio::spawn(async move {
-            while 1 < Arc::strong_count(&blocks) || 1 < Arc::strong_count(&table) {
+            while Arc::strong_count(&blocks) > 1 || Arc::strong_count(&table) > 1 {
                 sleep(USERS_LOOK_INTERVAL).await;
             }
             // A store waits for its threads when dropped.

@@ -114,7 +114,7 @@ impl JoinToken {
         // The parser's own error may quote the key.
         let advice = || serde::de::Error::custom("copy the whole file of `blockraft members invite` again");
         let token: Self = toml::from_str(&read_secret(path)?).map_err(|_| JoinError::Malformed(Box::new(advice())))?;
-        if FORMAT < token.format {
+        if token.format > FORMAT {
             return Err(JoinError::Newer { found: token.format });
         }
         Ok(token)

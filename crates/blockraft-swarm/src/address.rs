@@ -71,7 +71,7 @@ pub(crate) fn parse_list(text: &str) -> Option<Multiaddr> {
 /// Whether the text is a sound address of a peer, but of a transport such as QUIC.
 pub(crate) fn is_foreign(text: &str) -> bool {
     // A host, a port and the id at least.
-    let is_whole = parse_any(text).is_some_and(|address| 3 <= address.iter().count());
+    let is_whole = parse_any(text).is_some_and(|address| address.iter().count() >= 3);
     is_whole && PeerAddress::parse(text).is_ok_and(|parsed| parsed.address.is_none())
 }
 

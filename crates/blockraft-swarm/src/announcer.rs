@@ -159,7 +159,7 @@ impl Announcer {
                     if round.position.is_over() || round.position.terms != self.terms().await.0 {
                         return round.position;
                     }
-                    if addresses.is_empty() && 0 < round.backlog.len() {
+                    if addresses.is_empty() && round.backlog.len() > 0 {
                         self.counters.note(SUBJECT, Some(NO_ADDRESS.to_owned()));
                     }
                     work.overtake();
@@ -181,7 +181,7 @@ impl Announcer {
 
     async fn save(&self, position: &RoundPosition, announced: Vec<KeyspacePoint>, saved: &mut RoundPosition) {
         let has_moved = *saved != RoundPosition { clock: saved.clock, age: saved.age, ..position.clone() };
-        if has_moved || !announced.is_empty() || SAVE_PERIOD <= position.age.saturating_sub(saved.age) {
+        if has_moved || !announced.is_empty() || position.age.saturating_sub(saved.age) >= SAVE_PERIOD {
             saved.clone_from(position);
             let (receipts, position, dir) =
                 (self.receipts(position), position.clone(), self.share.config.folder.clone());

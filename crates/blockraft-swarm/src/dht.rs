@@ -114,7 +114,7 @@ impl SwarmHost {
             let chosen = self.exchange.peers().into_iter().filter(|peer| peer.is_chosen.load(Ordering::Relaxed));
             let hints = chosen.map(|peer| DhtContact::new(peer.id, Vec::new())).collect();
             let closest = self.look_up(DhtMessage::new(FIND_NODE, &self.id.to_bytes()), hints, drop).await;
-            let is_large = closest.is_some_and(|closest| REPLICAS <= closest.live.len());
+            let is_large = closest.is_some_and(|closest| closest.live.len() >= REPLICAS);
             sleep(if is_large { REFRESH_PAUSE_LARGE } else { pause }).await;
             pause = (2 * pause).min(REFRESH_PAUSE_SMALL);
         }

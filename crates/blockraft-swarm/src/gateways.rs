@@ -116,7 +116,7 @@ impl GatewayPool {
         let mut servers = self.servers.lock();
         let server = servers.get(&name).and_then(Weak::upgrade).unwrap_or_else(|| {
             let server = Arc::new(GatewaySlots::new(limits));
-            servers.retain(|_, known| 0 < known.strong_count());
+            servers.retain(|_, known| known.strong_count() > 0);
             servers.insert(name, Arc::downgrade(&server));
             server
         });
@@ -189,7 +189,7 @@ impl GatewaySupplier {
         };
         let read = receive_budget.read(&mut body(response).into_async_read(), length_max, &self.liveness).await;
         let (bytes, budget) = read.map_err(|error| format!("broke off its answer: {error}"))?;
-        if *block_bytes_max < bytes.len() {
+        if bytes.len() > *block_bytes_max {
             return Err(TOO_LONG.to_owned());
         }
         let block = Block::for_cid(cid, bytes).map_err(|_| "sent wrong bytes")?;

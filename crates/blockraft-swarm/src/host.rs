@@ -200,7 +200,7 @@ impl HostDriver {
             self.swarm.behaviour_mut().limits.bypass_peer_id(&peer);
         }
         let dials = self.dials.entry(peer).or_default();
-        let is_full = DIALS_MAX <= dials.len();
+        let is_full = dials.len() >= DIALS_MAX;
         let covers =
             |dial: &&mut PendingDial| is_full || addresses.iter().all(|address| dial.addresses.contains(address));
         if let Some(running) = dials.iter_mut().find(covers) {
@@ -293,7 +293,7 @@ impl HostDriver {
 pub(crate) fn dialled_surplus(peers: &[Arc<BitswapPeer>], is_asked: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
     let mut dialled: Vec<_> = peers.iter().filter(|peer| !peer.is_inbound).collect();
     let Some(excess) = dialled.len().checked_sub(DIALLED_KEPT_MAX) else { return Vec::new() };
-    dialled.retain(|peer| IDLE_TIME_MAX <= peer.idle_time() && !peer.is_kept() && !is_asked(peer.id));
+    dialled.retain(|peer| peer.idle_time() >= IDLE_TIME_MAX && !peer.is_kept() && !is_asked(peer.id));
     dialled.sort_by_cached_key(|peer| Reverse(peer.idle_time()));
     dialled.into_iter().take(excess).map(|peer| peer.id).collect()
 }

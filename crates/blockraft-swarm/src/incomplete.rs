@@ -16,7 +16,7 @@ impl IncompletePins {
     /// Beyond [`PINS_MAX`], the oldest pin is left to the next round: its fetch has probably failed.
     pub(crate) fn insert(&mut self, pin: PinId) {
         self.pins.insert(pin);
-        if PINS_MAX < self.pins.len() {
+        if self.pins.len() > PINS_MAX {
             self.pins.pop_first();
         }
     }

@@ -65,7 +65,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> YamuxMuxer<C> {
     fn drive(&mut self, context: &mut Context<'_>) -> Result<(), ConnectionError> {
         while let Poll::Ready(stream) = self.connection.poll_next_inbound(context) {
             let stream = stream.ok_or(ConnectionError::Closed)??;
-            if STREAMS_MAX <= self.inbound.len() {
+            if self.inbound.len() >= STREAMS_MAX {
                 return Err(ConnectionError::TooManyStreams);
             }
             self.inbound.push_back(stream);

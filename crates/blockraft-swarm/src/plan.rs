@@ -115,7 +115,7 @@ fn dialable(text: &str, filter: &DialFilter) -> Result<PeerAddress, String> {
 }
 
 fn each<T>(setting: &str, texts: &[String], parse: impl Fn(&str) -> Result<T, String>) -> Result<Vec<T>, String> {
-    if ITEMS_MAX < texts.len() {
+    if texts.len() > ITEMS_MAX {
         return Err(format!("{setting} has at most {ITEMS_MAX} items"));
     }
     texts.iter().map(|text| parse(text).map_err(|error| format!("{setting}: {error}"))).collect()

@@ -78,7 +78,7 @@ impl RoundPosition {
 
     /// A round doesn't end before the last root. Otherwise the same roots would always be left out.
     pub(crate) fn is_over(&self) -> bool {
-        ROUND_TIME <= self.age && RoundStage::Blocks <= self.stage
+        self.age >= ROUND_TIME && self.stage >= RoundStage::Blocks
     }
 
     pub(crate) fn pass(&mut self, pin: &PinInfo) {

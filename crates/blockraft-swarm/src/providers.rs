@@ -59,7 +59,7 @@ impl ProviderSelection {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        DIALABLE_MAX <= self.dialable.len()
+        self.dialable.len() >= DIALABLE_MAX
     }
 
     pub(crate) fn count(&self) -> usize {

@@ -76,7 +76,7 @@ impl ReadAhead {
             Ok(received)
         };
         let Some(file) = self.expected.lock().get(&key).cloned() else { return alone.await };
-        let may_begin = 0 < self.credit.load(Ordering::Relaxed);
+        let may_begin = self.credit.load(Ordering::Relaxed) > 0;
         let (want, arrival) = oneshot::channel();
         let received = match file.want(key, want, || may_begin && begin(Arc::clone(&file))) {
             Some(block) => Ok(self.credited(self.with_permit(block).await)),
@@ -142,7 +142,7 @@ impl ReadAhead {
         let links = links(cid.codec(), block.bytes(), limits).and_then(|links| stored(links, limits));
         let mut expected = self.expected.lock();
         for key in links.iter().flatten().take(EXPECTED_MAX / 2).map(|link| self.key(link)) {
-            if EXPECTED_MAX <= expected.len() {
+            if expected.len() >= EXPECTED_MAX {
                 // Links to blocks that the fetch never wants pile up.
                 let mut quota = 0..EXPECTED_MAX / 2;
                 expected.retain(|key, of| (Arc::ptr_eq(of, file) || of.brings(*key)) && quota.next().is_some());

@@ -139,7 +139,7 @@ impl RouterResponse<'_> {
         let part = timeout_at(self.end, self.response.chunk()).await.map_err(|_| SILENT)?;
         let Some(part) = part.map_err(|error| reason(&error))? else { return Ok(false) };
         self.length += part.len();
-        if length_max < self.length {
+        if self.length > length_max {
             return Err(format!("sent more than {length_max} bytes"));
         }
         self.unread.extend_from_slice(&part);

@@ -11,7 +11,7 @@ use crate::address::parse_id;
 /// The URL of `HOST[/tcp/PORT]/http`, `/https` or `/tls/http`, with a final slash. A peer id may follow.
 pub(crate) fn http_url(text: &str) -> Option<Url> {
     let text = text.trim().trim_end_matches('/');
-    if ADDRESS_BYTES_MAX < text.len() || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
+    if text.len() > ADDRESS_BYTES_MAX || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
         return None;
     }
     let text = text.rsplit_once("/p2p/").filter(|(_, id)| parse_id(id).is_some()).map_or(text, |(address, _)| address);

@@ -49,7 +49,7 @@ pub(crate) fn measure<M: Members>(members: &mut M, clients: u64, until: Until) -
             proposed = wanted;
         }
         applied = advance(members, applied)?;
-        if COMPACTED_ENTRIES <= applied - compacted {
+        if applied - compacted >= COMPACTED_ENTRIES {
             members.compact()?;
             compacted = applied;
         }

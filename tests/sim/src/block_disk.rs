@@ -76,7 +76,7 @@ impl BlockDisk {
             WriteSpace::Common => shelf.bytes_max,
             WriteSpace::Reserve => shelf.bytes_max.map(|bytes| bytes + RESERVE_BYTES),
         };
-        if capacity.is_some_and(|capacity| capacity < shelf.bytes + length) {
+        if capacity.is_some_and(|capacity| shelf.bytes + length > capacity) {
             return Err(NoSpace);
         }
         shelf.bytes += length;

@@ -102,7 +102,7 @@ impl Clients {
             heard: None,
         };
         for client in 0..count {
-            clients.clients[client].is_reader = 0 < client && clients.rng.permille(400);
+            clients.clients[client].is_reader = client > 0 && clients.rng.permille(400);
             if !clients.clients[client].is_reader && clients.rng.permille(600) {
                 clients.clients[client].write_pattern = WritePattern::InSession(None);
             }
@@ -117,7 +117,7 @@ impl Clients {
     /// need in order to show, so most worlds have no such client.
     pub(crate) fn draw_pinner(&mut self, env: &mut Environment, mut rng: SeededRng) {
         let client = self.clients.len();
-        if 0 < client && rng.permille(300) {
+        if client > 0 && rng.permille(300) {
             self.clients.push(Client { pinner: Some(Pinner::new(rng)), ..Client::default() });
             self.think(env, client);
         }
@@ -339,7 +339,7 @@ impl Clients {
         }
         let near = env.parameters.keys.min(self.blocks.len() as u64);
         let indices: Vec<usize> =
-            (0..3).filter(|_| 0 < near).map(|_| self.blocks.len() - 1 - self.importing.below(near) as usize).collect();
+            (0..3).filter(|_| near > 0).map(|_| self.blocks.len() - 1 - self.importing.below(near) as usize).collect();
         let known = indices.first().and_then(|index| self.blocks.get(*index)).map(|block| *block.multihash());
         let mut importer = self.clients[client].importer.take()?;
         if importer.wants_blocks() {

@@ -45,7 +45,7 @@ impl Dag {
     }
 
     pub(crate) fn open(&mut self, id: ImportId) -> Outcome {
-        if ImportLimits::FORMAT.imports_max <= self.imports.len() {
+        if self.imports.len() >= ImportLimits::FORMAT.imports_max {
             return Outcome::ImportsFull;
         }
         self.imports.insert(id, id.opened);
@@ -98,7 +98,7 @@ impl Dag {
         let links: usize =
             met.iter().filter_map(|dag_node| self.links.get(dag_node)).map(|links| links.as_slice().len()).sum();
         let PinLimits { dag_nodes_max, links_max } = PinLimits::FORMAT;
-        if mode == PinMode::Recursive && (dag_nodes_max < met.len() || links_max < links) {
+        if mode == PinMode::Recursive && (met.len() > dag_nodes_max || links > links_max) {
             return Outcome::TooLarge;
         }
         if !met.iter().all(is_known) {

@@ -29,7 +29,7 @@ pub(crate) fn drain(simulation: &mut Simulation, timeout: u64) -> Result<(), Vio
         drop(members);
         operator::discard_recovery(&mut simulation.env);
         let now = simulation.env.now;
-        if deadline < now {
+        if now > deadline {
             return Err(Violation {
                 invariant: Invariant::Progress,
                 at: now,

@@ -76,7 +76,7 @@ fn shut_down(simulation: &mut Simulation, hosts: &[Host], rng: &mut SeededRng) -
         });
     }
     // On slow links, the time may not suffice even with all voters. The node then tells the operator.
-    if 0 < warnings {
+    if warnings > 0 {
         return Ok(());
     }
     simulation.env.meet(CoveragePoint::SavedAtShutdown);
@@ -102,7 +102,7 @@ fn start_from_old_disks(
     }
     let (acknowledged, deadline) = (Rc::<Cell<LogIndex>>::default(), simulation.env.now + timeout);
     let putting = hosts[0].process.spawn(keep_putting(hosts[0].clone(), Rc::clone(&acknowledged)));
-    let is_put = simulation.run(deadline, |_| LogIndex::ZERO < acknowledged.get())?;
+    let is_put = simulation.run(deadline, |_| acknowledged.get() > LogIndex::ZERO)?;
     putting.abort();
     let is_saved = is_put && simulation.run(deadline, |simulation| acknowledged.get() <= saved(&simulation.env))?;
     conclude(simulation, demand(is_saved, Invariant::Progress, || "no restore point follows a put".to_owned()))?;

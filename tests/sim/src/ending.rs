@@ -32,7 +32,7 @@ pub(crate) fn finish_upkeep(simulation: &mut Simulation, timeout: u64) -> Result
         let work =
             rows.map_or_else(|| Some("no member is up to date".to_owned()), |rows| work(oracle, &rows, &library));
         let Some(what) = work else { return Ok(()) };
-        if deadline < now {
+        if now > deadline {
             return Err(Violation { invariant: Invariant::KeeperFinishes, at: now, what });
         }
         if let Some(&node_index) = node_index {
@@ -89,7 +89,7 @@ pub(crate) fn audit_catalogs(simulation: &Simulation, node_indices: &[usize]) ->
 fn audit(rows: &KeeperCatalog) -> Result<[u8; 16], String> {
     let export = rows.export().map_err(|error| error.to_string())?;
     let recount = export.recount(&|| true).map_err(|error| error.to_string())?;
-    if 0 < recount.faults + rows.underflows() {
+    if recount.faults + rows.underflows() > 0 {
         return Err(format!("{recount:?}, and {} underflows", rows.underflows()));
     }
     export.digest(&|| true).map_err(|error| error.to_string())
@@ -128,7 +128,7 @@ pub(crate) fn is_finished(oracle: &Oracle, id: PinId, pin: &Pin, record: &Gradua
         PinPhase::Releasing => false,
         PinPhase::Filling => {
             let lacks_all = pin.wanted().all(|dag_node| oracle.presence(&dag_node.multihash) == Presence::Absent);
-            record.waits_for_blocks() && 0 < pin.wanted().count() && lacks_all
+            record.waits_for_blocks() && pin.wanted().count() > 0 && lacks_all
         }
         PinPhase::Complete => {
             let replaces = record

@@ -37,12 +37,12 @@ impl ReadResponse {
         }
         match (consistency, presence) {
             (Consistency::Local, _) => Ok(()),
-            (Consistency::Linearizable, _) => demand(min_index <= position.index, Invariant::ReadsAreTrue, || {
+            (Consistency::Linearizable, _) => demand(position.index >= min_index, Invariant::ReadsAreTrue, || {
                 said(&format!("{min_index} was acknowledged before")).1
             }),
             (Consistency::Confirmed { at_least }, Presence::Absent) => {
                 let min_index = min_index.max(at_least.index);
-                demand(min_index <= position.index, Invariant::ReadsAreTrue, || {
+                demand(position.index >= min_index, Invariant::ReadsAreTrue, || {
                     said(&format!("{min_index} was acknowledged before")).1
                 })
             }
@@ -87,7 +87,7 @@ impl SurveyResponse {
             Consistency::Confirmed { at_least } => at_least.index.max(*min_index),
             Consistency::Linearizable => *min_index,
         };
-        demand(min_index <= position.index, Invariant::ReadsAreTrue, || {
+        demand(position.index >= min_index, Invariant::ReadsAreTrue, || {
             format!("{survey:?} was said as of {position}, but {min_index} was acknowledged before")
         })?;
         match survey {

@@ -108,7 +108,7 @@ impl Importer {
     /// Draws a cleanup: unpin a root, expire an abandoned import, move a reference, or collect a block that may be
     /// unpinned.
     fn garden(&mut self, rng: &mut SeededRng, oracle: &Oracle, known: Option<Multihash>) -> ClientOperation {
-        if (PINS_MAX < self.pinned.len() || rng.permille(150))
+        if (self.pinned.len() > PINS_MAX || rng.permille(150))
             && let Some(root) = rng.pick(&self.pinned)
         {
             self.pinned.retain(|pinned| *pinned != root);
@@ -198,7 +198,7 @@ impl Importer {
             (Step::End, Some(_), _) => self.reset(),
             _ => {
                 self.failures += 1;
-                if FAILURES_MAX < self.failures {
+                if self.failures > FAILURES_MAX {
                     self.reset();
                 }
             }

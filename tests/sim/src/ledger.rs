@@ -59,7 +59,7 @@ impl Ledger {
         if let Some(settled) = session.settled.get(&request_id.sequence) {
             return Some(*settled);
         }
-        if PENDING_COMMANDS_MAX <= session.settled.len() as u64 {
+        if session.settled.len() as u64 >= PENDING_COMMANDS_MAX {
             return refused(Outcome::SessionFull);
         }
         None
@@ -86,10 +86,10 @@ impl Ledger {
         let outcomes = |sessions: &BTreeMap<SessionId, Session>| -> usize {
             sessions.values().map(|session| session.settled.len()).sum()
         };
-        while sessions_max < self.sessions.len() {
+        while self.sessions.len() > sessions_max {
             self.drop_oldest(|_| true);
         }
-        while outcomes_max < outcomes(&self.sessions) {
+        while outcomes(&self.sessions) > outcomes_max {
             self.drop_oldest(|session| !session.settled.is_empty());
         }
     }

@@ -68,7 +68,7 @@ impl Nemesis {
         // A hunt is quick: a new leader is struck within the time of its first message and sync.
         let parameters = &env.parameters;
         let moments = Span { min: 100, max: parameters.latency.max + parameters.log_sync.max };
-        let delay = if 0 < self.prey { moments } else { parameters.strokes }.draw(&mut self.rng);
+        let delay = if self.prey > 0 { moments } else { parameters.strokes }.draw(&mut self.rng);
         env.after(delay, 0, None, EventKind::Stroke);
     }
 
@@ -79,7 +79,7 @@ impl Nemesis {
         let favourite = env.parameters.favourite.filter(|_| self.rng.permille(500));
         let Some(kind) = favourite.or_else(|| self.rng.pick(&self.kinds)) else { return };
         self.schedule(env);
-        if 0 < self.prey && !self.rng.permille(STROKES_AMID_HUNT_PERMILLE) {
+        if self.prey > 0 && !self.rng.permille(STROKES_AMID_HUNT_PERMILLE) {
             return self.hunt(env, members);
         }
         // Leaders are struck more often: they have more to lose.
@@ -108,7 +108,7 @@ impl Nemesis {
             }
             Fault::Pause => {
                 let micros = self.rng.between(1_000, 4 * env.parameters.election_max());
-                if env.parameters.election_max() < micros {
+                if micros > env.parameters.election_max() {
                     env.meet(CoveragePoint::PausedLong);
                 }
                 env.strike(kind);
@@ -260,7 +260,7 @@ impl Nemesis {
         let is_whole = members[node].is_living() && !env.shadows.is_recovering(node);
         let may_strike = is_whole && env.high_water_model.rolled_back().is_none() && env.forked().is_none();
         // A world has only one recovery, which should meet packs if the world has a bucket.
-        let is_due = env.bucket.as_ref().is_none_or(|it| it.model.tier.as_ref().is_some_and(|tier| 0 < tier.packs));
+        let is_due = env.bucket.as_ref().is_none_or(|it| it.model.tier.as_ref().is_some_and(|tier| tier.packs > 0));
         if may_strike && is_due && self.rng.permille(300) && self.admin.is_quorum(env, members, is_left) {
             members[node].go_on_alone(env);
         }
@@ -338,7 +338,7 @@ impl Nemesis {
     fn stall(&mut self, env: &mut Environment, kind: Fault) {
         let max =
             if self.rng.permille(600) { self.rng.between(10_000, 3 * env.parameters.election_max()) } else { 4_000 };
-        if 10_000 <= max {
+        if max >= 10_000 {
             env.strike(kind);
         }
         match kind {

@@ -487,7 +487,7 @@ impl Oracle {
 
     /// Whether the block was put again after a delete.
     pub(crate) fn is_back(&self, name: &Multihash) -> bool {
-        self.rows.get(name).is_some_and(|events| 2 < events.len())
+        self.rows.get(name).is_some_and(|events| events.len() > 2)
     }
 
     /// All present blocks.

@@ -70,7 +70,7 @@ impl PinAudit {
 
     /// Whether a pin holds blocks, and has steps left.
     pub(crate) fn is_half_done(&self) -> bool {
-        self.pins.values().any(|pin| pin.phase != PinPhase::Complete && 0 < pin.vertices)
+        self.pins.values().any(|pin| pin.phase != PinPhase::Complete && pin.vertices > 0)
     }
 
     pub(crate) fn pictures(&self) -> BTreeMap<PinId, PinPicture> {

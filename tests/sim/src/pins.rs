@@ -143,7 +143,7 @@ impl Pins {
         if pin.phase != PinPhase::Complete {
             return DagOutcome::PinIncomplete;
         }
-        if !pin.is_shared && 1 < pin.held.len() {
+        if !pin.is_shared && pin.held.len() > 1 {
             (pin.is_shared, pin.is_converting) = (true, true);
             pin.ahead.dag_nodes.insert(pin.request.root.dag_node());
             self.shares.roots.insert(id, pin.request.root.dag_node());

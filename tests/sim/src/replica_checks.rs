@@ -203,7 +203,7 @@ impl ReplicaChecks {
 
 /// Checks that every queue is within its limit.
 pub(crate) fn check_bounds(env: &mut Environment, node_index: usize, driver: &DriverStatus, status: &ExchangeStatus) {
-    if 0 < driver.held_appends {
+    if driver.held_appends > 0 {
         env.meet(CoveragePoint::GateHeld);
     }
     let bounds = &status.bounds;
@@ -225,7 +225,7 @@ pub(crate) fn check_bounds(env: &mut Environment, node_index: usize, driver: &Dr
         ("reclaims", status.reclaims as u64, (bounds.reclaims_max + bounds.sweep_page) as u64),
         ("repairs", status.repairs as u64, bounds.repairs_max as u64),
     ];
-    if let Some((what, value, bound)) = holds.into_iter().find(|(_, value, bound)| bound < value) {
+    if let Some((what, value, bound)) = holds.into_iter().find(|(_, value, bound)| value > bound) {
         let what = format!("node {} has {value} {what}, and {bound} are the most", node_index + 1);
         env.violation(Invariant::Bounds, what);
     }

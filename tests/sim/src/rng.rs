@@ -35,7 +35,7 @@ impl SeededRng {
 
     /// True `parts` times out of a thousand.
     pub fn permille(&mut self, parts: u64) -> bool {
-        0 < parts && self.below(1_000) < parts
+        parts > 0 && self.below(1_000) < parts
     }
 
     /// A random item, or `None` if `among` is empty.

@@ -63,7 +63,7 @@ impl Session {
     pub(crate) fn begin(&mut self, wanted: ClientOperation, min_index: LogIndex) -> ClientOperation {
         let sequence = self.sequencer.begin(1).expect("few are open at a time");
         self.writes.push_back(Write { sequence, wanted, min_index, response: None, is_doubtful: false });
-        while self.writes_max < self.writes.len() {
+        while self.writes.len() > self.writes_max {
             self.writes.pop_front().into_iter().for_each(|oldest| self.sequencer.end(oldest.sequence));
         }
         self.ask(sequence)
@@ -110,7 +110,7 @@ impl Session {
                 demand(before == Some(settled) && done == before, Invariant::AtMostOnce, || {
                     format!("{request_id:?} was answered with {settled:?}, and came to {before:?}")
                 })?;
-                demand(write.min_index < settled.position.index, Invariant::WritesAreTrue, || {
+                demand(settled.position.index > write.min_index, Invariant::WritesAreTrue, || {
                     format!("{request_id:?} came to {settled:?}, and {} was acknowledged before", write.min_index)
                 })?;
                 write.response = Some(settled);

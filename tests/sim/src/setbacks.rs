@@ -72,7 +72,7 @@ pub fn small_follower() {
                 .for_each(|number| write(&mut simulation, ClientOperation::Delete(*block(number).multihash(), None)));
             put(&mut simulation, 20..23);
             let sheds = simulation.run(simulation.env.now + 60_000_000, |simulation| {
-                0 < simulation.env.coverage.count(CoveragePoint::Shed)
+                simulation.env.coverage.count(CoveragePoint::Shed) > 0
             });
             assert_eq!(sheds, Ok(true), "seed {seed}");
             put(&mut simulation, 3..5);

@@ -114,7 +114,7 @@ impl Simulation {
             _ => {
                 let comes = matches!(event.what, EventKind::Start)
                     && self.awaited.take_if(|initial_member| *initial_member == node).is_some();
-                if comes && 0 < self.env.oracle.len() {
+                if comes && self.env.oracle.len() > 0 {
                     self.env.meet(CoveragePoint::BornWithout);
                 }
                 if let Some(member) = self.members.get_mut(node) {

@@ -410,7 +410,7 @@ impl Cluster {
         print!("{}", outcome.render());
         let is_found = |control: Control| match control.in_model() {
             Some((_, words)) => matches!(&outcome.violations[..], [only] if only.contains(words)),
-            None => 0 < outcome.lost(),
+            None => outcome.lost() > 0,
         };
         match (self.selection.control, outcome.broken()) {
             (None, None) => println!("Nothing lost, nothing back, nothing wrong; every history explained."),

@@ -284,7 +284,7 @@ mod tests {
         let (stream, begun) = (TcpStream::connect(proxy.address()).unwrap(), Instant::now());
         proxy.fail_after(36, Outage::Cut);
         (0..3).for_each(|_| assert_eq!(&ask(&stream).unwrap(), b"twelve bytes"));
-        assert!(3 * DELAY <= begun.elapsed());
+        assert!(begun.elapsed() >= 3 * DELAY);
         assert!(ask(&stream).is_err());
         assert_eq!(proxy.counts(), Counts { requests: 4, failed: 1, up: 36, down: 36 });
         proxy.repair();
@@ -306,7 +306,7 @@ mod tests {
         let proxy = Proxy::with_latency(echo.address(), DELAY).unwrap();
         let begun = Instant::now();
         assert_eq!(&ask(&TcpStream::connect(proxy.address()).unwrap()).unwrap(), b"twelve bytes");
-        assert!(2 * DELAY <= begun.elapsed());
+        assert!(begun.elapsed() >= 2 * DELAY);
     }
 
     #[test]
@@ -316,7 +316,7 @@ mod tests {
             let (stream, begun) = (TcpStream::connect(proxy.address()).unwrap(), Instant::now());
             proxy.limit(direction, 120);
             ask(&stream).unwrap();
-            assert!(Duration::from_millis(100) <= begun.elapsed());
+            assert!(begun.elapsed() >= Duration::from_millis(100));
             proxy.fail_after(0, Outage::Busy);
             assert_eq!(&ask(&stream).unwrap(), b"HTTP/1.1 503");
         }

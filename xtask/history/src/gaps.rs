@@ -35,7 +35,7 @@ impl Gaps {
         [(None, over_all), (Some(client), of_client)]
             .into_iter()
             .filter_map(|(client, from)| Some(Gap { client, from_ns: from?, to_ns: at_ns }))
-            .filter(|gap| self.report_ns_min <= gap.to_ns.saturating_sub(gap.from_ns))
+            .filter(|gap| gap.to_ns.saturating_sub(gap.from_ns) >= self.report_ns_min)
             .collect()
     }
 }

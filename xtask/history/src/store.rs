@@ -109,7 +109,7 @@ async fn put(client: &RecordedClient, mut batch: Vec<Block>, ended: &mpsc::Sende
             ended.send(operation).await.ok().context("the history can't be written")?;
         }
         if let Some(block) = batch.first() {
-            if TIMEOUT < begun.elapsed() {
+            if begun.elapsed() > TIMEOUT {
                 bail!("block {} is not acknowledged after {TIMEOUT:?}", block.multihash());
             }
             sleep(PUT_PAUSE).await;

@@ -81,7 +81,7 @@ async fn look(
     let mut reads = stream::select_all(shares);
     while let Some((operation, end)) = reads.next().await {
         let Some(operation) = operation else { continue };
-        if UNREADABLE_MAX < found.unreadable {
+        if found.unreadable > UNREADABLE_MAX {
             let seen = found.seen();
             found.unreadable += (ends.len() as u64).saturating_sub(seen);
             break;

@@ -135,7 +135,7 @@ impl Socket {
         let mut bytes = Vec::with_capacity(length);
         let mut rest = AsyncReadExt::take(&mut self.0, length as u64);
         while bytes.len() < length {
-            ensure!(0 < rest.read_buf(&mut bytes).await?, "a frame is incomplete");
+            ensure!(rest.read_buf(&mut bytes).await? > 0, "a frame is incomplete");
         }
         Ok(bytes.into())
     }

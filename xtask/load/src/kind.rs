@@ -65,7 +65,7 @@ impl Operations {
         let puts: Vec<_> = puts.collect();
         let stored = stream::iter(puts).buffer_unordered(PUTS_MAX).try_collect::<Vec<()>>().await;
         stored.context("can't put the blocks that the load is about")?;
-        if 0 < count {
+        if count > 0 {
             sleep(SETTLE_TIME).await;
         }
         Ok(Self { kind, seed, block_bytes, stock, premade: Vec::new(), ahead: Mutex::default() })

@@ -64,7 +64,7 @@ impl Line {
     /// When a datagram with this payload arrives if sent at `now`, or `None` if lost.
     pub fn carry(&mut self, now: Instant, payload_bytes: usize) -> Option<Instant> {
         let LineOptions { delay, jitter, loss, bits_per_second, queue_bytes_max, .. } = self.options;
-        if PAYLOAD_BYTES_MAX < payload_bytes {
+        if payload_bytes > PAYLOAD_BYTES_MAX {
             return None;
         }
         let mut sent_at = now;
@@ -72,7 +72,7 @@ impl Line {
             let bytes = (payload_bytes + HEADER_BYTES) as u64;
             let begins_at = self.free_at.max(now);
             let waiting_bytes = (begins_at - now).as_secs_f64() * rate as f64 / 8.0;
-            if queue_bytes_max < waiting_bytes as u64 + bytes {
+            if waiting_bytes as u64 + bytes > queue_bytes_max {
                 return None;
             }
             sent_at = begins_at + Duration::from_secs_f64(bytes as f64 * 8.0 / rate as f64);

@@ -140,7 +140,7 @@ async fn work_on(connection: Connection, number: u32, options: LoadOptions, cloc
     let blocks_max = options.bytes_max / (options.block_bytes as u64).max(1);
     while Duration::from_nanos(clock.now_ns()) < options.time {
         let operation_number = shared.next.fetch_add(1, Ordering::Relaxed);
-        if blocks_max <= operation_number {
+        if operation_number >= blocks_max {
             return;
         }
         let Some(operation) = shared.operations.get(operation_number) else { return };

@@ -72,7 +72,7 @@ fn cargo_home() -> Result<PathBuf> {
 
 /// The first text in `bytes` that begins with one of the folders `private` and names something inside.
 fn private_path(bytes: &[u8], private: &[String]) -> Option<String> {
-    let texts = bytes.split(|byte| !byte.is_ascii_graphic() && *byte != b' ').filter(|text| 5 <= text.len());
+    let texts = bytes.split(|byte| !byte.is_ascii_graphic() && *byte != b' ').filter(|text| text.len() >= 5);
     texts.filter_map(|text| std::str::from_utf8(text).ok()).find_map(|text| {
         let dirs = private.iter().filter(|dir| dir.len() > 2);
         let mut paths = dirs.flat_map(|dir| text.match_indices(dir.as_str()));

@@ -57,7 +57,7 @@ impl Daemon {
         let mut stdout = BufReader::new(self.child.stdout.as_mut().context("standard output is not a pipe")?);
         let mut printed = String::new();
         while !printed.contains(text) {
-            ensure!(0 < stdout.read_line(&mut printed)?, "a process exited before it printed {text:?}: {printed}");
+            ensure!(stdout.read_line(&mut printed)? > 0, "a process exited before it printed {text:?}: {printed}");
         }
         Ok(printed)
     }

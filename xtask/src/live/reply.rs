@@ -132,7 +132,7 @@ pub fn request_head(server: SocketAddr, request: &str, length: usize) -> String 
     let mut lines = Vec::from_iter(request.split(" | ").map(String::from));
     lines[0] += if request.contains(" HTTP/1.0") { "" } else { " HTTP/1.1" };
     lines.extend((!request.contains(" | Host:")).then(|| format!("Host: {server}")));
-    lines.extend((0 < length).then(|| format!("Content-Length: {length}")));
+    lines.extend((length > 0).then(|| format!("Content-Length: {length}")));
     lines.join("\r\n") + "\r\nConnection: close\r\n\r\n"
 }
 
@@ -150,7 +150,7 @@ fn chunks(from: &mut impl BufRead) -> Result<Vec<u8>> {
 
 fn line(from: &mut impl BufRead) -> Result<String> {
     let mut bytes = Vec::new();
-    ensure!(0 < from.read_until(b'\n', &mut bytes)?, "the reply broke off");
+    ensure!(from.read_until(b'\n', &mut bytes)? > 0, "the reply broke off");
     Ok(String::from_utf8_lossy(&bytes).trim_end().to_owned())
 }
 

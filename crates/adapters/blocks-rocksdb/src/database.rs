@@ -228,7 +228,7 @@ impl Database {
         let mut live = 0;
         for row in self.database.iterator_cf(self.family(LENGTHS), IteratorMode::Start) {
             let length = <[u8; 4]>::try_from(&*row?.1).map_or(0, u32::from_le_bytes);
-            live += if BLOB_BYTES_MIN <= u64::from(length) { u64::from(length) } else { 0 };
+            live += if u64::from(length) >= BLOB_BYTES_MIN { u64::from(length) } else { 0 };
         }
         let garbage = stored.saturating_sub(live);
         // Each deleted byte is one more of garbage and one less of the others.

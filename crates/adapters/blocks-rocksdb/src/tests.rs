@@ -109,14 +109,14 @@ fn most_blocks_are_deleted_and_their_space_is_free_soon() {
     let blocks: Vec<Block> = (0..100).map(block).collect();
     block_on(store.put_many(&blocks)).unwrap();
     block_on(store.flush()).unwrap();
-    assert!(100 * BLOCK_BYTES as u64 <= blob_bytes(&directory));
+    assert!(blob_bytes(&directory) >= 100 * BLOCK_BYTES as u64);
     // Every tenth block stays, so that no file is garbage as a whole.
     let (kept, deleted): (Vec<&Block>, Vec<&Block>) = blocks.iter().partition(|block| block.bytes()[0] % 10 == 0);
     let names: Vec<Multihash> = deleted.iter().map(|block| *block.multihash()).collect();
     block_on(store.delete_many(&names)).unwrap();
 
     let begun = Instant::now();
-    while 20 * (BLOCK_BYTES as u64) < blob_bytes(&directory) {
+    while blob_bytes(&directory) > 20 * (BLOCK_BYTES as u64) {
         assert!(begun.elapsed() < Duration::from_secs(60), "{} bytes are left", blob_bytes(&directory));
         thread::yield_now();
     }

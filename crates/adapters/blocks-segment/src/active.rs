@@ -158,7 +158,7 @@ impl ActiveSegment {
         self.staged.push(body);
         self.tail += kind.record_bytes(location.length);
         self.staged.pad_to((self.tail - self.staged_from) as usize);
-        let written = if STAGED_BYTES_MAX <= self.staged.len() { self.write_staged()? } else { 0 };
+        let written = if self.staged.len() >= STAGED_BYTES_MAX { self.write_staged()? } else { 0 };
         self.footer.push(&FooterEntry { kind, offset: location.offset, length: location.length });
         Ok((location, written))
     }
@@ -207,7 +207,7 @@ impl ActiveSegment {
     /// Lets the device write the earlier records of a group commit while the later records are copied.
     fn start_writeback(&mut self) {
         let length = self.staged_from - self.written_back;
-        if 0 < length {
+        if length > 0 {
             self.file.start_writeback(self.written_back, length);
             self.written_back = self.staged_from;
         }

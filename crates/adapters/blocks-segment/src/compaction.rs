@@ -128,7 +128,7 @@ impl Segments {
         // A compaction that stops halfway would keep wholly dead segments waiting.
         let live_bytes = self.space.usage(segment).map_or(0, |usage| usage.live_bytes);
         let is_active = segment == self.active.number();
-        if (is_active || 0 < live_bytes) && !self.find_space(live_bytes.min(self.options.extent_bytes))? {
+        if (is_active || live_bytes > 0) && !self.find_space(live_bytes.min(self.options.extent_bytes))? {
             return Ok(None);
         }
         if is_active {
@@ -337,4 +337,4 @@ const READS_MAX: usize = 2;
 const THOROUGH_PERCENT: u64 = 10;
 
 // Padding counts as dead. With more padding, compaction would copy the same blocks for ever.
-const _: () = assert!(100 < THOROUGH_PERCENT * crate::active::BATCH_PER_PADDING_MIN);
+const _: () = assert!(THOROUGH_PERCENT * crate::active::BATCH_PER_PADDING_MIN > 100);

@@ -121,7 +121,7 @@ impl SegmentFiles {
         let mut state = self.state.lock();
         let mut closed = vec![state.close(segment)];
         state.keep(segment, file);
-        while self.open_max < state.by_use.len() {
+        while state.by_use.len() > self.open_max {
             closed.push(state.close_oldest());
         }
         drop(state);

@@ -207,7 +207,7 @@ impl SegmentReader {
     /// Warns of a segment's first damaged block, and whenever their number has doubled: a lost segment has thousands.
     fn warn_of_damage(&self, block: &Multihash, segment: u64) {
         let mut findings = self.findings.lock();
-        if DAMAGED_MAX <= findings.len() {
+        if findings.len() >= DAMAGED_MAX {
             findings.clear();
         }
         let damaged_in_segment = *findings.entry(segment).and_modify(|count| *count += 1).or_insert(1);

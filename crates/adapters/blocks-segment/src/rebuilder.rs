@@ -102,7 +102,7 @@ impl IndexRebuilder {
 
 /// The segments with records that the `rebuilt` index may lack.
 fn incomplete_segments(before: &Segments, rebuilt: &Segments) -> BTreeSet<u64> {
-    let in_use = before.space.usages().iter().filter(|(_, usage)| 0 < usage.live_bytes).map(|(segment, _)| *segment);
+    let in_use = before.space.usages().iter().filter(|(_, usage)| usage.live_bytes > 0).map(|(segment, _)| *segment);
     let ends = before.space.sealed().iter().map(|(segment, bytes)| (*segment, *bytes));
     let shorter = ends.filter(|(segment, bytes)| rebuilt.space.sealed().get(segment).is_none_or(|left| left < bytes));
     let synced = before.active.synced();

@@ -334,7 +334,7 @@ impl StoreRecovery {
             let usage = self.space.usage(*segment).unwrap_or_default();
             usage.tracking == DeadRecordTracking::Unread
                 || self.failing.contains(segment)
-                || (0 < usage.tombstone_bytes && self.space.has_unread_from(*segment))
+                || (usage.tombstone_bytes > 0 && self.space.has_unread_from(*segment))
         };
         let held: Vec<u64> = self.space.sealed().keys().copied().filter(is_held).collect();
         if let Some(segment) = held.last() {

@@ -81,7 +81,7 @@ pub(crate) fn scan(file: &dyn DiskFile, mark: RecordMagic, bodies_from: u64) -> 
     let mut offset = RECORDS_FROM;
     let mut small_records = 0;
     while offset < file_bytes {
-        if READ_AHEAD_AFTER <= small_records {
+        if small_records >= READ_AHEAD_AFTER {
             let records = read_ahead(file, mark, offset, bodies_from);
             offset = records.last().map_or(offset, |last| last.range().end);
             small_records = records.len();

@@ -119,11 +119,11 @@ impl WriterThread {
     /// Every sync costs processor time. So with concurrent callers, this thread first yields its core to waiting threads,
     /// which may add requests. If no thread waits, the batch begins at once.
     fn gather(&mut self, first: Option<WriterRequest>) -> Vec<WriterRequest> {
-        if 0 < self.yields_left {
+        if self.yields_left > 0 {
             thread::yield_now();
         }
         let requests: Vec<WriterRequest> = first.into_iter().chain(self.received.try_iter()).collect();
-        self.yields_left = if 1 < requests.len() { YIELDS_MAX } else { self.yields_left.saturating_sub(1) };
+        self.yields_left = if requests.len() > 1 { YIELDS_MAX } else { self.yields_left.saturating_sub(1) };
         requests
     }
 

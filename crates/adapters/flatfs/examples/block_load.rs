@@ -166,7 +166,7 @@ fn size(path: &Path) -> io::Result<u64> {
 
 #[tokio::main]
 async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<()> {
-    ensure!(8 <= bytes, "a block needs 8 bytes for its number");
+    ensure!(bytes >= 8, "a block needs 8 bytes for its number");
     tracing_subscriber::fmt().with_max_level(LevelFilter::WARN).with_writer(io::stderr).init();
     let (store, directory) = (Flatfs::open(format!("store-{id}"))?, PathBuf::from(format!("raft-{id}")));
     let blocks = CidBlocks::on_disk(Computing(store.clone()), RedbTable::open(directory.join("blocks.redb"))?)?;

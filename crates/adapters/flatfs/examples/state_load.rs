@@ -25,7 +25,7 @@ async fn main() -> Result<()> {
     let [directory, few, many, commands] = &arguments[..] else { bail!(USAGE) };
     let sizes: [u64; 2] = [few.parse()?, many.parse()?];
     let commands: u64 = commands.parse()?;
-    ensure!(!sizes.contains(&0) && CLIENTS <= commands, USAGE);
+    ensure!(!sizes.contains(&0) && commands >= CLIENTS, USAGE);
     let directory = tempfile::tempdir_in(directory)?;
     let small = Member::filled(&directory.path().join("few"), sizes[0]).await?;
     let large = Member::filled(&directory.path().join("many"), sizes[1]).await?;

@@ -23,7 +23,7 @@ pub(crate) struct UnflushedChanges(Mutex<Option<BTreeSet<String>>>);
 impl UnflushedChanges {
     pub(crate) fn note(&self, block_paths: &BlockPaths) {
         let mut changes = self.0.lock();
-        changes.take_if(|paths| PATHS_MAX <= paths.len());
+        changes.take_if(|paths| paths.len() >= PATHS_MAX);
         if let Some(paths) = changes.as_mut() {
             paths.extend([block_paths.file.clone(), block_paths.shard.clone()]);
         }

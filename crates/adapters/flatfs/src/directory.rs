@@ -90,7 +90,7 @@ impl Directory {
             return Err(not_a_file());
         }
         let length = metadata.len();
-        if BLOCK_BYTES_MAX < length {
+        if length > BLOCK_BYTES_MAX {
             return Err(io::Error::new(ErrorKind::InvalidData, format!("{length} bytes are too many for a block")));
         }
         let mut is_suspect = self.page_cache.is_inherited(metadata.modified()?);

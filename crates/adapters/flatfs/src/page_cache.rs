@@ -41,7 +41,7 @@ impl PageCache {
             return false;
         }
         let mut evicted = self.evicted.lock();
-        if EVICTED_MAX <= evicted.len() {
+        if evicted.len() >= EVICTED_MAX {
             evicted.clear();
         }
         evicted.insert(self.hasher.hash_one(&paths.file));

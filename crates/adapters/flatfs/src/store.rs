@@ -141,7 +141,7 @@ impl Flatfs {
 
     fn put(&self, paths: &BlockPaths, bytes: &[u8], space: &mut SpaceBudget) -> io::Result<()> {
         let (directory, length) = (&self.shared.directory, bytes.len() as u64);
-        if BLOCK_BYTES_MAX < length {
+        if length > BLOCK_BYTES_MAX {
             return Err(io::Error::new(ErrorKind::InvalidInput, format!("{length} bytes are too many for a block")));
         }
         let mut durability = SyncMode::AtFlush;

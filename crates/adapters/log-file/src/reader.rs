@@ -83,7 +83,7 @@ impl EntryReader {
         for index in (first.0..=last.min(found.record.last().position.index).0).map(LogIndex) {
             let (_, slot) = slots.next().filter(|(at, _)| **at == index).ok_or_else(|| damaged(group, index))?;
             bytes = bytes.saturating_add(u64::from(slot.size.body_bytes) + ENTRY_OVERHEAD_BYTES);
-            if bytes_max < bytes && !runs.is_empty() {
+            if bytes > bytes_max && !runs.is_empty() {
                 break;
             }
             if let Some(run) = runs.last_mut().filter(|run| run.can_take(*slot)) {

@@ -19,7 +19,7 @@ pub(crate) fn next_oldest(index: &LogFileIndex) -> Option<u64> {
             bytes += usage.bytes;
         }
         // The segment in which a busy group's log begins isn't worth a copy: the next compaction frees it.
-        if live_bytes == 0 || (1 < segments && live_bytes <= bytes / 4) {
+        if live_bytes == 0 || (segments > 1 && live_bytes <= bytes / 4) {
             oldest = Some(*next);
         }
     }
@@ -37,7 +37,7 @@ pub(crate) fn entries_before(index: &LogFileIndex, oldest: u64, bytes_max: u64) 
     let mut bytes = 0;
     for (id, at, slot) in segments.flat_map(|(first, _)| slots().filter(|(_, _, slot)| slot.segment == *first)) {
         bytes += slot.size.bytes();
-        if bytes_max < bytes && !chosen.is_empty() {
+        if bytes > bytes_max && !chosen.is_empty() {
             break;
         }
         chosen.push((id, at));

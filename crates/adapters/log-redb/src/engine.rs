@@ -136,7 +136,7 @@ impl LogReader for Engine {
                 return Err(damaged(group, index));
             }
             bytes += u64::from(entry.head.body_bytes) + ENTRY_OVERHEAD_BYTES;
-            if bytes_max < bytes && !entries.is_empty() {
+            if bytes > bytes_max && !entries.is_empty() {
                 break;
             }
             chain = entry.head.chain;

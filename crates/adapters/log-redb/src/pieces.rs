@@ -23,7 +23,7 @@ pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes
     if transaction_bytes < TRANSACTION_BYTES_MIN || whole.next_power_of_two() - whole <= whole / WASTE_DIVISOR {
         return pieces;
     }
-    while PAGE_BYTES < leaf_bytes(rest) && 0 < rest {
+    while leaf_bytes(rest) > PAGE_BYTES && rest > 0 {
         let page = (1_usize << (rest + PIECE_OVERHEAD_BYTES).ilog2()).clamp(PAGE_BYTES, PIECE_PAGE_BYTES_MAX);
         let piece = rest.min(page - PIECE_OVERHEAD_BYTES);
         pieces.push(piece);
@@ -31,7 +31,7 @@ pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes
         pages_bytes += page;
     }
     // A row of more than half a page shares its page with no row of the same size.
-    let row = if PAGE_BYTES / 2 < leaf_bytes(rest) { leaf_bytes(rest).next_power_of_two() } else { leaf_bytes(rest) };
+    let row = if leaf_bytes(rest) > PAGE_BYTES / 2 { leaf_bytes(rest).next_power_of_two() } else { leaf_bytes(rest) };
     if whole.next_power_of_two() <= pages_bytes + row {
         pieces.clear();
     }

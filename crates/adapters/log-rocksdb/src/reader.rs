@@ -83,7 +83,7 @@ impl LogReader for SharedDatabase {
                 return Err(damaged(index, "it breaks the digest chain"));
             }
             let cost = u64::from(entry.head.body_bytes) + ENTRY_OVERHEAD_BYTES;
-            if budget < cost && !entries.is_empty() {
+            if cost > budget && !entries.is_empty() {
                 break;
             }
             budget = budget.saturating_sub(cost);

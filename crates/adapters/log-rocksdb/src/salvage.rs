@@ -187,7 +187,7 @@ impl SalvageBatches {
     fn add(&mut self, entry: Entry, bytes: usize, log: &mut RocksLog) -> Result<(), CopyFailure> {
         self.entries.push(entry);
         self.bytes += bytes;
-        if BATCH_BYTES <= self.bytes { self.write(log) } else { Ok(()) }
+        if self.bytes >= BATCH_BYTES { self.write(log) } else { Ok(()) }
     }
 
     fn write(&mut self, log: &mut RocksLog) -> Result<(), CopyFailure> {

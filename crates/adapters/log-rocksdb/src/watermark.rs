@@ -250,7 +250,7 @@ fn parse(group: GroupId, bytes: &[u8]) -> Result<SlotContent, RecordDamage> {
         return Err(WRONG);
     }
     let version = u32::from_le_bytes(take(&mut rest)?);
-    if VERSION < version {
+    if version > VERSION {
         return Ok(SlotContent::Newer(version));
     }
     if u32::from_le_bytes(take(&mut rest)?) != group.0 {

@@ -82,7 +82,7 @@ impl EncryptedObjects {
 
     fn remember(&self, name: &str, header: AgeHeader) {
         let mut headers = self.headers.lock();
-        if HEADERS_MAX <= headers.len() {
+        if headers.len() >= HEADERS_MAX {
             headers.clear();
         }
         headers.insert(name.to_owned(), header);

@@ -118,7 +118,7 @@ impl HttpService for Connection {
                 let is_page = response.status().is_success() && listing::is_requested(&request);
                 return if is_page { listing::checked(response).await } else { Ok(response) };
             }
-            if RETRY_TIME_MAX < start.elapsed() {
+            if start.elapsed() > RETRY_TIME_MAX {
                 break;
             }
         }

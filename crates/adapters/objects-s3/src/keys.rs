@@ -31,7 +31,7 @@ impl<R: Fn() -> Option<AwsCredential> + Send + Sync> CredentialProvider for Refr
 
     async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
         let (read_at, keys) = &mut *self.last.lock().await;
-        if READ_EVERY <= read_at.elapsed() {
+        if read_at.elapsed() >= READ_EVERY {
             *read_at = Instant::now();
             if let Some(new) = (self.read)() {
                 *keys = Arc::new(new);

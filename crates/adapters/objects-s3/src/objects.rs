@@ -70,7 +70,7 @@ impl fmt::Debug for ObjectStoreAdapter {
 impl ObjectStore for ObjectStoreAdapter {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         let mut options = PutOptions::default();
-        if let Some(class) = self.storage_class.clone().filter(|_| CLASS_BYTES_MIN <= bytes.len()) {
+        if let Some(class) = self.storage_class.clone().filter(|_| bytes.len() >= CLASS_BYTES_MIN) {
             options.attributes.insert(Attribute::StorageClass, class.into());
         }
         let put = self.inner.put_opts(&key_path(key)?, bytes.into(), options).await;

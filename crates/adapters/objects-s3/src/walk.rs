@@ -49,7 +49,7 @@ impl DirectoryWalk {
                 // Such as `lost+found`. The listed folder itself must never seem emptier than it is.
                 Err(error)
                     if error.kind() == ErrorKind::PermissionDenied
-                        && (1 < self.open.len() || entry.path().is_dir()) => {}
+                        && (self.open.len() > 1 || entry.path().is_dir()) => {}
                 object => page.extend(object?),
             }
         }

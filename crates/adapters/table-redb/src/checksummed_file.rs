@@ -36,7 +36,7 @@ impl<F: StorageBackend> ChecksummedFile<F> {
     /// Refuses a file without a header, which redb would take for a new database.
     pub(crate) fn open(file: F) -> io::Result<Self> {
         let mut format = [0; FORMAT.len()];
-        if 2 * PAGE_BYTES <= file.len().map_err(to_io)? {
+        if file.len().map_err(to_io)? >= 2 * PAGE_BYTES {
             file.read(0, &mut format).map_err(to_io)?;
         }
         if format != FORMAT {
@@ -107,7 +107,7 @@ impl<F: StorageBackend> StorageBackend for ChecksummedFile<F> {
                 (first..).zip(run.chunks(PAGE_BYTES as usize)).flat_map(|(page, bytes)| checksum(page, bytes));
             self.file.write(page_offset(first), run)?;
             self.file.write(checksum_offset(first), &checksums.collect::<Vec<u8>>())?;
-            if UNSYNCED_BYTES_MAX <= self.unsynced_bytes.fetch_add(run.len(), Ordering::Relaxed) + run.len() {
+            if self.unsynced_bytes.fetch_add(run.len(), Ordering::Relaxed) + run.len() >= UNSYNCED_BYTES_MAX {
                 self.sync_data()?;
             }
         }

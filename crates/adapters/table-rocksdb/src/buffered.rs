@@ -94,7 +94,7 @@ impl<T: Table> BufferedTable<T> {
 
     fn add(&self, worker: &mut Option<WriterThread>, batch: WriteBatch) -> Result<(), WriteError> {
         let bytes: Option<usize> = batch.changes.iter().map(WriteBuffer::bytes_of).sum();
-        if bytes.is_none_or(|bytes| self.bytes_max <= bytes) {
+        if bytes.is_none_or(|bytes| bytes >= self.bytes_max) {
             self.pass_all_on(worker)?;
             return self.shared.table.write(batch);
         }

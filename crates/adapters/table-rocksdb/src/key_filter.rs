@@ -86,7 +86,7 @@ impl KeyFilter {
             FilterState::Scanning { .. } => {}
         }
         if let FilterState::Scanning { bloom, next } = &mut *stage
-            && 0 < count
+            && count > 0
         {
             let wait = |keys| {
                 *self.complete.write() = None;

@@ -130,7 +130,7 @@ impl RocksTable {
         let mut rows = self.database.raw_iterator_opt(options);
         rows.seek(prefixed(self.prefix, first));
         while let Some(key) = rows.key().and_then(|key| key.strip_prefix(self.prefix.as_slice())) {
-            if count == 0 || skipped_max <= skipped() {
+            if count == 0 || skipped() >= skipped_max {
                 next = Some(key.to_vec());
                 break;
             }

@@ -54,7 +54,7 @@ impl AsRef<[u8]> for PooledBuffer {
 
 impl Drop for PooledBuffer {
     fn drop(&mut self) {
-        if REUSED_BYTES_MIN <= self.bytes.capacity() {
+        if self.bytes.capacity() >= REUSED_BYTES_MIN {
             IDLE.lock().give_back(std::mem::take(&mut self.bytes));
         }
     }

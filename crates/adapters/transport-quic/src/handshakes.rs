@@ -75,8 +75,8 @@ impl HandshakeLimiter {
         let mut state = self.state.lock();
         let member = state.members.values().flatten().any(|member| *member == remote);
         let of_address = state.of_address.get(&remote.ip()).copied().unwrap_or(0);
-        let crowded = !member && handshakes_per_address_max <= of_address;
-        if address == AddressValidation::Claimed && (crowded || handshakes_max / 4 < state.under_way) {
+        let crowded = !member && of_address >= handshakes_per_address_max;
+        if address == AddressValidation::Claimed && (crowded || state.under_way > handshakes_max / 4) {
             return HandshakeAdmission::Prove;
         }
         let kept_for_members = if member { 0 } else { handshakes_of_members };

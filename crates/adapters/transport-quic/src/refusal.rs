@@ -184,12 +184,12 @@ impl RefusalCounter {
         let mut state = self.state.lock();
         *state.counts.entry(refusal).or_default() += 1;
         let now = Instant::now();
-        if Duration::from_secs(1) <= now.duration_since(state.second) {
+        if now.duration_since(state.second) >= Duration::from_secs(1) {
             state.second = now;
             state.traced = 0;
         }
         state.traced += 1;
-        if TRACES_PER_SECOND_MAX < state.traced {
+        if state.traced > TRACES_PER_SECOND_MAX {
             return;
         }
         if refusal.is_fault() {

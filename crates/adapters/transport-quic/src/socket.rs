@@ -120,7 +120,7 @@ pub(crate) fn bind(listen: SocketAddr, buffer_bytes: usize) -> io::Result<UdpSoc
 fn set_largest(mut bytes: usize, set: impl Fn(usize) -> io::Result<()>) -> io::Result<()> {
     loop {
         match set(bytes) {
-            Err(_) if BUFFER_BYTES_MIN <= bytes / 2 => bytes /= 2,
+            Err(_) if bytes / 2 >= BUFFER_BYTES_MIN => bytes /= 2,
             result => return result,
         }
     }

@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn a_wrong_checksum_of_long_messages_and_a_wrong_lane_are_noticed() {
-        let checksum = |bytes: &[u8]| crc_fast::crc32_iscsi(bytes) ^ u32::from(256 < bytes.len());
+        let checksum = |bytes: &[u8]| crc_fast::crc32_iscsi(bytes) ^ u32::from(bytes.len() > 256);
         assert_eq!(compare(checksum, sha256::of_many), Err(WrongAnswer { function: "CRC32C", bytes: 5_000 }));
         let hash = |messages: &[&[u8]]| {
             let mut digests = sha256::of_many(messages);

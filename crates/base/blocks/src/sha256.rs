@@ -22,7 +22,7 @@ pub(crate) use crate::sha256::single::of;
 /// Hashes messages, and returns the digests in order.
 pub(crate) fn of_many(messages: &[&[u8]]) -> Vec<Digest> {
     #[cfg(target_arch = "x86_64")]
-    if 1 < messages.len()
+    if messages.len() > 1
         && let Some(digests) = groups::of_many(messages)
     {
         return digests;

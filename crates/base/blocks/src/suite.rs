@@ -422,7 +422,7 @@ async fn vouched_blocks_are_like_others<F: StoreFactory>(factory: &F) -> CheckRe
         let expected = Some((block.bytes().clone(), block.checksum()));
         same("is_intact", vouched.is_intact(name).await?, true)?;
         same("get_vouched", seen(vouched.get_vouched(name).await?), expected)?;
-        if 0 < length && factory.damage(&place, &name).await == Damage::Done {
+        if length > 0 && factory.damage(&place, &name).await == Damage::Done {
             same("is_intact of a damaged block", vouched.is_intact(name).await?, false)?;
             same("get_vouched of a damaged block", seen(vouched.get_vouched(name).await?), None)?;
         }

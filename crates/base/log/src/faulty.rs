@@ -167,7 +167,7 @@ impl FaultState {
         switches.writes += 1;
         let nth = switches.writes;
         switches.waiting += 1;
-        self.moved.wait_while(&mut switches, |switches| 0 < switches.stalls);
+        self.moved.wait_while(&mut switches, |switches| switches.stalls > 0);
         switches.waiting -= 1;
         switches.failing.filter(|failing| failing.nth == nth)
     }

@@ -179,6 +179,6 @@ mod tests {
     #[test]
     fn a_volume_has_a_size() {
         let volume = VolumeSpace::at(tempfile::tempdir().unwrap().path()).unwrap();
-        assert!(0 < volume.unit && volume.free_bytes <= volume.bytes, "{volume:?}");
+        assert!(volume.unit > 0 && volume.free_bytes <= volume.bytes, "{volume:?}");
     }
 }

@@ -22,7 +22,7 @@ use crate::limits::FRAME_BYTES_MAX;
 /// [`io::ErrorKind::InvalidData`] for a frame over `bytes_max`, before any allocation; and the errors of the stream.
 pub async fn read_frame(reader: &mut (impl AsyncRead + Unpin), bytes_max: usize) -> io::Result<Bytes> {
     let bytes = reader.read_u32().await? as usize;
-    if bytes_max < bytes {
+    if bytes > bytes_max {
         return Err(io::ErrorKind::InvalidData.into());
     }
     let mut frame = vec![0; bytes];

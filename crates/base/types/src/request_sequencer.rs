@@ -46,7 +46,7 @@ impl RequestSequencer {
     #[must_use]
     pub fn begin(&mut self, commands: u64) -> Option<Sequence> {
         let end = self.next.plus(commands.max(1));
-        if PENDING_COMMANDS_MAX < end.since(self.first_pending()) {
+        if end.since(self.first_pending()) > PENDING_COMMANDS_MAX {
             return None;
         }
         let first = core::mem::replace(&mut self.next, end);

@@ -94,7 +94,7 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
 
 async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let paths = if arguments.paths.is_empty() { vec![PathBuf::from("-")] } else { arguments.paths.clone() };
-    if arguments.reference.is_some() && 1 < paths.len() && !arguments.wrap_with_directory {
+    if arguments.reference.is_some() && paths.len() > 1 && !arguments.wrap_with_directory {
         return Err(CommandError::usage("a reference names one CID: add --wrap-with-directory, or name one path"));
     }
     value_parsers::check_stdin_once(&paths)?;
@@ -163,7 +163,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Co
     if let Some(client) = client {
         client.close().await;
         let (created, present) = (written.created, written.present);
-        if 1 < written.blocks() && !arguments.quiet {
+        if written.blocks() > 1 && !arguments.quiet {
             let all = size::human(written.bytes);
             output.remark(format_args!(
                 "{all} in {} blocks: {created} created, {present} already present",

@@ -82,11 +82,11 @@ pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Resul
     if let Some(limit) = bottleneck(put.times.quantile(0.5), leader, &stages) {
         output.line(format_args!("Most of a put's time goes to {limit}."), || json!({ "limit": limit.to_string() }))?;
     }
-    if 0 < left {
+    if left > 0 {
         output.complain(format_args!("{left} of the blocks that were put could not be deleted again"));
     }
     join_all(load.clients.iter().map(Client::close)).await;
-    Ok(if 0 < left || 0 < put.failed + got.failed { Exit::Failed } else { Exit::Done })
+    Ok(if left > 0 || put.failed + got.failed > 0 { Exit::Failed } else { Exit::Done })
 }
 
 /// Connects a client to every reachable member, to spread the load like many clients with randomly chosen members.
@@ -124,7 +124,7 @@ fn since(before: &BTreeMap<NodeId, PutTimes>, after: &BTreeMap<NodeId, PutTimes>
             let earlier = earlier.iter().find(|earlier| earlier.stage == now.stage)?;
             Some((now.stage.clone(), now.times.since(&earlier.times)))
         };
-        Some((*node, now.stages.iter().filter_map(since).filter(|(_, times)| 0 < times.count()).collect()))
+        Some((*node, now.stages.iter().filter_map(since).filter(|(_, times)| times.count() > 0).collect()))
     };
     after.iter().filter_map(of_node).collect()
 }

@@ -37,7 +37,7 @@ async fn report<T>(connection: &ConnectionArguments, output: &Output) -> T {
 
 fn sentence(member: &MemberStatus) -> Option<String> {
     let is_copying = member.kind == MemberKind::Learner && member.connection == Connection::Up;
-    let bytes = member.payload_lag_bytes.filter(|bytes| is_copying && 0 < *bytes)?;
+    let bytes = member.payload_lag_bytes.filter(|bytes| is_copying && *bytes > 0)?;
     Some(format!("node {} is copying data: at most {} to go", member.node, size::human(bytes)))
 }
 

@@ -156,7 +156,7 @@ fn input(file: &Path, codec: Codec) -> std::io::Result<Vec<u8>> {
         if file == Path::new("-") { Box::new(std::io::stdin()) } else { Box::new(std::fs::File::open(file)?) };
     let mut bytes = Vec::new();
     reader.take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes)?;
-    if INPUT_BYTES_MAX < bytes.len() as u64 {
+    if bytes.len() as u64 > INPUT_BYTES_MAX {
         return Err(std::io::Error::other(format!("more than {INPUT_BYTES_MAX} bytes, too much for a block")));
     }
     if !matches!(codec, Codec::DAG_JSON | Codec::JSON) {

@@ -37,7 +37,7 @@ pub(crate) async fn explain(
     if let Err(failure) = ended {
         output.complain_of(&failure);
     }
-    if let Some(bucket) = seen.bucket().filter(|bucket| 0 < bucket.backlog_bytes)
+    if let Some(bucket) = seen.bucket().filter(|bucket| bucket.backlog_bytes > 0)
         && seen
             .members
             .iter()

@@ -47,10 +47,10 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
         };
         output.line(format!("removed: {blocks}  {}", size::human(bytes)), object)?;
         output.flush()?;
-        if 0 < blocks {
+        if blocks > 0 {
             output.remark(ABOUT_SPACE);
         }
-        if 0 < spared_blocks {
+        if spared_blocks > 0 {
             let (length, reason) = (size::human(spared_bytes), why_spared(&client).await);
             output.remark(format_args!("spared: {spared_blocks}  {length}. {reason}"));
         }
@@ -68,7 +68,7 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
             "collect_after_seconds": survey.grace_seconds,
         })
     })?;
-    if 0 < blocks {
+    if blocks > 0 {
         output.remark(
             "Nothing was removed; `blockraft gc --remove` removes them, except those that an open import may need.",
         );
@@ -96,7 +96,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
         tally.show("removed", all.blocks, all.bytes);
         let page = client.sweep(all.next).await;
         let removed =
-            (0 < all.blocks).then(|| format!("{} blocks were removed before, and perhaps some more", all.blocks));
+            (all.blocks > 0).then(|| format!("{} blocks were removed before, and perhaps some more", all.blocks));
         if matches!(page, Err(DagError::HeldByImport)) && waited_seconds == 0 {
             let nodes = client.status_all().await;
             if let Some(fault) = catalog_fault(&reports(client, &nodes).await) {

@@ -243,7 +243,7 @@ async fn report(
         Ok(found) => !found.missing.is_empty(),
         Err(error) => matches!(error, MissingError::Links { .. }),
     };
-    if has_faulty_root && 1 < roots.len() && !arguments.no_pin {
+    if has_faulty_root && roots.len() > 1 && !arguments.no_pin {
         add_whole_roots(client, roots, limits, whole, output).await?;
     }
     let (missing, error, exit) = match searched {

@@ -121,7 +121,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
         check_members(&client, &keys).await?;
     }
     let listed = listed(&client, output).await?;
-    if LOST_KEYS_MAX < listed.len() + keys.len() {
+    if listed.len() + keys.len() > LOST_KEYS_MAX {
         let message = format!("the list has {} keys, and may have {LOST_KEYS_MAX}", listed.len());
         let hint = "use `blockraft lost-key rm` to remove keys whose certificates have expired".to_owned();
         return Err(CommandError::new(Exit::Failed, message).hint(hint));
@@ -172,7 +172,7 @@ fn keys_of_client(
         let hint = "see `blockraft client list`, or name the key's fingerprint or --certificate".to_owned();
         return Err(CommandError::new(Exit::Failed, message).hint(hint));
     }
-    if 1 < keys.len() && keys.contains(&own) {
+    if keys.len() > 1 && keys.contains(&own) {
         keys.retain(|key| *key != own);
         if revokes_own {
             // Last, since it closes this connection.

@@ -120,7 +120,7 @@ fn show(owner: &ListedOwner, garbage: u64, output: &mut Output) -> Result<(), Co
     let used = pinned_bytes.saturating_add(*uploaded_bytes);
     let limit = quota.map(|quota| format!(" of {}", size::human(quota))).unwrap_or_default();
     let mut parts = vec![name.clone(), format!("{}{limit} used", size::human(used)), format!("{pins} pins")];
-    parts.extend((0 < *uploaded_bytes).then(|| format!("{} unpinned", size::human(*uploaded_bytes))));
+    parts.extend((*uploaded_bytes > 0).then(|| format!("{} unpinned", size::human(*uploaded_bytes))));
     parts.extend((garbage > 0).then(|| format!("{} garbage", size::human(garbage))));
     parts.extend(may_share.then(|| "may share".to_owned()));
     parts.extend(references.iter().map(|name| format!("ref {}", escaped(name))));

@@ -156,7 +156,7 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             if !fetch && origins.is_empty() {
                 return change(pins, PinOperation::Add(options, expires), output).await;
             }
-            if ORIGINS_MAX < origins.len() {
+            if origins.len() > ORIGINS_MAX {
                 return Err(CommandError::usage(format!("a fetch has at most {ORIGINS_MAX} origins")));
             }
             let (client, roots, skipped) = roots_of(&pins, output).await?;
@@ -342,7 +342,7 @@ pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid, counts: impl Fn(&C
     };
     let mut after = None;
     while let Ok(page) = client.pin_set().covering(cid, after).await {
-        let is_kept = 0 < page.untraced || page.pins.iter().any(is_whole);
+        let is_kept = page.untraced > 0 || page.pins.iter().any(is_whole);
         after = page.next;
         if is_kept || after.is_none() {
             return is_kept;
@@ -475,7 +475,7 @@ async fn list_cover(
             }
             is_found = true;
         }
-        if !is_found && 0 < page.untraced && arguments.name.is_none() {
+        if !is_found && page.untraced > 0 && arguments.name.is_none() {
             print_cover(cid, None, None, arguments.quiet, output)?;
             is_found = true;
         }

@@ -66,7 +66,7 @@ pub(crate) async fn run(arguments: PutArguments, output: &mut Output) -> Result<
 
 async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, CommandError> {
     check(&arguments)?;
-    if arguments.chunk.is_some_and(|chunk| u64::from(BLOCK_BYTES_MAX) < chunk) {
+    if arguments.chunk.is_some_and(|chunk| chunk > u64::from(BLOCK_BYTES_MAX)) {
         output.warn(format_args!("--chunk is lowered to {BLOCK_BYTES_MAX} bytes, the most that any block may have"));
     }
     let files = pieces::find(&arguments.files, arguments.recursive)?;
@@ -91,7 +91,7 @@ async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, Co
         output.complain("no member can be reached: what isn't listed above was not tried; put all of it again later");
     }
     client.close().await;
-    if 1 < total.blocks {
+    if total.blocks > 1 {
         output.remark(&total);
     }
     Ok(total.exit)

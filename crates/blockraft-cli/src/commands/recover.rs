@@ -175,7 +175,7 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
     let mut lost = lost.iter().map(|member| member.among(&names)).collect::<Result<BTreeSet<_>, _>>()?;
     if is_snapshot {
         let DataDirSurvey { remnant, .. } = survey(path).map_err(failed)?;
-        if 1 < remnant.membership().members().count() {
+        if remnant.membership().members().count() > 1 {
             return Err(CommandError::usage(
                 "this snapshot has other members: list them in --lost, without --from-snapshot",
             ));

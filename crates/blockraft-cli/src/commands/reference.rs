@@ -486,7 +486,7 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
 fn parse_stored_name(text: &str) -> Result<String, String> {
     match text {
         "" => Err("a name has at least one letter".to_owned()),
-        _ if NAME_BYTES_MAX < text.len() => Err(format!("a name has at most {NAME_BYTES_MAX} bytes")),
+        _ if text.len() > NAME_BYTES_MAX => Err(format!("a name has at most {NAME_BYTES_MAX} bytes")),
         _ if is_reserved(text) => Err(format!("names that begin with {RESERVED} belong to the program")),
         _ => Ok(text.to_owned()),
     }

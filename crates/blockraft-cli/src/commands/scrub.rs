@@ -137,7 +137,7 @@ fn print_pass(
 
 async fn remark_on_bucket(client: &Client, node: NodeId, output: &mut Output) {
     let Ok(bucket) = client.bucket_status_of(node).await else { return };
-    if 0 < bucket.cold_blocks {
+    if bucket.cold_blocks > 0 {
         output.remark(format_args!(
             "The copies of {} blocks in the bucket were not read. To hash them, run `blockraft bucket checkpoint`, then \
              `{}`.",

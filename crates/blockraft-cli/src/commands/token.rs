@@ -191,7 +191,7 @@ fn failure(error: HttpTokenError) -> CommandError {
 fn parse_end(text: &str) -> Result<Expiry, String> {
     match (date::parse(text), duration::parse(text)) {
         (Ok((seconds, _)), _) if now().cast_signed() < seconds => Ok(Expiry::At(seconds.unsigned_abs() * 1_000)),
-        (Err(_), Ok(lifetime)) if 0 < lifetime.as_secs() => Ok(Expiry::After(lifetime)),
+        (Err(_), Ok(lifetime)) if lifetime.as_secs() > 0 => Ok(Expiry::After(lifetime)),
         (Err(_), Err(error)) => Err(format!("{error}, or a date such as 2030-01-31")),
         _ => Err("the expiry is in the past: give a later time".to_owned()),
     }

@@ -59,8 +59,8 @@ pub(crate) async fn compare(
         (differences.only_in_cluster, "only in the cluster", "remove unwanted ones with `blockraft pin rm`"),
         (differences.other_expiry, "with a different expiry", "change it with `blockraft pin expire`"),
     ] {
-        if 0 < count {
-            let rest = if NAMED_MAX < count { " (--json lists all)" } else { "" };
+        if count > 0 {
+            let rest = if count > NAMED_MAX { " (--json lists all)" } else { "" };
             output.remark(format_args!("Pins {what}: {count}{rest}; {advice}"));
         }
     }

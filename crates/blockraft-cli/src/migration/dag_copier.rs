@@ -58,7 +58,7 @@ impl<'a> DagCopier<'a> {
     ) -> Result<Option<String>, CopyError> {
         let (mut walk, mut seen) = (PinWalk { wanted, extent, search, obstacle: None }, BTreeSet::new());
         while !walk.wanted.is_empty() {
-            if SEEN_MAX < seen.len() {
+            if seen.len() > SEEN_MAX {
                 seen.clear();
             }
             let mut batch = Vec::new();

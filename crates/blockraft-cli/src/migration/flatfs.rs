@@ -188,7 +188,7 @@ async fn read(name: Multihash, file: &Path, block_max: usize) -> Result<Block, S
     if !found.is_file() {
         return Err("it is not a regular file".to_owned());
     }
-    if (block_max as u64) < found.len() {
+    if found.len() > block_max as u64 {
         return Err(format!("the block has {} bytes, more than --block-max allows", found.len()));
     }
     let bytes = tokio::fs::read(file).await.map_err(|error| causes(&error))?;

@@ -42,7 +42,7 @@ impl<'a> JsonObjects<'a> {
         };
         let (line, mut text) = (self.line, vec![first]);
         let (mut depth, mut is_quoted, mut is_escaped) = (1_u64, false, false);
-        while 0 < depth
+        while depth > 0
             && let Some(byte) = self.byte()?
         {
             match byte {

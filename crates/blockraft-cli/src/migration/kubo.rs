@@ -125,7 +125,7 @@ pub(crate) async fn run(
             ("only_in_cluster", only_in_cluster),
             ("other_expiry", other_expiry),
         ] {
-            if 0 < count {
+            if count > 0 {
                 sums[key] = count.into();
             }
         }

@@ -58,7 +58,7 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
             }
             Err(flaw) => pin.flaw = Some(flaw),
         }
-        while FIELDS_MAX < dropped.len() {
+        while dropped.len() > FIELDS_MAX {
             dropped.pop_last();
         }
         first_flaw = first_flaw.or_else(|| Some(format!("line {line}: {}", escaped(pin.flaw.as_ref()?))));
@@ -193,7 +193,7 @@ fn is_empty(value: &Value) -> bool {
 fn milliseconds(field: &str, text: Option<String>) -> Result<Option<u64>, String> {
     let Some(text) = text else { return Ok(None) };
     let (seconds, nanoseconds) = date::parse(&text).map_err(|error| format!("{field}: {error}"))?;
-    let seconds = u64::try_from(seconds).ok().filter(|seconds| 0 < *seconds);
+    let seconds = u64::try_from(seconds).ok().filter(|seconds| *seconds > 0);
     Ok(seconds.map(|seconds| seconds * 1_000 + u64::from(nanoseconds / 1_000_000)))
 }
 

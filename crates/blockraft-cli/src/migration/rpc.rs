@@ -227,7 +227,7 @@ impl KuboRpc {
         let mut bytes = BytesMut::new();
         while let Some(piece) = next_piece(&mut body).await? {
             self.heard.fetch_add(1, Ordering::Relaxed);
-            if bytes_max < bytes.len() + piece.len() {
+            if bytes.len() + piece.len() > bytes_max {
                 return Err(RpcError::TooLong { bytes_max });
             }
             bytes.extend_from_slice(&piece);

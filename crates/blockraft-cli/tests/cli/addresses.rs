@@ -77,7 +77,7 @@ fn all_members_move_one_after_the_other_and_no_put_fails() {
         trio.done(&["status", "--wait", "60"]);
     }
     let puts = load.end();
-    assert!(puts.iter().all(|puts| 3 < *puts), "{puts:?}");
+    assert!(puts.iter().all(|puts| *puts > 3), "{puts:?}");
     assert_eq!(addresses(&trio), moved);
     trio.put(b"after");
 }

@@ -72,7 +72,7 @@ fn all_certificates_are_replaced_while_puts_go_on() {
         let all_shown = |trio: &Trio| days(trio).iter().zip(&before).filter(|(now, then)| now > then).count() == 3;
         trio.wait_until("showing new certificates", all_shown);
         done.store(true, Ordering::Relaxed);
-        assert!(0 < puts.join().unwrap());
+        assert!(puts.join().unwrap() > 0);
     });
 }
 
@@ -135,7 +135,7 @@ fn a_successor_takes_the_place_of_the_authority_while_puts_go_on() {
         let all_shown = |trio: &Trio| days(trio).iter().zip(&before).filter(|(now, then)| now > then).count() == 3;
         trio.wait_until("showing certificates of the successor", all_shown);
         retired.store(true, Ordering::Relaxed);
-        assert!(0 < of_idle.join().unwrap());
+        assert!(of_idle.join().unwrap() > 0);
 
         assert_eq!(trio.done(&["authority", "retire"]), [json!({ "outcome": "changed" })]);
         assert_eq!(trio.done(&["authority", "retire"]), [json!({ "outcome": "already so" })]);
@@ -146,7 +146,7 @@ fn a_successor_takes_the_place_of_the_authority_while_puts_go_on() {
         let old_is_refused = |trio: &Trio| trio.run(&["status", "--client", idle]).code == 5;
         trio.wait_until("refusing certificates of the old authority", old_is_refused);
         done.store(true, Ordering::Relaxed);
-        assert!(0 < of_renewed.join().unwrap());
+        assert!(of_renewed.join().unwrap() > 0);
     });
 }
 

@@ -92,7 +92,7 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
     let packs = std::path::Path::new(&server.node().bucket_status().folder).join("packs");
     fs::read_dir(packs).unwrap().for_each(|pack| fs::remove_file(pack.unwrap().path()).unwrap());
     done(&["bucket", "purge", "--no-wait"]);
-    wait_until("the mark", TEST_TIMEOUT, || 0 < server.node().bucket_status().damaged_packs);
+    wait_until("the mark", TEST_TIMEOUT, || server.node().bucket_status().damaged_packs > 0);
     let stored = run(&["bucket", "checkpoint"]);
     assert!(stored.code == 1 && stored.stderr.contains("needs damaged packs"), "{}", stored.stderr);
     server.shutdown().await.unwrap();

@@ -46,7 +46,7 @@ async fn a_present_block_costs_at_most_256_bytes_and_no_sync() {
 
     let idle = syncs(&connection).await;
     let (outcome, bytes) = put(&connection, block.into()).await;
-    assert!(outcome == PutOutcome::Created && 1 << 20 < bytes, "{outcome:?}, {bytes} bytes");
+    assert!(outcome == PutOutcome::Created && bytes > 1 << 20, "{outcome:?}, {bytes} bytes");
     let before = syncs(&connection).await;
     assert!(idle < before);
 

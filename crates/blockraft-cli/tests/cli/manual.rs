@@ -55,7 +55,7 @@ fn the_manual_for_operators_works_from_start_to_end() {
     let index = include_str!("../../../../docs/README.md");
     let pages = index.lines().filter_map(|item| item.strip_prefix("- [")?.split_once("](")?.1.split(')').next());
     let fences = pages.flat_map(|page| commands(&format!("docs/{page}"))).collect::<Vec<_>>();
-    assert!(10 < fences.len(), "{} fences", fences.len());
+    assert!(fences.len() > 10, "{} fences", fences.len());
     let script = fences.join("\n");
     assert!(!script.contains("127.0.0.1:"), "the manual names an address that this test doesn't replace");
     let (addresses, port) = (free_addresses(3).join(" --address "), free_ports());
@@ -69,7 +69,7 @@ fn the_commands_for_certificates_work_in_a_cluster_with_a_secret() {
     let page = include_str!("../../../../docs/operate/security.md").split_once("\n## Certificates\n").unwrap().1;
     let lines = page.lines().map(str::trim_start);
     let typed: Vec<_> = lines.filter_map(|line| line.strip_prefix("$ ").or_else(|| line.strip_prefix("# "))).collect();
-    assert!(10 < typed.len(), "{typed:?}");
+    assert!(typed.len() > 10, "{typed:?}");
     let (typed, address) = (typed.join("\n").replace("/var/lib/blockraft", "volume"), free_addresses(1).remove(0));
     // The functions stand in for the commands that need root.
     run(&format!(
@@ -125,7 +125,7 @@ fn the_replacements_for_ipfs_cluster_ctl_work() {
     let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
     let rows: Vec<Vec<&str>> =
         rows.map(|row| row.split('|').map(|cell| cell.trim_matches([' ', '`'])).collect()).collect();
-    assert!(10 < rows.len(), "{rows:?}");
+    assert!(rows.len() > 10, "{rows:?}");
     for column in [2, 3] {
         let (node, api) = serve_rpc();
         let [cid, block, archived] = ["content", "block", "archived"].map(|text| node.put(text.as_bytes()));

@@ -373,7 +373,7 @@ fn a_key_of_the_kubo_rpc_reaches_all_members_but_no_log_and_stays_deleted() {
     let holders = |name: &str| (1..=3).filter(|node| file(*node, name).exists()).count();
     for name in ["kept", "deleted"] {
         trio.http(1).rpc(&format!("key/gen?arg={name}")).done();
-        assert!(2 <= holders(name));
+        assert!(holders(name) >= 2);
         trio.wait_until("all members have the key", |_| holders(name) == 3);
     }
 

@@ -194,7 +194,7 @@ async fn a_write_that_fails_at_the_leader_is_repeated_and_closes_the_route_for_a
 /// Answers the first ten writes at once, and later writes after five seconds.
 fn slow(writes: usize) -> Option<Reply> {
     let result = OperationResult::Put { outcomes: vec![PutOutcome::Created] };
-    (10 < writes).then_some(Reply::After(Duration::from_secs(5), Response::Success { position: at(1), result }))
+    (writes > 10).then_some(Reply::After(Duration::from_secs(5), Response::Success { position: at(1), result }))
 }
 
 #[tokio::test(start_paused = true)]

@@ -88,7 +88,7 @@ async fn a_write_that_gets_no_response_stays_unknown() {
     let deleted = client.delete(block("hello").multihash()).await;
     assert!(matches!(deleted, Err(DeleteError::Unknown { .. })), "{deleted:?}");
     let sent = request_ids(&nodes, 1);
-    assert!(1 < sent.len() && sent.iter().all(|request_id| request_id == &sent[0]), "{sent:?}");
+    assert!(sent.len() > 1 && sent.iter().all(|request_id| request_id == &sent[0]), "{sent:?}");
     let put = client.put(block("hello")).await;
     assert!(matches!(put, Err(PutError::Unknown { .. })), "{put:?}");
     let abandoned = request_ids(&nodes, 1).last().copied().unwrap();
@@ -158,7 +158,7 @@ async fn writes_beyond_the_bound_of_a_session_wait_for_the_oldest_one() {
     let begun = Instant::now();
     let outcomes = client.delete_many(&names).await;
     assert!(outcomes.into_iter().all(|outcome| outcome.is_ok()));
-    assert!(Duration::from_secs(20) <= begun.elapsed());
+    assert!(begun.elapsed() >= Duration::from_secs(20));
     for request_id in request_ids(&nodes, 1) {
         assert!(request_id.sequence.since(request_id.first_unanswered) < PENDING_COMMANDS_MAX, "{request_id:?}");
     }
@@ -186,7 +186,7 @@ async fn many_deletes_have_an_outcome_each() {
 /// Refuses requests that hold a block of more than 3 bytes.
 fn strict(request: &Request) -> Reply {
     let Operation::Put { blocks } = &request.operation else { panic!("only puts are expected") };
-    match blocks.iter().position(|block| 3 < block.bytes.len()) {
+    match blocks.iter().position(|block| block.bytes.len() > 3) {
         Some(number) => {
             let (number, bytes) = (number as u32, 4);
             refused(Refusal::GiveUp { reason: GiveUpReason::BlockTooLong { number, bytes, bytes_max: 3 } })

@@ -31,7 +31,7 @@ async fn each_block_of_a_batch_that_was_put_in_part_gets_its_outcome() {
     for is_request_id_free in [true, false] {
         let mut refused_request_id = None;
         let nodes = Cluster::new([move |request: &Request| match &request.operation {
-            Operation::PutInSession { blocks, .. } if 1 < blocks.len() => refuse(Refusal::OutcomeUnknown),
+            Operation::PutInSession { blocks, .. } if blocks.len() > 1 => refuse(Refusal::OutcomeUnknown),
             Operation::PutInSession { request_id, blocks } if blocks[0].multihash == *block(1).multihash() => {
                 refused_request_id = Some(*request_id);
                 refuse(FULL)
@@ -76,7 +76,7 @@ async fn a_put_without_a_response_is_ruled_out_if_other_puts_meet_a_full_disk() 
 async fn a_taken_request_id_is_asked_for_the_outcome_of_its_put() {
     let mut taken = HashSet::new();
     let nodes = Cluster::new([move |request: &Request| match &request.operation {
-        Operation::PutInSession { blocks, .. } if 1 < blocks.len() => refuse(Refusal::OutcomeUnknown),
+        Operation::PutInSession { blocks, .. } if blocks.len() > 1 => refuse(Refusal::OutcomeUnknown),
         Operation::PutInSession { request_id, .. } if !taken.contains(request_id) => too_late(),
         Operation::DeleteInSession { request_id, .. } => {
             taken.insert(*request_id);

@@ -136,7 +136,7 @@ async fn a_busy_member_is_dialled_again_until_the_timeout() {
     let begun = Instant::now();
     let error = cluster.client().reach(time_max).await.unwrap_err();
     assert!(matches!(error.members[0].failure, MemberFailureKind::Busy), "{error}");
-    assert!(time_max <= begun.elapsed(), "the client gave up after {:?}", begun.elapsed());
+    assert!(begun.elapsed() >= time_max, "the client gave up after {:?}", begun.elapsed());
 
     let client = cluster.client();
     let recover = async {

@@ -126,7 +126,7 @@ async fn many_stats_are_cut_into_requests_and_come_back_in_order() {
     let lengths = nodes.client_with(options).stat_many(&names, Consistency::Local).await;
     let lengths: Vec<_> = lengths.into_iter().map(|length| length.unwrap().unwrap()).collect();
     assert_eq!(lengths, (0..3_000).collect::<Vec<u32>>());
-    assert!(3 < nodes.requests(1).len(), "names of 66 bytes don't go a thousand to a request");
+    assert!(nodes.requests(1).len() > 3, "names of 66 bytes don't go a thousand to a request");
 }
 
 #[tokio::test(start_paused = true)]

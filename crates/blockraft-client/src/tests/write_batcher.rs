@@ -94,7 +94,7 @@ async fn a_write_begins_behind_those_that_were_abandoned_and_go_on_for_others() 
     let (kept, deleted) = tokio::join!(kept, deleting);
     assert!(kept.iter().all(Result::is_ok));
     assert_eq!(writes(&nodes), [1, 1, 1, 2, 1]);
-    assert!(3_000 * MS <= deleted, "{deleted:?}");
+    assert!(deleted >= 3_000 * MS, "{deleted:?}");
 }
 
 /// The same when the abandoned write had a request of its own, and an older write of another block is unanswered.
@@ -115,7 +115,7 @@ async fn a_write_begins_behind_older_ones_if_its_block_was_abandoned() {
     let (long, (other, deleted)) = tokio::join!(long, deleting);
     long.unwrap();
     assert!(other < 200 * MS, "another block had to wait: {other:?}");
-    assert!(3_000 * MS <= deleted, "{deleted:?}");
+    assert!(deleted >= 3_000 * MS, "{deleted:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -162,7 +162,7 @@ async fn pack_queue(
     let packing = async {
         let missing = repository.restore_blocks(backup, &packer, on_missing).await?;
         packer.finish().await?;
-        if QUEUED_LOSSES_MAX < missing.blocks {
+        if missing.blocks > QUEUED_LOSSES_MAX {
             record_as_damaged(&*host, &tier).await?;
         }
         Ok(missing)

@@ -344,7 +344,7 @@ async fn newest_pins(
         }
     }
     match owner_filter {
-        OwnerFilter::TheOnly if 1 < owners.len() => Err(RootRestoreError::SeveralOwners(Vec::from_iter(owners))),
+        OwnerFilter::TheOnly if owners.len() > 1 => Err(RootRestoreError::SeveralOwners(Vec::from_iter(owners))),
         OwnerFilter::Chosen(Some(owner)) => Err(RootRestoreError::NotPinnedBy(owner.clone())),
         OwnerFilter::TheOnly | OwnerFilter::Chosen(None) => Ok(newest),
     }
@@ -365,7 +365,7 @@ async fn pins_in(
 
 fn listed(owners: &[Option<Owner>]) -> String {
     let names = owners.iter().take(OWNERS_SHOWN).map(|owner| owner.as_ref().map_or("(no owner)", Owner::as_str));
-    Vec::from_iter(names.chain((OWNERS_SHOWN < owners.len()).then_some("…"))).join(", ")
+    Vec::from_iter(names.chain((owners.len() > OWNERS_SHOWN).then_some("…"))).join(", ")
 }
 
 fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {

@@ -209,7 +209,7 @@ fn advice(volume: &MemberVolume, plan: &ClusterPlan, running: &RunningMember, ro
     let empty = plan.members.iter().filter(|(name, _)| is_empty(name));
     let lost = empty.flat_map(|(_, address)| running.at(address.as_str())).filter(|member| member.is_voter).count();
     let voters = running.members.iter().filter(|member| member.is_voter).count();
-    if 0 < lost && voters <= 2 * lost {
+    if lost > 0 && voters <= 2 * lost {
         return format!(
             "{lost} of {voters} voters have empty volumes, so the cluster has no majority. Mount their volumes. If those are \
              lost, follow `blockraft recover --help` on a member with data, and then run {command}"

@@ -28,7 +28,7 @@ pub(crate) async fn run(node: Node, volume: PathBuf) {
     loop {
         let pause = match Box::pin(task.step()).await {
             // A command may be waiting for its record to appear in the copy.
-            Ok(changes) if 0 < changes => INTERVAL / 10,
+            Ok(changes) if changes > 0 => INTERVAL / 10,
             Ok(_) => INTERVAL,
             Err(error) => {
                 debug!(%error, "client_records_postponed");
@@ -85,7 +85,7 @@ impl RecordReplicator {
             self.warn(&format!("{error:#}"));
         }
         // `publish` holds back the `admin` keys of a younger scan.
-        let is_complete = copied.is_ok() && self.scan.as_ref().is_none_or(|scan| INTERVAL <= scan.at.elapsed());
+        let is_complete = copied.is_ok() && self.scan.as_ref().is_none_or(|scan| scan.at.elapsed() >= INTERVAL);
         let changes = self.publish(&listing).await?;
         self.settled = applied.filter(|_| is_complete && changes == 0);
         Ok(changes)
@@ -136,20 +136,20 @@ impl RecordReplicator {
 
         let now = UNIX_EPOCH + Duration::from_millis(node.cluster_time().now());
         // A renewal writes `issued/` before the credentials, so a new `admin` key may not look in use yet.
-        let own = scan.records.iter().filter(|record| !record.is_admin() || INTERVAL <= scan.at.elapsed());
+        let own = scan.records.iter().filter(|record| !record.is_admin() || scan.at.elapsed() >= INTERVAL);
         let ReferenceChanges { changes, left_out } = changes(own, listing, now, RECORDS_MAX);
         let count = changes.len();
         for (name, target) in changes {
             own_references::set(node, KEYS, listing, &name, target).await?;
         }
-        if 0 < left_out {
+        if left_out > 0 {
             self.warn(&format!("the cluster records {RECORDS_MAX} client keys, and has no space for {left_out} more"));
         }
         Ok(count)
     }
 
     fn warn(&mut self, error: &str) {
-        if self.warned.is_none_or(|warned| WARNING_INTERVAL <= warned.elapsed()) {
+        if self.warned.is_none_or(|warned| warned.elapsed() >= WARNING_INTERVAL) {
             self.warned = Some(Instant::now());
             warn!(error, "client_records_not_replicated");
         }
@@ -179,13 +179,13 @@ pub(super) fn changes<'a>(
     let unexpired = own.into_iter().filter(|record| now <= record.validity.until).map(KeyRecord::to_reference);
     let (mut next, mut added) = (ReferenceChanges::default(), BTreeSet::new());
     for (name, target) in unexpired.filter(|(name, _)| !listing.contains_key(name)) {
-        if ADDITIONS_MAX <= added.len() {
+        if added.len() >= ADDITIONS_MAX {
             break;
         }
         if added.contains(&name) {
             continue;
         }
-        if records_max <= listing.len() + added.len() {
+        if listing.len() + added.len() >= records_max {
             let Some((old, _)) = expired.next() else {
                 next.left_out += 1;
                 continue;

@@ -127,7 +127,7 @@ pub(super) async fn replace_list(
     }
     let (file, blocks) = ListFile::split(list, rand::random());
     let index = index + &file.index_entry();
-    if SHORT_VALUE_BYTES_MAX < index.len() {
+    if index.len() > SHORT_VALUE_BYTES_MAX {
         let problem = format!("too many old files of {key} couldn't be deleted: check the cluster, and unset the list");
         return Err(ClusterSettingError::Invalid(problem));
     }
@@ -163,9 +163,9 @@ pub(super) async fn remove_list(client: &Client, key: &str) -> Result<bool, Clus
 async fn check_new_name(client: &Client, key: &str) -> Result<(), ClusterSettingError> {
     let mut others = names(client).await?;
     others.retain(|(other, _)| other != key);
-    let problem = if NAMED_DENYLISTS_MAX <= others.iter().filter(|(_, is_set)| *is_set).count() {
+    let problem = if others.iter().filter(|(_, is_set)| *is_set).count() >= NAMED_DENYLISTS_MAX {
         format!("a cluster holds at most {NAMED_DENYLISTS_MAX} named denylists: merge some, or unset one")
-    } else if NAMES_MAX <= others.len() {
+    } else if others.len() >= NAMES_MAX {
         format!("this cluster has used {NAMES_MAX} denylist names, which is the limit: reuse an earlier name")
     } else {
         return Ok(());

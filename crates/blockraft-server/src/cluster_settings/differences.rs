@@ -56,7 +56,7 @@ fn compare(members: &BTreeMap<NodeId, Vec<SettingReport>>, is_set: impl Fn(&str)
                 sentences.push(format!("node {node} can't use the cluster's {key}: {hint}"));
             }
         }
-        if 1 < groups.len() && (*key == DENYLIST || !is_set(key)) {
+        if groups.len() > 1 && (*key == DENYLIST || !is_set(key)) {
             let mut groups: Vec<String> = groups.into_values().map(|nodes| nodes.join(", ")).collect();
             groups.sort();
             let rest = if *key == DENYLIST {

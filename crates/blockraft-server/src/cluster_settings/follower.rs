@@ -358,7 +358,7 @@ impl SettingsFollower {
         runs: &[StoredChunk],
         pages: mpsc::Sender<Vec<u8>>,
     ) -> Result<bool, ReadError> {
-        if VALUE_BYTES_MAX < length(runs) {
+        if length(runs) > VALUE_BYTES_MAX {
             return Ok(false);
         }
         for run in runs {
@@ -456,7 +456,7 @@ impl SettingsFollower {
 }
 
 fn is_long_denylist(key: &str, value: &str) -> bool {
-    is_denylist(key) && (SHORT_VALUE_BYTES_MAX < value.len() || value.contains(FILE_RULE))
+    is_denylist(key) && (value.len() > SHORT_VALUE_BYTES_MAX || value.contains(FILE_RULE))
 }
 
 fn length(runs: &[StoredChunk]) -> usize {

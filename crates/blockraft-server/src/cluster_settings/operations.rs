@@ -259,7 +259,7 @@ pub async fn list(client: &Client) -> Result<BTreeMap<&'static str, Result<Strin
 
 pub(crate) fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSettingError> {
     let bytes_max = if is_denylist(key) { VALUE_BYTES_MAX } else { SHORT_VALUE_BYTES_MAX };
-    if bytes_max < value.len() {
+    if value.len() > bytes_max {
         let most = bytes_max >> 20;
         let problem =
             format!("a cluster holds at most {most} MiB for this setting: keep the rest in the members' files");

@@ -58,7 +58,7 @@ impl SettingsReporter {
         let stances: Vec<SettingReport> = KEYS.iter().map(|key| self.setting_report(key)).collect();
         let others = records.iter().filter(|(other, _)| *other != name);
         // A single node can't differ from others, but adding a site must not override the node's own sites.
-        let is_reported = 1 < members.len() || self.own.contains_key("http_sites");
+        let is_reported = members.len() > 1 || self.own.contains_key("http_sites");
         let is_needed =
             stances.iter().any(|setting_report| setting_report.fails || setting_report.own.is_some() && is_reported)
                 || others

@@ -129,7 +129,7 @@ async fn listed_skipping(
             Some(start) => next.max(format!("{start}{}", char::MAX)),
             None => next,
         });
-        if after.is_none() || LISTED_MAX <= all.len() {
+        if after.is_none() || all.len() >= LISTED_MAX {
             return Ok(all);
         }
     }

@@ -20,7 +20,7 @@ pub(crate) async fn respond(
     }
     if let DumpOperation::Blocks { blocks, .. } = &operation {
         let bytes: u64 = blocks.iter().map(|(_, length)| u64::from(*length)).sum();
-        if 1 < blocks.len() && DUMP_BYTES_MAX < bytes {
+        if blocks.len() > 1 && bytes > DUMP_BYTES_MAX {
             return refuse(Refusal::GiveUp { reason: GiveUpReason::Malformed });
         }
         if share.take(usize::try_from(bytes).unwrap_or(usize::MAX)).await.is_err() {

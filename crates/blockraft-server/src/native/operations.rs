@@ -169,7 +169,7 @@ async fn get(
     let mut budget = fitting_bytes(&lengths);
     if served.node.memory_budget().spare() < budget {
         // The client asks again for the blocks that are left out.
-        budget = lengths.iter().copied().find(|length| 0 < *length).unwrap_or(0).max(budget.min(SHORT_RESPONSE_BYTES));
+        budget = lengths.iter().copied().find(|length| *length > 0).unwrap_or(0).max(budget.min(SHORT_RESPONSE_BYTES));
     }
     let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
     share.take(budget).await.map_err(|_| overloaded)?;
@@ -195,7 +195,7 @@ const SHORT_RESPONSE_BYTES: usize = 256 << 10;
 fn fitting_bytes(lengths: &[usize]) -> usize {
     let mut bytes = 0;
     for length in lengths {
-        if 0 < bytes && RESPONSE_BYTES_MAX < bytes + length {
+        if bytes > 0 && bytes + length > RESPONSE_BYTES_MAX {
             break;
         }
         bytes += length;

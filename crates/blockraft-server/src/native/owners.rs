@@ -105,7 +105,7 @@ pub(crate) async fn list(served: &ServedNode, after: Option<&str>) -> DagOperati
         listed.references = record.references.into_iter().map(String::from).collect();
         bytes += listed.references.iter().map(String::len).sum::<usize>();
         owners.push(listed);
-        if PAGE_BYTES < bytes {
+        if bytes > PAGE_BYTES {
             break;
         }
     }

@@ -72,7 +72,7 @@ pub(crate) async fn plain(served: &ServedNode, mut after: Option<Multihash>, see
         for (root, extent) in plain.collect::<BTreeSet<_>>() {
             // A page ends between two blocks, never between two pins of one block.
             let last = pins.last().map(|pin| pin.root.multihash);
-            if PINS_MAX - PINS_PER_BLOCK < pins.len() && last != Some(root.multihash) {
+            if pins.len() > PINS_MAX - PINS_PER_BLOCK && last != Some(root.multihash) {
                 return Ok((position, DagResult::Pins { pins, next: last }));
             }
             pins.push(Pin { root: told(root), extent });

@@ -28,7 +28,7 @@ impl ReadFailures {
             _ => None,
         };
         let mut failures = self.0.lock();
-        if FAILURES_MAX <= failures.len() {
+        if failures.len() >= FAILURES_MAX {
             failures.pop_front();
         }
         failures.push_back(ReadFailure { block, of_bucket });

@@ -13,7 +13,7 @@ pub(crate) async fn first_blocks(
     count: usize,
 ) -> Result<Vec<GetResult>, ReadError> {
     // Reads from a bucket overlap, so that neighbours in a pack share requests.
-    let has_bucket = 1 < count && served.node.bucket_status().phase != BucketPhase::None;
+    let has_bucket = count > 1 && served.node.bucket_status().phase != BucketPhase::None;
     let at_once = if has_bucket { READS_MAX } else { 1 };
     let (mut found, mut has_failed) = (Vec::with_capacity(count), false);
     while found.len() < count && !has_failed {

@@ -43,7 +43,7 @@ impl ResponseBudget {
         let mut clients = self.clients.lock();
         let known = clients.get(client).and_then(Weak::upgrade);
         let budget = known.unwrap_or_else(|| {
-            clients.retain(|_, budget| 0 < budget.strong_count());
+            clients.retain(|_, budget| budget.strong_count() > 0);
             let budget = Arc::new(Semaphore::new(CLIENT_BYTES_MAX));
             clients.insert(client.clone(), Arc::downgrade(&budget));
             budget

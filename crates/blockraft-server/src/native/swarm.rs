@@ -161,7 +161,7 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
         }
         SwarmOperation::Resolve { name, may_be_cached } => {
             let resolved = swarm.resolve(&name, may_be_cached).await?;
-            if PATH_BYTES_MAX < resolved.path.len() {
+            if resolved.path.len() > PATH_BYTES_MAX {
                 return Err(SwarmErrorKind::Invalid.because(format!("the value has more than {PATH_BYTES_MAX} bytes")));
             }
             return Ok(SwarmResult::Resolved { path: resolved.path, ttl_seconds: resolved.ttl.as_secs() });

@@ -18,7 +18,7 @@ fn a_quarter_of_any_usable_limit_at_least_is_left_for_sockets_and_reads() {
     for granted in [128, 256, 1_024, 4_096, 1 << 20, u64::MAX] {
         let OpenFiles { segments, database } = OpenFiles::divide(granted);
         let kept = (segments + 3 * database) as u64;
-        assert!(0 < segments && kept <= granted / 4 * 3, "{kept} of {granted}");
+        assert!(segments > 0 && kept <= granted / 4 * 3, "{kept} of {granted}");
     }
 }
 
@@ -39,7 +39,7 @@ fn a_node_of_two_thousand_segments_lives_in_a_process_that_may_open_128_files() 
     assert!(lived.status.success(), "{}", String::from_utf8_lossy(&lived.stderr));
     let blocks = std::fs::read_dir(directory.path().join("blocks")).unwrap().map(|entry| entry.unwrap().path());
     let segments = blocks.filter(|path| path.extension().is_some_and(|extension| extension == "segment")).count();
-    assert!(SEGMENTS as usize <= segments, "{segments}: the child did as it was told");
+    assert!(segments >= SEGMENTS as usize, "{segments}: the child did as it was told");
 }
 
 async fn live_twice(directory: &Path) {

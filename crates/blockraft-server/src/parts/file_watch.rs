@@ -43,7 +43,7 @@ impl FileWatch {
         let paths = [directory.path().to_owned(), log, catalog, directory.blocks()].into_iter();
         // Custom stores lack these paths.
         let vital = paths.flat_map(path::absolute).filter(|path| !is_absent(path)).collect();
-        let blocks = path::absolute(directory.blocks()).ok().filter(|_| 0 < segments.strong_count());
+        let blocks = path::absolute(directory.blocks()).ok().filter(|_| segments.strong_count() > 0);
         let blocks = blocks.and_then(|path| inode(&path).map(|opened| (path, opened)));
         Self { vital, blocks, segments, lacks_segments: AtomicBool::new(false) }
     }

@@ -264,7 +264,7 @@ fn open_blocks(
 
 fn has_peers(directory: &DataDir) -> bool {
     let membership = membership_file::read(directory.path()).ok().flatten();
-    1 < membership.unwrap_or_else(|| directory.identity.genesis()).members().count()
+    membership.unwrap_or_else(|| directory.identity.genesis()).members().count() > 1
 }
 
 /// Reports damage in the block store, and returns whether there is any.

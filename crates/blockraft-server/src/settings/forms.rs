@@ -143,7 +143,7 @@ pub(super) fn sites<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, BT
     let mut sites = BTreeMap::new();
     // Spaces separate sites too, but the name of a reference may contain them.
     let pairs = value::list(&text).flat_map(|item| {
-        let has_several = 1 < item.split_whitespace().filter(|word| word.contains('=')).count();
+        let has_several = item.split_whitespace().filter(|word| word.contains('=')).count() > 1;
         item.split(move |letter: char| has_several && letter.is_whitespace()).filter(|pair| !pair.is_empty())
     });
     for pair in pairs {

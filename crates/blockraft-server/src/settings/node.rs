@@ -150,7 +150,7 @@ impl Settings {
             })?;
         }
         if let Some(found) = self.inline_bytes_max {
-            if INLINE_BYTES_MAX < found {
+            if found > INLINE_BYTES_MAX {
                 let (setting, range) = ("inline_bytes_max", "at most 16384");
                 return Err(SettingsError::OutOfRange { setting, range, found: found.into() });
             }

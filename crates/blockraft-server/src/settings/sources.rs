@@ -211,7 +211,7 @@ fn nearest(typed: &str, others: &[&'static str]) -> Option<&'static str> {
     let typed = typed.to_lowercase().replace('-', "_");
     let typed = typed.trim_start_matches("blockraft_");
     let scores = SettingKeys::names().iter().chain(others).map(|key| (strsim::jaro(typed, key), *key));
-    scores.filter(|(score, _)| SIMILARITY_MIN < *score).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, key)| key)
+    scores.filter(|(score, _)| *score > SIMILARITY_MIN).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, key)| key)
 }
 
 fn advice(nearest: Option<String>) -> String {

@@ -44,7 +44,7 @@ impl BackupSource for Disturbed {
                 node.delete_once(*block.multihash()).await?;
             }
             assert!(node.put_many_once(blocks(20..25)).await.iter().all(Result::is_ok));
-            until(|| self.servers[1..].iter().all(|server| 10 <= server.node().status().exchange.reclaimed)).await;
+            until(|| self.servers[1..].iter().all(|server| server.node().status().exchange.reclaimed >= 10)).await;
             assert_eq!(self.servers[0].node().status().exchange.reclaimed, 0, "the dump holds the deleted blocks");
             if self.stops_node {
                 self.servers.remove(0).shutdown().await?;
@@ -102,7 +102,7 @@ async fn back_up_and_restore(stops_node: bool) {
     let Disturbed { source, servers, .. } = disturbed;
     let expected = if stops_node { rows(servers[0].node()).await } else { before };
     source.finish(&backup).await.unwrap();
-    until(|| 10 <= servers[0].node().status().exchange.reclaimed).await;
+    until(|| servers[0].node().status().exchange.reclaimed >= 10).await;
 
     // Without the reference, the cluster is like one that release 0.2.0 has backed up.
     let drawn = Some(ReferenceTarget::of_record(&backup.formation.unwrap()).unwrap().0);

@@ -79,7 +79,7 @@ async fn a_full_checkpoint_outlasts_failed_puts_and_a_cluster_at_rest_writes_not
     assert_eq!(chunks()[0], chunks()[2]);
 
     // Without intervals, any round could store a point, and many rounds pass between two looks.
-    until(|| 4 <= bucket.seen.lock().unwrap().quiet_looks).await;
+    until(|| bucket.seen.lock().unwrap().quiet_looks >= 4).await;
     let at_rest = chunks().len();
     put(&server, blocks(1..2)).await;
     until(|| at_rest < chunks().len()).await;

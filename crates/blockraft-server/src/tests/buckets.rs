@@ -61,12 +61,12 @@ async fn a_server_evicts_into_a_directory_and_reads_from_there_after_a_restart()
     put(&server, blocks(0..40)).await;
     hurry(&server);
     attach(&server, bucket.path()).await;
-    until(|| 1 << 20 < server.node().bucket_status().traffic.evicted_bytes).await;
+    until(|| server.node().bucket_status().traffic.evicted_bytes > 1 << 20).await;
     stop([server]).await;
 
     let server = builder(dir.path()).set("local_bytes", "1GiB").start().await.unwrap();
     assert_has(&server, blocks(0..40)).await;
-    assert!(0 < server.node().bucket_status().traffic.cold_reads);
+    assert!(server.node().bucket_status().traffic.cold_reads > 0);
     stop([server]).await;
 }
 
@@ -79,7 +79,7 @@ async fn local_bytes_bounds_the_segment_files() {
         taken += 1;
         assert!(taken < 128, "the bound doesn't hold");
     }
-    assert!(100 < taken, "{taken}");
+    assert!(taken > 100, "{taken}");
     stop([server]).await;
 }
 
@@ -114,7 +114,7 @@ async fn a_recovered_cluster_reads_its_packs_and_awaits_their_adoption() {
     servers.iter().for_each(hurry);
     attach(&servers[0], bucket.path()).await;
     let status = || servers[0].node().bucket_status();
-    until(|| 1 << 20 < status().traffic.evicted_bytes && status().backlog_blocks == 0).await;
+    until(|| status().traffic.evicted_bytes > 1 << 20 && status().backlog_blocks == 0).await;
     assert!(!status().awaits_adoption);
     stop(servers).await;
     let packs = || files(bucket.path()).into_iter().filter(|path| path.extension().is_some_and(|end| end == "car"));

@@ -47,7 +47,7 @@ impl Original {
         put(&server, more).await;
         hurry(&server);
         attach(&server, &home.path().join("bucket")).await;
-        until(|| 1 << 20 < server.node().bucket_status().traffic.evicted_bytes).await;
+        until(|| server.node().bucket_status().traffic.evicted_bytes > 1 << 20).await;
         // The keeper measures the reference's pin a second or two after the change, which would outdate the checkpoint.
         let pins = server.node().pin_set();
         let are_measured = async || pins.of(&root).await.unwrap().iter().all(|pin| pin.is_measured).then_some(());
@@ -355,7 +355,7 @@ async fn a_cluster_that_was_restored_without_many_blocks_saves_its_later_writes(
     let lost = original.restore("new", lossy.clone()).await.unwrap().lack.blocks;
     let server = builder(&original.path("new")).start().await.unwrap();
     let status = server.node().bucket(BucketOperation::Status).await.unwrap();
-    assert!(1_100 < lost && status.backlog_blocks == 0 && 0 < status.damaged_packs, "{status:?}");
+    assert!(lost > 1_100 && status.backlog_blocks == 0 && status.damaged_packs > 0, "{status:?}");
     put(&server, blocks(40..42)).await;
     checkpoint(&server).await;
     stop([server]).await;

@@ -93,7 +93,7 @@ async fn heal(cluster: &StoredCluster) -> Result<Server, ServerError> {
     loop {
         let server = cluster.serve(3, &[("scrub_period_seconds", 1)]).await?;
         let scrubbed = async {
-            until(|| u64::from(BLOCKS) <= server.node().scrub_status().checked).await;
+            until(|| server.node().scrub_status().checked >= u64::from(BLOCKS)).await;
             cluster.healed(&server).await;
         };
         let is_whole = tokio::select! {
@@ -114,7 +114,7 @@ async fn heal(cluster: &StoredCluster) -> Result<Server, ServerError> {
 fn damage(dir: &Path, part: Part, seed: usize) -> String {
     let mut random = StdRng::seed_from_u64(seed as u64);
     let name = |path: &Path| path.strip_prefix(dir).unwrap().display().to_string();
-    let is_candidate = |path: &PathBuf| part_of(&name(path)) == Some(part) && 0 < fs::metadata(path).unwrap().len();
+    let is_candidate = |path: &PathBuf| part_of(&name(path)) == Some(part) && fs::metadata(path).unwrap().len() > 0;
     let candidates: Vec<PathBuf> = files(dir).into_iter().filter(is_candidate).collect();
     let path = &candidates[random.random_range(0..candidates.len())];
     let mut bytes = fs::read(path).unwrap();

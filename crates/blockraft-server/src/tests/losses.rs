@@ -80,7 +80,7 @@ async fn the_blocks_of_a_missing_pack_are_lost_but_not_those_of_an_unmounted_buc
     put(&server, blocks(0..40)).await;
     hurry(&server);
     attach(&server, bucket.path()).await;
-    until(|| 1 << 20 < server.node().bucket_status().traffic.evicted_bytes).await;
+    until(|| server.node().bucket_status().traffic.evicted_bytes > 1 << 20).await;
     checkpoint(&server).await;
     // Unlike an unmount, a rename would let an upload under way make the folder anew.
     let stored = server.node().bucket_status().last_checkpoint;

@@ -105,7 +105,7 @@ async fn with_increment(home: &Path) -> (Server, PathBuf) {
     checkpoint(&server).await;
     put(&server, blocks(20..21)).await;
     checkpoint(&server).await;
-    assert!(1 < repository(&server).find(None).await.unwrap().layers().len());
+    assert!(repository(&server).find(None).await.unwrap().layers().len() > 1);
     let prefix = server.node().bucket_status().folder.into();
     (server, prefix)
 }
@@ -154,19 +154,19 @@ async fn two_independent_dumps_outlast_increments_a_purge_and_the_loss_of_all_ch
     let (node, mut policy) = (server.node(), ColdPolicy::default());
     (policy.beat, policy.small_catalog_bytes) = (Duration::from_millis(5), 0);
     node.set_cold_policy(policy);
-    until(|| 2 <= intact_dumps(&prefix)).await;
+    until(|| intact_dumps(&prefix) >= 2).await;
     for _ in 0..3 {
         checkpoint(&server).await;
-        until(|| 2 <= intact_dumps(&prefix)).await;
+        until(|| intact_dumps(&prefix) >= 2).await;
     }
 
     node.delete_once(*blocks(0..1)[0].multihash()).await.unwrap();
     let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
-    until(|| wanted <= node.bucket_status().purge_done && 2 <= intact_dumps(&prefix)).await;
+    until(|| wanted <= node.bucket_status().purge_done && intact_dumps(&prefix) >= 2).await;
 
     fs::rename(prefix.join("catalogs"), home.path().join("lost")).unwrap();
     node.begin_catalog_audit(AuditScope::Digests).await.unwrap();
-    until(|| 2 <= intact_dumps(&prefix)).await;
+    until(|| intact_dumps(&prefix) >= 2).await;
     stop([server]).await;
 }
 

@@ -105,7 +105,7 @@ async fn a_pass_resumes_after_a_restart_and_begins_anew_after_damage_to_its_file
     let (resumed, idle) = (finish().await, finish().await);
     assert_eq!((resumed.checked, idle.checked, idle.last_pass), (BLOCKS - 16, 0, resumed.last_pass));
     fs::write(cluster.dir(1).join("scrub"), "damaged").expect("written");
-    assert!(BLOCKS <= finish().await.checked);
+    assert!(finish().await.checked >= BLOCKS);
 }
 
 #[tokio::test]

@@ -91,7 +91,7 @@ fn check(job: &str, budget: PerBlock, small: PerBlock, large: PerBlock) -> Vec<F
     for work in KINDS {
         let [budget, small, large, noise] = [budget, small, large, NOISE].map(|counts| counts[work as usize]);
         println!("{job:<9} small {small:>8.3}  large {large:>8.3}  budget {budget:>7.2}  {work:?}");
-        failures.extend((budget < small.max(large)).then_some(Failure::OverBudget(work)));
+        failures.extend((small.max(large) > budget).then_some(Failure::OverBudget(work)));
         failures.extend((small + noise < large).then_some(Failure::Grows(work)));
     }
     failures

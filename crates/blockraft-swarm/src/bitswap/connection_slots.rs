@@ -15,7 +15,7 @@ pub(crate) fn surplus(peers: &[Arc<BitswapPeer>]) -> Vec<PeerId> {
     let incoming = peers.iter().filter(|peer| peer.is_inbound);
     let taken: usize = incoming.clone().map(|peer| peer.connections.lock().len()).sum();
     let mut idle: Vec<_> = incoming.map(|peer| (peer.idle_time(), peer.id)).collect();
-    idle.retain(|(time, _)| IDLE_TIME_MIN <= *time);
+    idle.retain(|(time, _)| *time >= IDLE_TIME_MIN);
     idle.sort_by_key(|(time, _)| Reverse(*time));
     idle.into_iter().take((taken + SPARE).saturating_sub(INCOMING_MAX as usize)).map(|(_, id)| id).collect()
 }

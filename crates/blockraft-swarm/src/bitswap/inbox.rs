@@ -56,7 +56,7 @@ impl BitswapInbox {
 
     async fn next(&self, peer: &BitswapPeer, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         let length = timeout(IDLE_TIME_MAX, read_length(stream)).await??;
-        let (is_long, is_unknown_peer) = (SHORT_BYTES_MAX < length, peer.wants.is_empty());
+        let (is_long, is_unknown_peer) = (length > SHORT_BYTES_MAX, peer.wants.is_empty());
         let reading = if is_long { &peer.reading_long } else { &peer.reading_short };
         let _reading = if is_unknown_peer {
             // A wait would keep the stream's window in memory.
@@ -102,7 +102,7 @@ impl BitswapInbox {
         if dropped < count {
             *peer.liveness.delivered.lock() = Instant::now();
         }
-        if 0 < dropped {
+        if dropped > 0 {
             self.counters.change(|status| status.dropped_blocks += dropped as u64);
         }
         for presence in message.presences {
@@ -120,7 +120,7 @@ async fn read_length(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<usize>
         stream.read_exact(&mut byte).await?;
         let [byte] = byte;
         length |= usize::from(byte & 0x7f) << shift;
-        if MESSAGE_BYTES_MAX < length {
+        if length > MESSAGE_BYTES_MAX {
             break;
         }
         if byte < 0x80 {

@@ -59,13 +59,13 @@ impl SendLanes {
         mut permit: SendPermit,
         send: impl Future<Output = io::Result<()>>,
     ) -> io::Result<()> {
-        let Some(held) = permit.lane.as_mut().filter(|held| 0 < held.num_permits()) else { return send.await };
+        let Some(held) = permit.lane.as_mut().filter(|held| held.num_permits() > 0) else { return send.await };
         let begun = Instant::now();
         let sent = tokio::select! {
             sent = send => sent,
             () = self.make_way(held) => Err(io::ErrorKind::TimedOut.into()),
         };
-        peer.reads_slowly.store(QUICK_TIME_MAX <= begun.elapsed(), Ordering::Relaxed);
+        peer.reads_slowly.store(begun.elapsed() >= QUICK_TIME_MAX, Ordering::Relaxed);
         sent
     }
 

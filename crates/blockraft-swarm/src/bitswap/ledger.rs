@@ -52,7 +52,7 @@ impl Ledger {
             *state = LedgerState::default();
         }
         for entry in entries.into_iter().filter(|entry| entry.cid.len() <= CID_BYTES_MAX) {
-            if entry.cancels || state.wants.get(&entry.cid).is_some_and(|(_, want)| 0 < want.misses) {
+            if entry.cancels || state.wants.get(&entry.cid).is_some_and(|(_, want)| want.misses > 0) {
                 state.remove(&entry.cid);
             }
             if entry.cancels {
@@ -133,7 +133,7 @@ impl LedgerState {
 
     /// A deferred want gives way to a new want.
     fn make_space(&mut self, now: Instant) {
-        if WANTS_MAX <= self.wants.len()
+        if self.wants.len() >= WANTS_MAX
             && let Some(last) = self.queue.last_entry().filter(|last| now < last.key().0)
         {
             self.wants.remove(&last.remove());

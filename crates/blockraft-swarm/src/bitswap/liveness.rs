@@ -38,7 +38,7 @@ impl SenderLiveness {
 
     /// Whether messages are coming, behind which a ping may wait.
     pub(crate) fn is_beating(&self) -> bool {
-        0 < self.arriving.load(Ordering::Relaxed) || self.heard.lock().elapsed() < BEAT_TIME
+        self.arriving.load(Ordering::Relaxed) > 0 || self.heard.lock().elapsed() < BEAT_TIME
     }
 
     /// Reads until `buffer` is full or the stream ends, and returns the length. `count` learns of each part.
@@ -69,7 +69,7 @@ impl SenderLiveness {
     /// Resolves when an answer is overdue. Other blocks may come first, so their bytes extend the time.
     pub(crate) async fn silence(&self, silence_timeout: Duration) {
         until(|begun| {
-            if 0 < self.arriving.load(Ordering::Relaxed) {
+            if self.arriving.load(Ordering::Relaxed) > 0 {
                 return Instant::now() + silence_timeout;
             }
             (begun.max(*self.heard.lock()) + silence_timeout).min(begun.max(*self.delivered.lock()) + RESPONSE_TIME_MAX)

@@ -49,7 +49,7 @@ impl<'a> OutboundStream<'a> {
     async fn write(&mut self, mut stream: Stream, mut frame: &[u8]) -> io::Result<()> {
         while !frame.is_empty() {
             let written = timeout(STALL_TIME, stream.write(frame)).await??;
-            frame = frame.get(written..).filter(|_| 0 < written).ok_or(io::ErrorKind::WriteZero)?;
+            frame = frame.get(written..).filter(|_| written > 0).ok_or(io::ErrorKind::WriteZero)?;
         }
         timeout(STALL_TIME, stream.flush()).await??;
         self.stream = Some(stream);

@@ -50,7 +50,7 @@ impl ReceiveBudget {
         let (mut parts, mut whole) = (Vec::new(), None);
         while filled == bytes.len() && filled < length_max {
             let step = FIRST_BYTES.max(4 * filled);
-            let mut length = if length_max < step + step / 2 { length_max } else { step };
+            let mut length = if step + step / 2 > length_max { length_max } else { step };
             if let Ok(part) = self.parts_budget.try_acquire_many(permits(length - filled)) {
                 parts.push(part);
             } else {
@@ -94,7 +94,7 @@ impl ReceiveBudget {
 impl ThroughputMeter {
     fn add(&mut self, bytes: usize) {
         let elapsed = self.begun.elapsed();
-        if PERIOD <= elapsed {
+        if elapsed >= PERIOD {
             self.last = if elapsed < 2 * PERIOD { self.current } else { 0 };
             (self.begun, self.current) = (Instant::now(), 0);
         }

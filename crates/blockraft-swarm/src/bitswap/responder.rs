@@ -84,7 +84,7 @@ impl WantResponder {
                     status.served_blocks += message.blocks;
                     status.served_bytes += message.block_bytes;
                 });
-                if 0 < message.blocks {
+                if message.blocks > 0 {
                     peer.note_served();
                 }
             }
@@ -103,7 +103,7 @@ impl WantResponder {
                 && let Some(found) = self.next_want(peer, next.take()).await
             {
                 let length = found.shared.as_ref().map_or(0, |shared| shared.length);
-                if !(presences.is_empty() && blocks.is_empty()) && MESSAGE_BYTES < bytes + length {
+                if !(presences.is_empty() && blocks.is_empty()) && bytes + length > MESSAGE_BYTES {
                     *next = Some(found);
                     break;
                 }

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 /// Resolves when a message has been on its way for a while, and others wait for `budget`. A waiter takes all free permits.
 pub(crate) async fn crowded(budget: &Semaphore) {
     sleep(CROWDED_TIME_MAX).await;
-    while 0 < budget.available_permits() {
+    while budget.available_permits() > 0 {
         sleep(LOOK_PERIOD).await;
     }
 }

@@ -46,7 +46,7 @@ impl Default for KeyspaceMap {
 impl KeyspaceMap {
     /// Whether another sweep may start from this atlas. In a small DHT, every new server matters, and one lookup finds it.
     pub(crate) fn is_reusable(&self, table_peers: usize) -> bool {
-        self.begun.elapsed() < REUSE_TIME_MAX && 2 * REPLICAS < table_peers
+        self.begun.elapsed() < REUSE_TIME_MAX && table_peers > 2 * REPLICAS
     }
 
     pub(crate) fn take(&mut self, ClosestPeers { target, live, late, radius, .. }: ClosestPeers) {

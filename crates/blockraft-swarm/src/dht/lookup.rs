@@ -74,13 +74,13 @@ impl DhtLookup {
         let (mut counted, mut young, mut unasked, mut wake) = (0, 0, None, None::<Instant>);
         for peer in self.candidates.values_mut() {
             // Before the first answer, every known peer is a hope.
-            if self.end <= now || (REPLICAS <= counted && response_timeout.is_some()) {
+            if self.end <= now || (counted >= REPLICAS && response_timeout.is_some()) {
                 break;
             }
             let is_awaited = response_timeout.is_none() || peer.is_awaited(table);
             match peer.asked {
                 _ if peer.has_responded => {}
-                None if REQUESTS_MAX <= self.requests => continue,
+                None if self.requests >= REQUESTS_MAX => continue,
                 None if !is_awaited => return peer.ask(&mut self.requests),
                 None => unasked = unasked.or(Some(peer)),
                 Some(asked) => {
@@ -128,13 +128,13 @@ impl DhtLookup {
         let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
         let (mut live, mut late, mut failed) = (Vec::new(), Vec::new(), Vec::new());
         for (_, peer) in real() {
-            if REPLICAS <= live.len() {
+            if live.len() >= REPLICAS {
                 break;
             } else if peer.has_responded {
                 live.push(peer.contact.clone());
-            } else if 0 < peer.open {
+            } else if peer.open > 0 {
                 late.push(peer.contact.clone());
-                if peer.asked.is_some_and(|asked| response_timeout <= asked.elapsed()) {
+                if peer.asked.is_some_and(|asked| asked.elapsed() >= response_timeout) {
                     table.late.insert(peer.contact.id);
                 }
             } else if peer.asked.is_some() {
@@ -165,7 +165,7 @@ impl DhtLookup {
     /// How long a peer is awaited; `None` before the first answer. A quick minority doesn't set the pace.
     fn response_timeout(&self, table: &RoutingTable) -> Option<Duration> {
         let median = *self.times.get(self.times.len() / 2)?;
-        let open = self.candidates.values().filter(|peer| 0 < peer.open && !peer.has_responded);
+        let open = self.candidates.values().filter(|peer| peer.open > 0 && !peer.has_responded);
         let is_minority = self.times.len() < open.filter(|peer| peer.is_awaited(table)).count();
         Some((3 * median).max(if is_minority { 3 * RESPONSE_TIMEOUT_MIN } else { RESPONSE_TIMEOUT_MIN }))
     }
@@ -175,7 +175,7 @@ impl DhtLookup {
         let mut counts = HashMap::<PeerId, usize>::new();
         let unheard = self.candidates.values().filter(|peer| peer.asked.is_some() && !peer.has_responded);
         unheard.filter_map(|peer| peer.witness).for_each(|witness| *counts.entry(witness).or_default() += 1);
-        counts.retain(|_, count| UNHEARD_MAX < *count);
+        counts.retain(|_, count| *count > UNHEARD_MAX);
         if 2 * counts.len() <= self.times.len() { counts.into_keys().collect() } else { HashSet::new() }
     }
 }

@@ -88,7 +88,7 @@ impl DhtResponse {
     /// Reads a message, or the head of a long one: Kubo sends all providers of a key, after the other fields.
     pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Option<Self> {
         let (mut prefix, mut byte) = (Vec::new(), [0x80]);
-        while 0x80 <= byte[0] && prefix.len() < PREFIX_BYTES_MAX {
+        while byte[0] >= 0x80 && prefix.len() < PREFIX_BYTES_MAX {
             stream.read_exact(&mut byte).await.ok()?;
             prefix.extend(byte);
         }

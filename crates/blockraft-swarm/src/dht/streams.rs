@@ -131,7 +131,7 @@ impl ConnectionHandler for DhtHandler {
         &mut self,
         context: &mut Context<'_>,
     ) -> Poll<ConnectionHandlerEvent<Upgrade, OpenStreamRequest, Infallible>> {
-        self.kept.take_if(|(_, used)| KEPT_AFTER_USE <= used.elapsed());
+        self.kept.take_if(|(_, used)| used.elapsed() >= KEPT_AFTER_USE);
         let Poll::Ready(Some(request)) = self.requests.poll_recv(context) else { return Poll::Pending };
         let protocol = SubstreamProtocol::new(ReadyUpgrade::new(self.streams.protocol.clone()), request);
         Poll::Ready(ConnectionHandlerEvent::OutboundSubstreamRequest { protocol })

@@ -93,7 +93,7 @@ impl ExpiringPeerSet {
 
     /// Doesn't prolong a mark, so that each peer gets a new chance.
     pub(crate) fn insert(&mut self, peer: PeerId) {
-        if MARKS_MAX <= self.0.len() {
+        if self.0.len() >= MARKS_MAX {
             self.0.clear();
         }
         if !self.contains(peer) {

@@ -224,7 +224,7 @@ impl KeyStore {
     /// Writes a key under a new name, beside `count` others.
     fn create(&self, name: &str, bytes: &[u8], count: usize) -> Result<(), SwarmError> {
         self.check_free(name)?;
-        if KEYS_MAX < count {
+        if count > KEYS_MAX {
             return Err(Invalid.because(format!("a node holds {KEYS_MAX} keys at most")));
         }
         self.write(&self.path(name)?, bytes)

@@ -87,7 +87,7 @@ impl NamePublisher {
         if self.routings.is_empty() && !options.allows_offline {
             return Err(Off.because(NO_ROUTING));
         }
-        if REFERENCE_BYTES_MAX < reference.len() || Reserved::covers(reference) {
+        if reference.len() > REFERENCE_BYTES_MAX || Reserved::covers(reference) {
             let rule = format!("at most {REFERENCE_BYTES_MAX} bytes, and doesn't begin with blockraft/");
             return Err(Invalid.because(format!("the name of a published reference has {rule}")));
         }
@@ -238,7 +238,7 @@ impl NamePublisher {
             }
             // A key may be added, or copied as a file, at any time.
             if all.keys().any(|id| !keys.contains_key(id))
-                && keys_read.is_none_or(|(then, names)| names != all.len() || KEYS_PERIOD <= then.elapsed())
+                && keys_read.is_none_or(|(then, names)| names != all.len() || then.elapsed() >= KEYS_PERIOD)
             {
                 let read = self.keys.with(KeyStore::all).await.unwrap_or_default().into_values();
                 keys = read.map(|key| (key.public().to_peer_id(), key)).collect();

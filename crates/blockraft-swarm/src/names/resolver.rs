@@ -137,7 +137,7 @@ impl NameResolver {
         let mut running = self.running.lock();
         running.get(&key).and_then(Weak::upgrade).filter(|lookup| !lookup.initialized()).unwrap_or_else(|| {
             let lookup = Arc::default();
-            running.retain(|_, known| 0 < known.strong_count());
+            running.retain(|_, known| known.strong_count() > 0);
             running.insert(key, Arc::downgrade(&lookup));
             lookup
         })
@@ -154,7 +154,7 @@ impl NameResolver {
         let signed = seen.and_then(|seen| SignedRecord::validate(id, &seen.bytes)).unwrap_or(found);
         let ttl = signed.record.ttl_left().min(CACHE_TIME_MAX);
         let (mut cache, now) = (self.cache.lock(), Instant::now());
-        if CACHED_MAX <= cache.len() {
+        if cache.len() >= CACHED_MAX {
             cache.retain(|_, (_, end)| now < *end);
         }
         if cache.len() < CACHED_MAX || cache.contains_key(&id) {

@@ -45,7 +45,7 @@ impl RecordSigner {
     ) -> Result<Option<SignedRecord>, SwarmError> {
         let (keys, mut recent) = (Arc::clone(&self.keys), Arc::clone(&self.recent).lock_owned().await);
         let signing = spawn_blocking(move || {
-            if keys.take_change() || recent.read.is_none_or(|read| REUSE_TIME <= read.elapsed()) {
+            if keys.take_change() || recent.read.is_none_or(|read| read.elapsed() >= REUSE_TIME) {
                 recent.keys = keys.all()?.into_values().map(|key| (key.public().to_peer_id(), (key, None))).collect();
                 recent.read = Some(Instant::now());
             }

@@ -130,7 +130,7 @@ impl FetchSchedule {
             }
             return Some(*id);
         }
-        if LANES_MAX <= self.lanes.len() && retention == SupplierRetention::Passing {
+        if self.lanes.len() >= LANES_MAX && retention == SupplierRetention::Passing {
             let idle =
                 self.lanes.iter().filter(|(_, lane)| lane.retention == SupplierRetention::Passing && lane.probes == 0);
             let useless = *idle.min_by_key(|(_, lane)| lane.state != SupplierState::Dormant)?.0;
@@ -161,7 +161,7 @@ impl FetchSchedule {
         let now = Instant::now();
         let mut questions = self.block_requests(now);
         let is_seeking = self.needs.values().any(|need| need.sought_since.is_some());
-        let is_large = PAIRS_MAX < self.needs.len() * self.lanes.len();
+        let is_large = self.needs.len() * self.lanes.len() > PAIRS_MAX;
         for (id, lane) in &mut self.lanes {
             let slots = lane.slots_for_probes(now);
             // A supplier that lacked one block may be the fastest for the others.
@@ -249,7 +249,7 @@ impl FetchSchedule {
     /// Whether an order may soon be late enough for another supplier.
     pub(super) fn is_racing(&self) -> bool {
         let delivering = self.lanes.values().filter(|lane| lane.state == SupplierState::Delivering);
-        1 < delivering.count() && self.lanes.values().any(|lane| lane.rate.is_busy())
+        delivering.count() > 1 && self.lanes.values().any(|lane| lane.rate.is_busy())
     }
 
     /// The blocks for which more suppliers are needed. The known ones have a head start, so that strangers needn't
@@ -258,7 +258,7 @@ impl FetchSchedule {
         let (now, head_start) = (Instant::now(), if self.lanes.is_empty() { Duration::ZERO } else { HEAD_START });
         let sought = self.needs.values().filter(|need| need.sought_since.is_some_and(|at| head_start <= now - at));
         let oldest = self.needs.values().find(|need| need.sought_since.is_none());
-        sought.chain(oldest.filter(|need| SLOW_AFTER <= now - need.begun)).map(|need| need.cid.clone()).collect()
+        sought.chain(oldest.filter(|need| now - need.begun >= SLOW_AFTER)).map(|need| need.cid.clone()).collect()
     }
 
     /// The number of sought blocks that somebody was asked for in vain.
@@ -268,7 +268,7 @@ impl FetchSchedule {
 
     /// The block that holds the fetch up, and a line for each supplier with its answer.
     pub(super) fn report(&self) -> Option<(Cid, impl Iterator<Item = String>)> {
-        let oldest = self.needs.values().next().filter(|need| SLOW_AFTER <= need.begun.elapsed());
+        let oldest = self.needs.values().next().filter(|need| need.begun.elapsed() >= SLOW_AFTER);
         let need = self.needs.values().find(|need| need.sought_since.is_some()).or(oldest)?;
         let mut lanes: Vec<_> = self.lanes.iter().collect();
         lanes.sort_by_key(|(_, lane)| lane.retention != SupplierRetention::Kept);
@@ -371,7 +371,7 @@ impl SupplierLane {
 
     fn postpone(&mut self, probe: &mut Backoff, now: Instant) {
         probe.extend(now, PAUSE_MAX);
-        if 1 < probe.count {
+        if probe.count > 1 {
             self.next_repeat = self.next_repeat.max(now) + REPEAT_GAP;
             probe.until = probe.until.max(self.next_repeat);
         }

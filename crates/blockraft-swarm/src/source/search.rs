@@ -95,7 +95,7 @@ impl SupplierSearch {
         let mut contacts = self.contacts.lock();
         contacts.get(&id).and_then(Weak::upgrade).unwrap_or_else(|| {
             let contact = Arc::new(PeerSupplier::new(Arc::clone(&self.candidates), id));
-            contacts.retain(|_, known| 0 < known.strong_count());
+            contacts.retain(|_, known| known.strong_count() > 0);
             contacts.insert(id, Arc::downgrade(&contact));
             contact
         })

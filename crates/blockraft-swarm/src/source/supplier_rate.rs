@@ -28,7 +28,7 @@ impl SupplierRate {
     }
 
     pub(super) const fn is_busy(&self) -> bool {
-        0 < self.in_flight
+        self.in_flight > 0
     }
 
     /// How long one more order would take. The time grows while the supplier is silent.

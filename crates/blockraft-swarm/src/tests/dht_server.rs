@@ -65,7 +65,7 @@ impl DhtServer {
                 tokio::select! {
                     event = swarm.select_next_some() => {
                         if let SwarmEvent::Behaviour(kad::Event::InboundRequest { request }) = event {
-                            if let kad::InboundRequest::AddProvider { record: Some(record) } = &request && 0 < losses {
+                            if let kad::InboundRequest::AddProvider { record: Some(record) } = &request && losses > 0 {
                                 losses -= 1;
                                 swarm.disconnect_peer_id(record.provider).unwrap();
                                 continue;

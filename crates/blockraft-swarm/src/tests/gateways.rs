@@ -79,7 +79,7 @@ async fn a_gateway_that_begins_many_long_responses_delays_no_other_fetch() {
     let slow = WebServer::always(Reply::new("200 OK\r\ncontent-length: 2000000", "a").unfinished()).await;
     let (origin, member) = (Member::sharing().await, Member::new(|config| config.gateways = vec![slow.url()]).await);
     join_all((0..70).map(async |number| member.request_pin(&unknown(number), &[]).await)).await;
-    until(async || 70 <= slow.count("")).await;
+    until(async || slow.count("") >= 70).await;
     let cid = origin.leaf(vec![1; 1 << 20]).await;
     timeout(BEFORE_TIMEOUTS, member.fetch(&cid, &[origin.address()])).await.unwrap().unwrap();
 }

@@ -17,7 +17,7 @@ use crate::tests::member::{Member, until};
 #[tokio::test(flavor = "multi_thread")]
 async fn no_name_has_two_keys_and_the_verdict_reports_every_loss() {
     let losses = join_all(seeds(0..rounds(3, 12)).map(run)).await;
-    assert!(losses.iter().any(|losses| 0 < *losses), "no run lost a key");
+    assert!(losses.iter().any(|losses| *losses > 0), "no run lost a key");
 }
 
 #[tokio::test(flavor = "multi_thread")]

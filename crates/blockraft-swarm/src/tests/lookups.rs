@@ -187,7 +187,7 @@ async fn the_head_of_a_long_response_is_used_and_a_broken_response_is_not() {
     let named = PeerEntry::new(contact(1).id, &[address(1)]);
     let (closer, providers) = (vec![named.clone(); 20], vec![named; 10_000]);
     let long = DhtMessage { closer, providers, ..DhtMessage::new(GET_PROVIDERS, b"key") }.framed();
-    assert!(256 << 10 < long.len());
+    assert!(long.len() > 256 << 10);
     let response = DhtResponse::read(&mut long.as_slice()).await.unwrap();
     assert_eq!((response.closer.len(), response.providers.len()), (20, 21));
     assert_eq!(response.providers[0], Provider::Peer(contact(1).id, vec![address(1)]));

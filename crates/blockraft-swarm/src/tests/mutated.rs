@@ -58,7 +58,7 @@ fn mutated_bitswap_messages_are_read_as_prost_reads_them() {
         }
         let Some(message) = read else { return false };
         for payload in message.blocks {
-            assert!(payload.hash_code().is_none() || 3 <= payload.prefix.len());
+            assert!(payload.hash_code().is_none() || payload.prefix.len() >= 3);
         }
         Ledger::default().update(message.wantlist.unwrap_or_default());
         true
@@ -94,7 +94,7 @@ fn mutated_ipns_records_never_verify_with_other_content() {
         (name, bytes, IpnsRecord::validate(name, bytes, SystemTime::UNIX_EPOCH).unwrap())
     });
     check_parser(&samples.each_ref().map(|(_, bytes, _)| bytes), |bytes| {
-        let (name, _, original) = &samples[usize::from(600 < bytes.len())];
+        let (name, _, original) = &samples[usize::from(bytes.len() > 600)];
         let record = IpnsRecord::validate(*name, bytes, SystemTime::UNIX_EPOCH);
         record.inspect(|record| assert_eq!(record, original)).is_some()
     });
@@ -135,7 +135,7 @@ fn mutated_swarm_key_files_are_read_only_with_their_heading() {
         file.as_file().write_all_at(bytes, 0).and_then(|()| file.as_file().set_len(bytes.len() as u64)).unwrap();
         let is_key = NetworkKey::read(file.path()).is_ok();
         let text: String = String::from_utf8_lossy(bytes).split_whitespace().collect();
-        assert!(!is_key || 32 < bytes.len() && text.replace('\u{feff}', "").starts_with("/key/swarm/psk/1.0.0/"));
+        assert!(!is_key || bytes.len() > 32 && text.replace('\u{feff}', "").starts_with("/key/swarm/psk/1.0.0/"));
         is_key
     });
 }

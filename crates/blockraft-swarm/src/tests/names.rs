@@ -192,11 +192,11 @@ async fn the_sequence_never_falls_without_old_records_and_no_ttl_outlasts_its_re
     set(&member.node, unknown(1)).await;
     assert_eq!(member.swarm.publish("self", "www", Publishing::default()).await.unwrap_err().kind, SwarmErrorKind::Off);
     assert!((5_000..6_000).contains(&offline(&member, |options| options.sequence = Some(5_000)).await.sequence));
-    assert!(1 << 50 < offline(&member, |_| {}).await.sequence);
+    assert!(offline(&member, |_| {}).await.sequence > 1 << 50);
     let high = offline(&member, |options| options.sequence = Some(ABOVE_CLOCK)).await;
     let path = set(&member.node, unknown(2)).await;
     let last = offline(&member, |options| options.lifetime = minute).await;
-    assert!(ABOVE_CLOCK <= high.sequence && high.sequence < last.sequence && last.value == path);
+    assert!(high.sequence >= ABOVE_CLOCK && high.sequence < last.sequence && last.value == path);
     let resolved = member.swarm.resolve(&member.swarm.status().id, true).await.unwrap();
     assert_eq!([high.ttl, last.ttl, resolved.ttl], [5 * minute, minute, minute]);
 }

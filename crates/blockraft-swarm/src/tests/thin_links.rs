@@ -85,7 +85,7 @@ async fn on_a_slow_link_nobody_is_dropped_and_announced_lengths_take_no_budget()
 #[tokio::test(start_paused = true)]
 async fn senders_that_fill_the_budget_and_then_trickle_are_dropped() {
     let (waited, dropped) = crowd(2 << 20).await;
-    assert!(waited == 19 && 0 < dropped, "{waited} s, and {dropped} dropped");
+    assert!(waited == 19 && dropped > 0, "{waited} s, and {dropped} dropped");
 }
 
 #[test]

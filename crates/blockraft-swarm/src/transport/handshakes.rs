@@ -13,7 +13,7 @@ impl PendingHandshakes {
     /// A place, which is ready when it is lost. The source with the most places loses its oldest.
     pub(crate) fn admit(&mut self, ip: Option<IpAddr>) -> oneshot::Receiver<()> {
         self.0.retain(|(_, index)| !index.is_closed());
-        if ARRIVALS_MAX <= self.0.len() {
+        if self.0.len() >= ARRIVALS_MAX {
             let mut counts = HashMap::<_, usize>::new();
             self.0.iter().for_each(|(source, _)| *counts.entry(*source).or_default() += 1);
             let most = counts.values().max();

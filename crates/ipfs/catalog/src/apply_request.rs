@@ -79,10 +79,10 @@ impl RequestRun<'_, '_> {
                 IndexBacklog::advance(&mut pins.gradual.store, pins.dag.view(), through).map(|()| DagOutcome::Done)
             }
             RequestCommand::RaiseVersion(version) => {
-                if ClusterVersion::Upkeep <= version && !pins.gradual.knows_upkeep() {
+                if version >= ClusterVersion::Upkeep && !pins.gradual.knows_upkeep() {
                     IndexBacklog::begin(&mut pins.gradual.store, pins.dag, new_id)?;
                 }
-                if ClusterVersion::Hosting <= version && !pins.gradual.knows_hosting() {
+                if version >= ClusterVersion::Hosting && !pins.gradual.knows_hosting() {
                     pins.gradual.convert_usage(pins.dag.view())?;
                 }
                 pins.gradual.raise_version(version);

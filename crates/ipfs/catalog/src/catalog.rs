@@ -346,7 +346,7 @@ impl<T: Table> Catalog<T> {
         };
         for (entry_number, entry) in entries.iter().enumerate() {
             applied.push(run.apply(entry, decoded(entry))?);
-            if run.begins_audit() || CACHED_MAX < run.dag.cached_records() + run.gradual.shares.len() {
+            if run.begins_audit() || run.dag.cached_records() + run.gradual.shares.len() > CACHED_MAX {
                 entries = &entries[..=entry_number];
                 break;
             }

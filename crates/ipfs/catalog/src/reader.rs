@@ -373,7 +373,7 @@ impl<T: Table> CatalogReader<T> {
 
 fn page_in(view: &dyn View, keys: KeySpace, after: Option<Multihash>, limit: usize) -> Result<RowPage, RowError> {
     let mut rows = rows_in(view, keys, after, limit + 1)?;
-    let more = limit < rows.len();
+    let more = rows.len() > limit;
     rows.truncate(limit);
     let next = rows.last().map(|(multihash, _)| *multihash).filter(|_| more);
     Ok(RowPage { rows, next })

@@ -118,7 +118,7 @@ pub(crate) async fn add_file_naming(
             Ok(piece) if !piece.is_empty() => piece,
             ended => break ended,
         };
-        is_long |= SHORT_BYTES_MAX < file.pending_bytes() || SHORT_BLOCKS_MAX < rest.len() / chunk_bytes;
+        is_long |= file.pending_bytes() > SHORT_BYTES_MAX || rest.len() / chunk_bytes > SHORT_BLOCKS_MAX;
         let step = rest.split_to(rest.len().min(chunk_bytes.saturating_mul(STEP_CHUNKS_MAX)));
         // Content-defined chunkers look at every byte.
         let is_slow = is_long && unixfs_options.chunker != Chunker::Fixed;

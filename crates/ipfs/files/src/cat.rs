@@ -155,7 +155,7 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
             (count, bytes) = (count + 1, sum);
         }
         if let Some(mut reservation) =
-            self.budget.try_reserve(bytes).filter(|_| 0 < count && self.read_rate == ReadRate::Fast)
+            self.budget.try_reserve(bytes).filter(|_| count > 0 && self.read_rate == ReadRate::Fast)
         {
             cids.truncate(count);
             let fetching = async move {

@@ -98,7 +98,7 @@ impl CidMap {
     /// Reserves the memory of one more entry, if the budget can spare it.
     fn grow(&mut self) -> bool {
         let (entries, bytes) = (self.first.len(), (self.first.len() + 1) * ENTRY_BYTES);
-        let is_spare = bytes <= self.budget.total() / BUDGET_SHARE && ENTRY_BYTES <= self.budget.spare();
+        let is_spare = bytes <= self.budget.total() / BUDGET_SHARE && self.budget.spare() >= ENTRY_BYTES;
         let fits = entries < ENTRIES_MIN || (entries < ENTRIES_MAX && is_spare);
         if fits {
             self.memory.resize(bytes);

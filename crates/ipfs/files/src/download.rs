@@ -105,7 +105,7 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
         // A slice would keep the whole block in memory until the client has taken it.
         let length = self.piece.len();
         let lent =
-            if self.read_rate == ReadRate::Fast && COPY_BYTES < length { self.budget.lend(length) } else { None };
+            if self.read_rate == ReadRate::Fast && length > COPY_BYTES { self.budget.lend(length) } else { None };
         let piece = if let Some(lent) = lent {
             lent.attach(std::mem::take(&mut self.piece))
         } else {
@@ -127,9 +127,9 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
                 return None;
             } else if self.later.is_none() {
                 self.permit = self.budget.reread_permit().await;
-            } else if SLOW_AFTER <= self.read_at.elapsed() {
+            } else if self.read_at.elapsed() >= SLOW_AFTER {
                 self.quick_bytes = 0;
-            } else if RECOVERY_BYTES <= self.quick_bytes {
+            } else if self.quick_bytes >= RECOVERY_BYTES {
                 (self.read_rate, self.later, self.permit) = (ReadRate::Fast, None, None);
             }
         }

@@ -50,7 +50,7 @@ impl<T: Send + 'static> HashQueue<T> {
         job: impl FnOnce() -> T + Send + 'static,
     ) {
         self.last_bytes = u32::try_from(bytes.max(blocks.saturating_mul(BLOCK_BYTES_MIN))).unwrap_or(u32::MAX);
-        self.jobs.push_back(offload_if(SHORT_BYTES_MAX < bytes || SHORT_BLOCKS_MAX < blocks, job).boxed());
+        self.jobs.push_back(offload_if(bytes > SHORT_BYTES_MAX || blocks > SHORT_BLOCKS_MAX, job).boxed());
     }
 
     /// The result of the oldest job, or else of `reading`. A stalled sender delays no result.

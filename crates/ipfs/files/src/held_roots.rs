@@ -57,7 +57,7 @@ impl HeldRoots {
         access: &A,
         roots: &[Cid],
     ) -> Result<Written, AccessError> {
-        if 1 < self.held.len() {
+        if self.held.len() > 1 {
             for held in &mut self.held {
                 held.lacks = absent_below(access, &held.block, roots).await?;
             }

@@ -26,7 +26,7 @@ impl LinkStack {
     ///
     /// The temporary file failed.
     pub fn push(&mut self, cid: &Cid, name: &[u8], number: u64) -> io::Result<()> {
-        if CHUNK_BYTES <= self.top.len() {
+        if self.top.len() >= CHUNK_BYTES {
             let chunk = mem::replace(&mut self.below, mem::take(&mut self.top));
             self.write(&chunk)?;
         }

@@ -298,12 +298,12 @@ impl BudgetState {
 
     /// Half of the memory for read-ahead is kept free for fast transfers.
     fn is_short(&self) -> bool {
-        self.read_ahead_max() / 2 < self.used
+        self.used > self.read_ahead_max() / 2
     }
 
     fn overdue(&mut self) -> Option<ReleaseCallback> {
         let is_short = self.is_short();
-        let oldest = self.parked.first_entry().filter(|oldest| is_short && SLOW_AFTER <= oldest.key().0.elapsed())?;
+        let oldest = self.parked.first_entry().filter(|oldest| is_short && oldest.key().0.elapsed() >= SLOW_AFTER)?;
         Some(oldest.remove())
     }
 
@@ -329,7 +329,7 @@ impl BudgetState {
 
     fn overdraw_if_stalled(&mut self) {
         if let Some(bytes) = self.first_waiter()
-            && self.moved.is_some_and(|moved| STALL_TIMEOUT <= moved.elapsed())
+            && self.moved.is_some_and(|moved| moved.elapsed() >= STALL_TIMEOUT)
         {
             self.overdraft = self.used.saturating_add(bytes).saturating_sub(self.blocks_max());
         }

@@ -77,10 +77,10 @@ pub async fn missing<A: BlockAccess + ?Sized>(
     let mut found = BlockAvailability::default();
     while found.missing.len() < limits.missing_max {
         // Nodes give leaves faster than leaves are looked for, so nodes wait while leaves pile up.
-        let are_piled_up = 2 * LEAVES_AT_ONCE <= search.leaves.len();
+        let are_piled_up = search.leaves.len() >= 2 * LEAVES_AT_ONCE;
         let nodes = if are_piled_up { Vec::new() } else { last(&mut search.nodes, NODES_AT_ONCE) };
         // Leaves wait for company while nodes lead to more.
-        let are_due = nodes.is_empty() || LEAVES_AT_ONCE <= search.leaves.len();
+        let are_due = nodes.is_empty() || search.leaves.len() >= LEAVES_AT_ONCE;
         let leaves = if are_due { last(&mut search.leaves, LEAVES_AT_ONCE) } else { Vec::new() };
         if nodes.is_empty() && leaves.is_empty() {
             break;
@@ -137,7 +137,7 @@ impl MissingBlockSearch {
                 CidTarget::Stored(multihash) => *multihash,
             };
             if matches!(cid.codec(), Codec::RAW | Codec::CBOR | Codec::JSON) {
-                if RECENT_LEAVES_MAX <= self.recent_leaves.len() {
+                if self.recent_leaves.len() >= RECENT_LEAVES_MAX {
                     self.recent_leaves.clear();
                 }
                 if self.recent_leaves.insert((multihash, cid.codec())) {
@@ -149,7 +149,7 @@ impl MissingBlockSearch {
                 continue;
             }
             let blocks_max = self.limits.blocks_max;
-            if blocks_max < self.seen.len() {
+            if self.seen.len() > blocks_max {
                 return Err(MissingError::TooLarge { blocks_max });
             }
             self.nodes.push(cid);

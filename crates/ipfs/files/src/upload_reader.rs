@@ -74,7 +74,7 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
     /// Hands over the reservation for `bytes` that have become complete blocks.
     pub(crate) fn take(&mut self, bytes: usize) -> MemoryReservation {
         let taken = self.reservation.split(bytes);
-        if 0 < bytes {
+        if bytes > 0 {
             self.pending_bytes = self.pending_bytes.saturating_sub(bytes);
             self.reservation.resize(self.pending_bytes);
             self.has_waited = false;
@@ -93,7 +93,7 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
         self.is_throttled = granted.is_none();
         let length = if self.is_throttled { SHORT_PIECE_BYTES } else { PIECE_BYTES };
         let mut needed = self.pending_bytes + length;
-        if self.is_throttled && !self.has_waited && SHORT_PIECE_BYTES <= self.pending_bytes {
+        if self.is_throttled && !self.has_waited && self.pending_bytes >= SHORT_PIECE_BYTES {
             granted = Some(budget.reserve(self.block_bytes.saturating_sub(self.pending_bytes)).await);
             needed = needed.max(self.block_bytes);
             self.has_waited = true;

@@ -228,7 +228,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
             }
         }
         let pending = self.walk.pending_links();
-        if let Some(mut spilled) = self.spilled.take_if(|_| PENDING_MAX < pending) {
+        if let Some(mut spilled) = self.spilled.take_if(|_| pending > PENDING_MAX) {
             let mut links = self.walk.take_last(PENDING_MAX / 2);
             let spill =
                 move || links.try_for_each(|(cid, depth)| spilled.push(&cid, &[], depth.into())).map(|()| spilled);

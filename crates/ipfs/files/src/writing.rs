@@ -101,8 +101,8 @@ impl BlockSink {
             let mut batch = self.batch.lock();
             batch.bytes += block.bytes().len();
             batch.blocks.push(block);
-            let is_full = BATCH_BYTES_MAX <= batch.bytes || BATCH_BLOCKS_MAX <= batch.blocks.len();
-            is_full || 0 < self.batches.capacity()
+            let is_full = batch.bytes >= BATCH_BYTES_MAX || batch.blocks.len() >= BATCH_BLOCKS_MAX;
+            is_full || self.batches.capacity() > 0
         };
         if is_due {
             self.send_batch().await;

@@ -44,7 +44,7 @@ struct Repeated {
 
 impl AsyncRead for Repeated {
     fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<std::io::Result<()>> {
-        if 0 < self.left {
+        if self.left > 0 {
             let length = buffer.remaining().min(self.text.len() - self.read);
             buffer.put_slice(&self.text[self.read..self.read + length]);
             self.read += length;
@@ -77,7 +77,7 @@ async fn long_imports_and_adds_take_bounded_memory() {
     MEMORY.reset_peak_usage();
     let file = Repeated { text, read: 0, left: 1_000 };
     let added = add(&Dropping, file, Profile::default(), &|_| {}).await.unwrap();
-    assert!(280_000_000 < added.file_size);
+    assert!(added.file_size > 280_000_000);
     let peak = MEMORY.peak_usage() - before;
     assert!(peak < 48 << 20, "a file of 280 MB took {peak} bytes");
 }

@@ -69,7 +69,7 @@ impl AddDefaults {
             ("unixfshamtdirectorymaxfanout", _) => recipe.set_shard_fanout(number()?)?,
             ("unixfshamtdirectorysizethreshold", _) => {
                 // In Kubo, 0 turns the threshold off.
-                let bytes = usize::try_from(size::parse(text)?).ok().filter(|bytes| 0 < *bytes);
+                let bytes = usize::try_from(size::parse(text)?).ok().filter(|bytes| *bytes > 0);
                 recipe.profile.directory_bytes_max = bytes.unwrap_or(usize::MAX);
             }
             ("unixfshamtdirectorysizeestimation", _) => {

@@ -166,7 +166,7 @@ where
         }
         // Names that climb count in full, so that the limit bounds the depth.
         let names: usize = self.names.iter().rev().skip(1).map(|name| name.len() + 1).sum();
-        if PATH_BYTES_MAX < path.len().max(names) {
+        if path.len().max(names) > PATH_BYTES_MAX {
             return Err(ArchiveError::LongPath);
         }
         Ok(path)

@@ -18,7 +18,7 @@ impl BandwidthMeter {
     /// The bytes per second since the previous reading. Requests in quick succession share a reading.
     pub(crate) fn rates(&mut self, time: Instant, totals: [u64; 2]) -> [f64; 2] {
         let passed = time.saturating_duration_since(self.time);
-        if READING_PAUSE <= passed {
+        if passed >= READING_PAUSE {
             let rate = |now: u64, before| now.saturating_sub(before) as f64 / passed.as_secs_f64();
             *self = Self { time, totals, rates: [rate(totals[0], self.totals[0]), rate(totals[1], self.totals[1])] };
         }

@@ -40,7 +40,7 @@ impl DirectoryCache {
     pub(crate) fn insert(&self, node: &DirectoryNode, index: &Arc<DirectoryIndex>, budget: &MemoryBudget) {
         let (bytes, bytes_max) = (index.memory_bytes() + ENTRY_BYTES, BYTES_MAX.min(budget.total() / BUDGET_DIVISOR));
         let mut entries = self.0.lock();
-        if bytes_max < bytes || entries.by_node.contains_key(node) {
+        if bytes > bytes_max || entries.by_node.contains_key(node) {
             return;
         }
         let Some(reservation) = budget.try_reserve(bytes) else { return };
@@ -53,7 +53,7 @@ impl DirectoryCache {
 
 impl CacheEntries {
     fn shrink_to(&mut self, bytes_max: usize) {
-        while bytes_max < self.bytes
+        while self.bytes > bytes_max
             && let Some(oldest) = self.queue.pop_front()
         {
             if self.by_node.get_mut(&oldest).is_some_and(|entry| mem::take(&mut entry.was_used)) {

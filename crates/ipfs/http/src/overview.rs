@@ -93,7 +93,7 @@ async fn overview(State(served): State<Arc<HandlerState>>, Extension(caller): Ex
 pub(crate) fn has_spare_voter(node: &Node, verdict: &HealthVerdict) -> Option<bool> {
     node.reserve().map(|reserve| match reserve {
         QuorumReserve::Impossible => true,
-        QuorumReserve::Enough => 0 < verdict.tolerates,
+        QuorumReserve::Enough => verdict.tolerates > 0,
         QuorumReserve::Short { .. } => false,
     })
 }

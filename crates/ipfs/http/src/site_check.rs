@@ -20,7 +20,7 @@ pub async fn redirects_warnings<A: BlockAccess + Clone>(access: &A, root: &Cid) 
     let unchecked = Box::pin(check(&site, &mut problems)).await.err();
     let shown = problems.iter().take(SHOWN_MAX);
     let mut warnings: Vec<String> = shown.map(|problem| format!("{RULES} would break a site: {problem}")).collect();
-    warnings.extend((SHOWN_MAX < problems.len()).then(|| format!("{RULES} has {} wrong lines in all", problems.len())));
+    warnings.extend((problems.len() > SHOWN_MAX).then(|| format!("{RULES} has {} wrong lines in all", problems.len())));
     warnings.extend(unchecked.map(|cause| format!("{RULES} wasn't checked completely: {cause}")));
     warnings
 }
@@ -41,7 +41,7 @@ async fn check<A: BlockAccess + Clone>(site: &SiteFiles<'_, A>, problems: &mut V
         if !checked.insert((destination.to.clone(), destination.status.as_u16())) {
             continue;
         }
-        if TARGETS_MAX < checked.len() {
+        if checked.len() > TARGETS_MAX {
             return Err(format!("it has more than {TARGETS_MAX} targets"));
         }
         if let Err(refusal) = visit(site, &rules, &destination).await {

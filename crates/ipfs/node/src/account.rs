@@ -254,7 +254,7 @@ impl QuotaAccount {
     pub(crate) async fn give_back_unused(&self) {
         let ChargedAccount::Token(account) = &self.0 else { return };
         let left = core::mem::take(&mut account.balance.lock().await.left);
-        if 0 < left {
+        if left > 0 {
             account.ledger.subtract(left).await;
         }
     }
@@ -437,7 +437,7 @@ impl TokenAccount {
 impl Drop for TokenAccount {
     fn drop(&mut self) {
         let (ledger, left) = (self.ledger.clone(), self.balance.get_mut().left);
-        if runtime::can_spawn() && 0 < left {
+        if runtime::can_spawn() && left > 0 {
             // A call may end by a disconnect, without time to wait.
             runtime::spawn(async move { ledger.subtract(left).await });
         }

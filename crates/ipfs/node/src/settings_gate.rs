@@ -60,7 +60,7 @@ impl SettingsWatch {
         let is_member = node.memberships().borrow().membership.incarnation(node.shared.identity.node).is_some();
         let counts = is_member && node.current_leader().is_none();
         self.ticks_without_leader = if counts { self.ticks_without_leader.saturating_add(1) } else { 0 };
-        gate.is_alone.send_replace(ALONE_TICKS < self.ticks_without_leader);
+        gate.is_alone.send_replace(self.ticks_without_leader > ALONE_TICKS);
     }
 
     /// The references in this node's catalog.

@@ -516,7 +516,7 @@ impl TaskDependencies {
         let teller = driver.clone();
         let tell = async move {
             let mut group = Vec::new();
-            while 0 < inputs.recv_many(&mut group, APPLIED_INPUTS_MAX).await {
+            while inputs.recv_many(&mut group, APPLIED_INPUTS_MAX).await > 0 {
                 let can_wait = group.iter().all(|input| matches!(input, ExchangeInput::Applied { .. }));
                 if teller.gate_quietly(InputBatch::each(core::mem::take(&mut group), |input| input)).is_err() {
                     return;

@@ -89,7 +89,7 @@ fn memberships_forged(count: u64) -> Vec<u8> {
     let start = &none[PRELUDE_BYTES..none.len() - 1];
     let mut length = Vec::new();
     let mut rest = count;
-    while 0x7f < rest {
+    while rest > 0x7f {
         length.push(rest as u8 | 0x80);
         rest >>= 7;
     }

@@ -21,7 +21,7 @@ impl TermBufferPool {
 
     pub(crate) fn keep(&mut self, mut terms: Vec<Position>) {
         empty(&mut terms);
-        if 0 < terms.capacity() && self.0.len() < MEMBERS_MAX {
+        if terms.capacity() > 0 && self.0.len() < MEMBERS_MAX {
             self.0.push(terms);
         }
     }
@@ -63,7 +63,7 @@ pub(crate) fn exchange<T>(own: &mut Vec<T>, callers: &mut Vec<T>) {
 /// Drops the items of `buffer`, and frees a buffer that has grown too large to keep.
 #[inline]
 pub(crate) fn empty<T>(buffer: &mut Vec<T>) {
-    if ITEMS_MAX < buffer.capacity() {
+    if buffer.capacity() > ITEMS_MAX {
         *buffer = Vec::new();
     } else {
         buffer.clear();

@@ -137,7 +137,7 @@ impl Config {
         }
         let Options { heartbeat_ticks, election_ticks_min: min, election_ticks_max: max, commit_stall_ticks, .. } =
             options;
-        if min <= heartbeat_ticks.saturating_mul(2) {
+        if heartbeat_ticks.saturating_mul(2) >= min {
             return Err(ConfigError::HeartbeatsTooRare { heartbeat_ticks, election_ticks_min: min });
         }
         if max < min {

@@ -195,7 +195,7 @@ impl Durability {
 
     /// Hands out the next batch, unless no change waits or too many batches are under way.
     pub(crate) fn take_next(&mut self) -> Option<NextBatch> {
-        if !self.has_next() || self.config.options().persists_inflight_max <= self.under_way.len() {
+        if !self.has_next() || self.under_way.len() >= self.config.options().persists_inflight_max {
             return None;
         }
         let number = self.next_number();

@@ -53,7 +53,7 @@ impl ElectionTiming {
 
     /// Whether the measures faded with the last tick.
     pub(crate) const fn has_just_faded(&self) -> bool {
-        0 < self.ticks_max && self.unfaded_ticks == 0
+        self.ticks_max > 0 && self.unfaded_ticks == 0
     }
 
     /// How long `from` takes to answer. After a campaign, that includes the sync of its vote.
@@ -63,7 +63,7 @@ impl ElectionTiming {
 
     /// A batch was handed out to the disk.
     pub(crate) fn issued(&mut self, number: PersistNumber) {
-        if 0 < self.ticks_max {
+        if self.ticks_max > 0 {
             self.write.get_or_insert((number, 0));
         }
     }
@@ -95,7 +95,7 @@ impl ElectionTiming {
 
     /// `from` took so long to answer.
     pub(crate) fn on_response(&mut self, from: NodeId, ticks: u32) {
-        if 0 < self.ticks_max {
+        if self.ticks_max > 0 {
             self.response_times.entry(from).or_default().observe(ticks.min(self.ticks_max));
         }
     }

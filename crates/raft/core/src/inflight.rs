@@ -28,7 +28,7 @@ impl Inflight {
 
     /// The bytes available for the next append; `None` while the window is full.
     pub(crate) fn capacity(&self, options: &Options) -> Option<u64> {
-        if options.inflight_messages_max <= self.appends.len() || options.inflight_bytes_max <= self.bytes {
+        if self.appends.len() >= options.inflight_messages_max || self.bytes >= options.inflight_bytes_max {
             return None;
         }
         Some(options.append_bytes_max.min(options.inflight_bytes_max - self.bytes))

@@ -112,7 +112,7 @@ impl Leader {
         }
         let timeout = member.commit_stall_ticks();
         self.count_still_ticks(member, timeout);
-        if timeout <= self.commit_still_ticks {
+        if self.commit_still_ticks >= timeout {
             if let Some(before) = self.revertible(member) {
                 self.commit_still_ticks = 0;
                 self.append_membership(member, before);
@@ -130,7 +130,7 @@ impl Leader {
             }
         }
         self.heartbeat = match self.heartbeat {
-            HeartbeatRound::In(ticks) if 1 < ticks => HeartbeatRound::In(ticks - 1),
+            HeartbeatRound::In(ticks) if ticks > 1 => HeartbeatRound::In(ticks - 1),
             HeartbeatRound::In(_) | HeartbeatRound::Due => HeartbeatRound::Due,
         };
         self.tick_transfer(member)
@@ -217,9 +217,9 @@ impl Leader {
         let bytes = bodies.iter().fold(0_u64, |sum, body| sum.saturating_add(u64::from(body.bytes)));
         let (bytes_before, entries_before) = (member.log.uncommitted_bytes(), member.uncommitted_entries());
         // Any single proposal fits when no entry is uncommitted, so that no proposal is too large for ever.
-        let too_many_bytes = 0 < bytes_before && options.uncommitted_bytes_max < bytes_before.saturating_add(bytes);
+        let too_many_bytes = bytes_before > 0 && bytes_before.saturating_add(bytes) > options.uncommitted_bytes_max;
         let entries = entries_before.saturating_add(bodies.len() as u64);
-        let too_many_entries = 0 < entries_before && options.uncommitted_entries_max < entries;
+        let too_many_entries = entries_before > 0 && entries > options.uncommitted_entries_max;
         if too_many_bytes || too_many_entries { Err(ProposalRefusal::Full) } else { Ok(()) }
     }
 
@@ -366,7 +366,7 @@ impl Leader {
 impl Leader {
     /// Accepts a read, whose index is captured when the round begins.
     pub(crate) fn read(&mut self, member: &mut Member, ticket: ReadTicket) {
-        if member.options().reads_pending_max <= self.reads.len() {
+        if self.reads.len() >= member.options().reads_pending_max {
             return member.outbox.refused_reads.push(RefusedRead { ticket, reason: ReadRefusal::Full });
         }
         self.reads.push(ticket);

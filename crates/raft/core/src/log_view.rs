@@ -200,7 +200,7 @@ impl LogView {
     fn extend_tail(&mut self, heads: &[EntryHead]) {
         self.tail.extend(heads.iter().map(|head| TailEntry { chain: head.chain, body_bytes: head.body_bytes }));
         self.tail_bytes += heads.iter().map(|head| u64::from(head.body_bytes)).sum::<u64>();
-        while self.tail_entries_max < self.tail.len() as u64 {
+        while self.tail.len() as u64 > self.tail_entries_max {
             self.pop_tail();
         }
     }

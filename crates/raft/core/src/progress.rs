@@ -249,7 +249,7 @@ impl Progress {
             return ProgressDiagnosis::Nothing;
         }
         self.frozen_ticks = self.frozen_ticks.saturating_add(u32::from(!self.is_link_busy));
-        if self.freeze == FreezeAlarmState::Told || self.frozen_ticks < timeout || timeout <= self.silent_ticks {
+        if self.freeze == FreezeAlarmState::Told || self.frozen_ticks < timeout || self.silent_ticks >= timeout {
             return ProgressDiagnosis::Nothing;
         }
         self.freeze = FreezeAlarmState::Told;
@@ -265,7 +265,7 @@ impl Progress {
     pub(crate) fn heartbeat_commit(&mut self, round: ReadRound, commit_index: LogIndex) -> LogIndex {
         self.begun_round = round;
         self.timed_round.get_or_insert((round, 0));
-        if self.must_still_hold.is_none() && LogIndex::ZERO < self.match_index {
+        if self.must_still_hold.is_none() && self.match_index > LogIndex::ZERO {
             self.must_still_hold = Some((round, self.match_index));
         }
         self.repeated_commit(commit_index)
@@ -500,7 +500,7 @@ impl Progress {
         if self.wait.after < reply.round {
             self.wait.responses = self.wait.responses.saturating_add(1);
         }
-        let late = RESPONSES_BEFORE_PROBE <= self.wait.responses && self.acknowledged.timeout() <= self.wait.ticks;
+        let late = self.wait.responses >= RESPONSES_BEFORE_PROBE && self.wait.ticks >= self.acknowledged.timeout();
         if late && self.state != ReplicationState::Snapshot {
             self.probe();
         }
@@ -519,7 +519,7 @@ impl Progress {
     /// Begins another stream at the first entry not known to match.
     fn probe(&mut self) {
         // A leader that never learned where the logs agree continues from the last probe.
-        if LogIndex::ZERO < self.match_index {
+        if self.match_index > LogIndex::ZERO {
             self.next_index = self.match_index.next();
         }
         self.state = ReplicationState::Probe(ProbeWait::None);

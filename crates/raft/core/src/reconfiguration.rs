@@ -48,7 +48,7 @@ pub(crate) fn plan(current: &Membership, change: &MembershipChange) -> Result<Ch
     assert!(!current.is_joint(), "one change at a time");
     match change {
         MembershipChange::AddLearner { node, incarnation, address } => {
-            if address.as_ref().is_some_and(|address| ADDRESS_BYTES_MAX < address.len()) {
+            if address.as_ref().is_some_and(|address| address.len() > ADDRESS_BYTES_MAX) {
                 return Err(ChangeRefusal::AddressTooLong { node: *node });
             }
             match current.incarnation(*node) {

@@ -81,7 +81,7 @@ fn check_live<'a>(
         return Err(IneligibleReason::NotAVoter);
     }
     let progress = progress.ok_or(IneligibleReason::Behind)?;
-    if silence_max <= progress.silent_ticks {
+    if progress.silent_ticks >= silence_max {
         Err(IneligibleReason::Silent)
     } else if progress.state == ProgressState::Fenced {
         Err(IneligibleReason::Fenced)

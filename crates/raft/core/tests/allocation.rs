@@ -26,7 +26,7 @@ fn steady_replication_allocates_nothing_in_the_core() {
 fn each_kind_of_buffer_that_is_not_given_back_is_allocated_in_every_round() {
     use Buffer::{Heads, Ranges, Ready};
     for recycled in [&[][..], &[Heads, Ranges], &[Ready, Ranges], &[Ready, Heads]] {
-        assert!(ROUNDS <= steady_allocations(3, 1, recycled), "{recycled:?}");
+        assert!(steady_allocations(3, 1, recycled) >= ROUNDS, "{recycled:?}");
     }
 }
 

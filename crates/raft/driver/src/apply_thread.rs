@@ -352,7 +352,7 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         // A notice takes several locks, even without receivers. A later receiver begins by reading the value.
         self.shared.applied.send_if_modified(|applied| {
             *applied = ApplyProgress::Running(last);
-            0 < self.shared.applied.receiver_count()
+            self.shared.applied.receiver_count() > 0
         });
         let leader = self.shared.role.borrow().leader;
         let positions = entries.iter().map(|entry| entry.head.position);
@@ -399,7 +399,7 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
 
     /// Whether a shutdown has waited long enough for queued jobs. Once true, it stays so, so no job follows a skipped one.
     fn is_late(&self) -> bool {
-        self.shared.apply_deadline.get().is_some_and(|deadline| *deadline <= Instant::now())
+        self.shared.apply_deadline.get().is_some_and(|deadline| Instant::now() >= *deadline)
     }
 
     /// Waits for a flush in the background. Returns whether the state machine goes on.

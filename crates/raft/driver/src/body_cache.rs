@@ -64,7 +64,7 @@ impl BodyCache {
 
     /// Forgets old durable entries beyond the window.
     pub(crate) fn evict(&mut self, durable: LogIndex) {
-        while self.recent_bytes_max < self.bytes || self.recent_entries_max < self.entries.len() {
+        while self.bytes > self.recent_bytes_max || self.entries.len() > self.recent_entries_max {
             let Some(entry) = self.entries.pop_front_if(|entry| entry.head.position.index <= durable) else { return };
             self.bytes -= entry.body.len() as u64;
         }

@@ -152,10 +152,10 @@ impl Compaction {
         }
         let exceeded = self.is_exceeded();
         // A lagging member can hold compaction back for long: a few entries aren't worth a flush.
-        let worthwhile = self.policy.entries_max / WORTHWHILE <= through.since(self.anchor)
-            || self.policy.bytes_max / WORTHWHILE <= self.bytes_through(through);
+        let worthwhile = through.since(self.anchor) >= self.policy.entries_max / WORTHWHILE
+            || self.bytes_through(through) >= self.policy.bytes_max / WORTHWHILE;
         let needed = wanted.is_some_and(|wanted| wanted <= through);
-        let aged = self.policy.ticks_max <= now.saturating_sub(self.compacted_at);
+        let aged = now.saturating_sub(self.compacted_at) >= self.policy.ticks_max;
         let wants = exceeded && worthwhile || needed || aged;
         if wants {
             self.step = CompactionStep::Flushing { wanted };
@@ -177,17 +177,17 @@ impl Compaction {
         self.suggestion.take_if(|(oldest, _)| index.is_none() || *oldest <= self.anchor);
         let index = index?;
         let (oldest, since) = *self.suggestion.get_or_insert((index, now));
-        let is_overdue = self.policy.ticks_max <= now.saturating_sub(since);
+        let is_overdue = now.saturating_sub(since) >= self.policy.ticks_max;
         let through = reach.limit.min(if is_overdue { index } else { reach.held_by_all });
         (self.anchor < oldest && oldest <= through && (is_overdue || self.has_paused(now))).then_some(through)
     }
 
     const fn has_paused(&self, now: u64) -> bool {
-        PAUSE_TICKS <= now.saturating_sub(self.compacted_at)
+        now.saturating_sub(self.compacted_at) >= PAUSE_TICKS
     }
 
     const fn is_exceeded(&self) -> bool {
-        self.policy.entries_max < self.entries() || self.policy.bytes_max < self.bytes
+        self.policy.entries_max < self.entries() || self.bytes > self.policy.bytes_max
     }
 
     /// If the log exceeds its bounds: the last entry that the policy keeps for no member.
@@ -215,7 +215,7 @@ impl Compaction {
         let (mut end, mut bytes) = (self.anchor, 0);
         for (index, marked) in &self.marks {
             bytes += marked;
-            if bytes_max < bytes && self.anchor < end {
+            if bytes > bytes_max && self.anchor < end {
                 break;
             }
             end = *index;
@@ -250,7 +250,7 @@ impl Compaction {
     fn before_window(&self) -> LogIndex {
         let by_entries = LogIndex(self.last.0.saturating_sub(self.policy.entries_kept));
         let mut bytes = self.marks.back().map_or(0, |(_, marked)| *marked);
-        if self.limit.is_some_and(|limit| limit / 2 < bytes) {
+        if self.limit.is_some_and(|limit| bytes > limit / 2) {
             return self.last;
         }
         let too_old = |(_, marked): &&(LogIndex, u64)| {

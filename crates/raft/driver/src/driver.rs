@@ -169,7 +169,7 @@ impl Driver {
         let state = log.take_state(group).ok_or(StartError::NoLog { group })?;
         let applied = state_machine.applied();
         let stored = state_machine.stored_membership();
-        let stores_membership = stored.is_some() || LogIndex::ZERO < membership_index;
+        let stores_membership = stored.is_some() || membership_index > LogIndex::ZERO;
         let (membership_index, membership) = stored.unwrap_or((membership_index, membership));
         let first_change = state.memberships.first().map(|(at, _)| at.index);
         let reader = log.reader();
@@ -570,7 +570,7 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
 
     /// Whether the member may stop: it doesn't lead, or has reached the deadline, which is at once without a successor.
     fn has_left(&self) -> bool {
-        self.leaving.is_some_and(|deadline| deadline <= self.tick || self.replica.role().role != Role::Leader)
+        self.leaving.is_some_and(|deadline| self.tick >= deadline || self.replica.role().role != Role::Leader)
     }
 
     const fn next_ticket(&mut self) -> u64 {

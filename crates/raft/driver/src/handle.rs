@@ -517,7 +517,7 @@ impl<O, E> DriverShared<O, E> {
 
     fn check_size(&self, body: &Bytes) -> Result<(), ProposeError> {
         let (bytes, bytes_max) = (body.len() as u64, u64::from(self.capacity.bytes_max));
-        if bytes_max < bytes {
+        if bytes > bytes_max {
             return Err(self.not_proposed(NotProposed::TooLarge { bytes, bytes_max }));
         }
         Ok(())

@@ -242,7 +242,7 @@ impl<O, E> Inbox<O, E> {
         let payloads = core::mem::take(&mut waiting.gate_payloads);
         core::mem::swap(items, &mut waiting.items);
         drop(waiting);
-        if 0 < payloads.items {
+        if payloads.items > 0 {
             self.freed.notify_waiters();
         }
     }

@@ -101,7 +101,7 @@ impl LogThread {
         Ok((log, async move {
             let mut jobs = Vec::new();
             while let Some(writer) = &mut writer
-                && 0 < waiting.recv_many(&mut jobs, usize::MAX).await
+                && waiting.recv_many(&mut jobs, usize::MAX).await > 0
             {
                 delay().await;
                 writer.carry_out(jobs.drain(..));

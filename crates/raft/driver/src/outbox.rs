@@ -83,7 +83,7 @@ impl Outbox for TransportOutbox {
 /// acknowledges the shorter append, and the leader sends the rest. `false` if the message can't be shortened.
 fn keep_first_half(message: &mut RaftMessage) -> bool {
     match &mut message.message {
-        Message::AppendEntries(append) if 1 < append.heads.len() => {
+        Message::AppendEntries(append) if append.heads.len() > 1 => {
             let half = append.heads.len() / 2;
             append.heads.truncate(half);
             message.bodies.truncate(half);

@@ -59,7 +59,7 @@ impl LeaderPreference {
             let new = LeaderCandidate { fit_since: now + u64::from(timeout), unstored: LogGap::default() };
             let candidate = self.candidates.entry(*node).or_insert(new);
             candidate.unstored.update(now, status.commit_index, progress.match_index);
-            if u64::from(timeout) <= candidate.unstored.age(now) || !reports.is_ready(*node) {
+            if candidate.unstored.age(now) >= u64::from(timeout) || !reports.is_ready(*node) {
                 candidate.fit_since = candidate.fit_since.max(now + 1);
             }
         }

@@ -115,7 +115,7 @@ impl<W> PendingProposals<W> {
     /// Returns the callers whose deadline has come, with the answers.
     #[must_use = "whoever waits has to be answered"]
     pub fn expire(&mut self, now: u64) -> Vec<(W, ProposeError)> {
-        let due = |_, open: &PendingProposal<W>| open.deadline.is_some_and(|deadline| deadline <= now);
+        let due = |_, open: &PendingProposal<W>| open.deadline.is_some_and(|deadline| now >= deadline);
         let expired = self.open.extract((LogIndex(u64::MAX), Term(u64::MAX)), due).into_iter();
         expired.map(|open| (open.waiter, ProposeError::Unknown { reason: Unknown::LeadershipLost })).collect()
     }

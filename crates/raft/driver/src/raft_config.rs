@@ -199,11 +199,11 @@ impl RaftConfig {
             ("election_timeout_max", max),
             ("request_timeout", self.request_timeout),
         ] {
-            if time.is_zero() || TIME_MAX < time || !time.as_nanos().is_multiple_of(MILLISECOND.as_nanos()) {
+            if time.is_zero() || time > TIME_MAX || !time.as_nanos().is_multiple_of(MILLISECOND.as_nanos()) {
                 return Err(ConfigProblem::Duration(field, time));
             }
         }
-        if min <= heartbeat * 2 {
+        if heartbeat * 2 >= min {
             return Err(ConfigProblem::HeartbeatsTooRare { heartbeat, min });
         }
         // Members with one fixed timeout can split every vote.

@@ -353,7 +353,7 @@ impl<G: AppendGate> Replica<G> {
 
     fn recheck_held(&mut self) {
         while let Some((admitted, wanted)) = self.admit_held() {
-            if 0 < admitted {
+            if admitted > 0 {
                 self.enter_held(admitted);
             }
             if admitted < wanted {

@@ -34,7 +34,7 @@ fn main() -> Result<()> {
     }
     let groups = rest.first().map_or(Ok(100), |text| text.parse()).context("GROUPS must be a number")?;
     let snapshot_mib = rest.get(1).map_or(Ok(1024), |text| text.parse()).context("SNAPSHOT_MIB must be a number")?;
-    ensure!(3 <= groups, "GROUPS must be at least 3");
+    ensure!(groups >= 3, "GROUPS must be at least 3");
     let directory = tempfile::tempdir_in(first).with_context(|| format!("creating a directory in {first}"))?;
 
     let (alone, single) = single_group(&directory.path().join("single"))?;

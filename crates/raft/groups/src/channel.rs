@@ -80,7 +80,7 @@ impl ChannelSender {
     pub(crate) async fn send_transfer(&self, peer: NodeId, Bulk { header, body }: Bulk) -> Result<(), BulkError> {
         let channel = self.channel;
         let (number, result) = self.transfers.lock().begin();
-        let has_long_header = BULK_HEADER_BYTES_MAX < PREFIX_BYTES_MAX + header.len();
+        let has_long_header = PREFIX_BYTES_MAX + header.len() > BULK_HEADER_BYTES_MAX;
         let message = HostMessage::Transfer { channel, number, has_long_header };
         let header = if has_long_header {
             self.send_to_host(peer, HostMessage::LongHeader { channel, number }.encode(&[]), header).await?;
@@ -133,7 +133,7 @@ impl ChannelReceiver {
     }
 
     pub(crate) fn is_open(&self) -> bool {
-        0 < self.connection.strong_count()
+        self.connection.strong_count() > 0
     }
 
     /// Takes a piece of a frame of `length` bytes. A frame with a missing piece is dropped.
@@ -143,7 +143,7 @@ impl ChannelReceiver {
             return self.deliver(piece);
         }
         let mut bytes = match arriving {
-            _ if FRAME_BYTES_MAX < length => return,
+            _ if length > FRAME_BYTES_MAX => return,
             _ if offset == 0 => Vec::with_capacity(length),
             Some((begun, bytes)) if begun == number && bytes.len() == offset => bytes,
             _ => return,

@@ -67,7 +67,7 @@ impl SendWindow {
         }
         let mut flow = self.flow.lock();
         flow.sent += piece.len() as u64;
-        if MARK_INTERVAL_BYTES <= flow.sent - flow.marked {
+        if flow.sent - flow.marked >= MARK_INTERVAL_BYTES {
             self.mark(&mut flow);
         }
     }
@@ -94,7 +94,7 @@ impl SendWindow {
 
 impl FlowState {
     const fn is_full(&self) -> bool {
-        self.limit <= self.sent - self.confirmed
+        self.sent - self.confirmed >= self.limit
     }
 
     fn confirm(&mut self, position: u64, round_trip: Duration) {
@@ -109,9 +109,9 @@ impl FlowState {
         let is_smallest = self.limit == LIMIT_MIN || in_flight < LIMIT_MIN / 2;
         self.base_round_trip = if is_smallest { round_trip } else { round_trip.min(self.base_round_trip) };
         // Over one round trip, the limit halves or grows by a quarter. A limit that isn't used doesn't grow.
-        if QUEUE_DELAY_MAX < round_trip - self.base_round_trip {
+        if round_trip - self.base_round_trip > QUEUE_DELAY_MAX {
             self.limit = self.limit.saturating_sub(delivered / 2).max(LIMIT_MIN);
-        } else if self.limit / 2 <= in_flight {
+        } else if in_flight >= self.limit / 2 {
             self.limit = (self.limit + delivered / 4).min(LIMIT_MAX);
         }
     }

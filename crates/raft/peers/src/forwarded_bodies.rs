@@ -53,7 +53,7 @@ pub(crate) struct ReceivedBodyGuard {
 impl ForwardedBodies {
     /// Records a batch that this member is about to forward, unless it is small.
     pub(crate) fn sent(&self, counter: u64, body: &Bytes) -> Option<SentBodyGuard<'_>> {
-        (OMITTED_BYTES_MIN <= body.len()).then(|| {
+        (body.len() >= OMITTED_BYTES_MIN).then(|| {
             let digest = BodyDigest::of(body);
             self.sent.lock().insert(counter, (digest, body.clone()));
             SentBodyGuard { bodies: self, counter }
@@ -62,7 +62,7 @@ impl ForwardedBodies {
 
     /// Records a batch that `sender` has forwarded, unless it is small.
     pub(crate) fn received(self: &Arc<Self>, sender: NodeId, body: &Bytes) -> Option<ReceivedBodyGuard> {
-        (OMITTED_BYTES_MIN <= body.len()).then(|| {
+        (body.len() >= OMITTED_BYTES_MIN).then(|| {
             self.received.lock().insert(BodyOrigin::of(sender, body));
             ReceivedBodyGuard { bodies: Arc::clone(self), sender, body: body.clone() }
         })
@@ -73,7 +73,7 @@ impl ForwardedBodies {
         let Message::AppendEntries(append) = &mut message.message else { return };
         for (head, body) in append.heads.iter_mut().zip(&mut message.bodies) {
             let is_forwarded =
-                OMITTED_BYTES_MIN <= body.len() && self.received.lock().remove(&BodyOrigin::of(to, body));
+                body.len() >= OMITTED_BYTES_MIN && self.received.lock().remove(&BodyOrigin::of(to, body));
             if is_forwarded {
                 head.body_bytes = 0;
                 body.clear();

@@ -74,7 +74,7 @@ impl KnownMembers {
             let is_led = roles.borrow_and_update().leader.is_some();
             let verdict = if is_led { None } else { self.check_removal(&removed_by) };
             stranded_since = verdict.map(|_| stranded_since.unwrap_or_else(Instant::now));
-            let has_waited = stranded_since.is_some_and(|since| LEADERLESS <= since.elapsed());
+            let has_waited = stranded_since.is_some_and(|since| since.elapsed() >= LEADERLESS);
             if let Some(verdict) = verdict.filter(|verdict| has_waited || matches!(verdict, ExitReason::Removed { .. }))
                 && self.store_fence(&removed_by)
             {

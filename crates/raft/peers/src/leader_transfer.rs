@@ -63,7 +63,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             self.driver().choose_leader(to, if leader == Some(to) { term } else { term.next() });
             match leader {
                 Some(leader) if leader == to => return Ok(to),
-                _ if has_asked && deadline <= Instant::now() => return Err(P::not_elected(to)),
+                _ if has_asked && Instant::now() >= deadline => return Err(P::not_elected(to)),
                 Some(leader) if leader == self.shared.own.node => self.hand_over(term, to),
                 Some(leader) => plan.send(leader, term, to),
                 None => {}

@@ -118,7 +118,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                     outcome = MembersOutcome::Changed;
                 }
             }
-            if deadline <= Instant::now() {
+            if Instant::now() >= deadline {
                 return Err(MembersError::NotYet { within, reason });
             }
             // Any new configuration may remove the obstacle.

@@ -130,7 +130,7 @@ impl PartTransfers {
         let arriving = link.arriving.as_mut().filter(|arriving| arriving.next == header)?;
         arriving.bytes.extend_from_slice(part);
         arriving.next.offset = end;
-        let is_slow = REPORT_INTERVAL <= now.duration_since(arriving.reported);
+        let is_slow = now.duration_since(arriving.reported) >= REPORT_INTERVAL;
         if is_slow {
             (arriving.reported, link.progressed) = (now, Some(now));
         }
@@ -167,8 +167,8 @@ impl PeerTransferState {
     ///
     /// A drained queue that takes only some parts counts frames instead of bytes, so it needs fewer and larger parts.
     fn record(&mut self, refused_at: Option<u32>) {
-        if refused_at.is_some_and(|offset| 0 < offset)
-            && self.overflowed.take_if(|since| DRAINED_AFTER <= since.elapsed()).is_some()
+        if refused_at.is_some_and(|offset| offset > 0)
+            && self.overflowed.take_if(|since| since.elapsed() >= DRAINED_AFTER).is_some()
         {
             self.doublings = DOUBLINGS_MAX.min(self.doublings + 1);
         }

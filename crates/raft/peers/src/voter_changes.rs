@@ -119,7 +119,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                     }
                 }
             }
-            if deadline <= Instant::now() {
+            if Instant::now() >= deadline {
                 return Err(MembersError::NotYet { within, reason }.into());
             }
             let _changed_or_due = timeout(PAUSE, memberships.changed()).await;

@@ -112,7 +112,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         }
         if self.skipped.is_empty() {
             let finish = |replica: &Replica<CidBackend<A::Store>>| {
-                replica.change_record(|record| record.is_adopting &= 1 < replica.adoptions.load(Ordering::Relaxed))
+                replica.change_record(|record| record.is_adopting &= replica.adoptions.load(Ordering::Relaxed) > 1)
             };
             self.spawn(finish).await?;
         }

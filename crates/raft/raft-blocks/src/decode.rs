@@ -42,7 +42,7 @@ impl<B: Backend> Replica<B> {
 
     /// Whether a block may be part of a larger buffer, all of which a store would keep in memory with it.
     fn may_share(&self, block: &[u8]) -> bool {
-        self.is_durable && SHARED_BYTES_MIN <= block.len()
+        self.is_durable && block.len() >= SHARED_BYTES_MIN
     }
 }
 

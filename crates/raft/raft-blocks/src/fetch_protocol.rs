@@ -65,15 +65,15 @@ impl<B: Backend> Replica<B> {
                 LocalRead::Nothing(AbsenceVerdict::Unknown) | LocalRead::Hanging => {}
             }
             let length = block.as_ref().map_or(0, Bytes::len);
-            if BLOCK_BYTES_MAX < length {
+            if length > BLOCK_BYTES_MAX {
                 warn!(block = B::parse(key).ok().map(display), bytes = length, "block_too_large");
                 block = None;
-            } else if SHARED_BLOCK_BYTES_MAX < length && !blocks.is_empty() {
+            } else if length > SHARED_BLOCK_BYTES_MAX && !blocks.is_empty() {
                 break;
             }
             bytes += block.as_ref().map_or(0, Bytes::len);
             blocks.push(block);
-            if RESPONSE_BYTES <= bytes || RESPONSE_TIME <= start.elapsed() {
+            if bytes >= RESPONSE_BYTES || start.elapsed() >= RESPONSE_TIME {
                 break;
             }
         }

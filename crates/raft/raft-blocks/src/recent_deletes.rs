@@ -30,7 +30,7 @@ impl RecentDeletes {
     }
 
     pub(crate) fn push(&mut self, key: &Key) {
-        if DELETES_MAX <= self.fingerprints.len() {
+        if self.fingerprints.len() >= DELETES_MAX {
             self.fingerprints.pop_front();
             self.first = self.first.saturating_add(1);
         }

@@ -125,7 +125,7 @@ impl<B: Backend> RepairBatch<B> {
             self.log_start(key);
             stored = self.fetch(missing, inquiry).await?;
         }
-        if 0 < stored || self.replica.tracker.read().must_flush() {
+        if stored > 0 || self.replica.tracker.read().must_flush() {
             self.replica.spawn(Replica::flush).await?;
         }
         if keys.iter().any(|key| self.is_unserved(key)) {
@@ -212,7 +212,7 @@ impl<B: Backend> RepairBatch<B> {
         let response = self.peers.ask(peer, request).await;
         self.replica.requests.lock().retain(|other, count| {
             *count -= usize::from(*other == peer);
-            0 < *count
+            *count > 0
         });
         Ok(response)
     }

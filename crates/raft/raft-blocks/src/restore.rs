@@ -138,7 +138,7 @@ impl<B: Backend> Replica<B> {
                 bytes += B::bytes(&block).len();
                 puts.push(command);
             }
-            if BATCH_BYTES <= bytes || puts.len() == PAGE_KEYS {
+            if bytes >= BATCH_BYTES || puts.len() == PAGE_KEYS {
                 self.restore_puts(core::mem::take(&mut puts))?;
                 self.keep_up(0)?;
                 self.limit_rows()?;

@@ -115,7 +115,7 @@ impl<B: Backend> StoreTask<B> {
         let report = tracker.report();
         drop(tracker);
         warn!(blocks, lost = report.health.lost, %example, error = report.error.map(display), "block_store_incomplete");
-        if !report.is_recognised && 0 < report.unconfirmed_losses {
+        if !report.is_recognised && report.unconfirmed_losses > 0 {
             warn!(blocks = report.unconfirmed_losses, "block_store_not_recognised");
         }
     }
@@ -130,7 +130,7 @@ impl<B: Backend> Drop for StoreTask<B> {
 
 /// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the held blocks.
 pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) {
-    if 0 < replica.tracker.read().list().rows.count(KeySet::Deleted) {
+    if replica.tracker.read().list().rows.count(KeySet::Deleted) > 0 {
         if !replica.tracker.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
             replica.tracker.write().caught_up();
         }

@@ -165,7 +165,7 @@ impl<B: Backend> Replica<B> {
             return;
         };
         let mut running = self.threads.running.lock();
-        let is_late = self.threads.ended.wait_while_for(&mut running, |running| 0 < *running, timeout).timed_out();
+        let is_late = self.threads.ended.wait_while_for(&mut running, |running| *running > 0, timeout).timed_out();
         drop(running);
         if is_late {
             self.give_up();

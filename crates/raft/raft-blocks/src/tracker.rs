@@ -68,7 +68,7 @@ impl<B: Backend> BlockTracker<B> {
 
     fn with_list(list: BlockList, is_durable: bool) -> Self {
         Self {
-            stage: StartupPhase::Replaying { needs_check: 0 < list.count() },
+            stage: StartupPhase::Replaying { needs_check: list.count() > 0 },
             list,
             is_durable,
             has_saved_lists: false,

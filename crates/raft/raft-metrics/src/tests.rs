@@ -109,8 +109,8 @@ async fn writes_reads_and_snapshots_are_measured() {
     assert_eq!(number(&recorder, "requests_total{kind=read,outcome=ok}"), 2);
     assert_eq!(number(&recorder, "requests_total{kind=write,outcome=unknown}"), 0);
     assert_eq!(number(&recorder, "request_seconds_bucket{kind=write,le=67.108864}"), 4);
-    assert!(4 <= number(&recorder, "apply_seconds_count"));
-    assert!(4 <= number(&recorder, "put_stage_seconds_count{stage=log_write}"));
+    assert!(number(&recorder, "apply_seconds_count") >= 4);
+    assert!(number(&recorder, "put_stage_seconds_count{stage=log_write}") >= 4);
     assert!((3000..4000).contains(&number(&recorder, "log_bytes")));
     let stats = node.stats();
     assert_eq!(number(&recorder, "log_entries"), stats.log_size);

@@ -98,7 +98,7 @@ impl Admission {
         let tried = self.tried(now);
         let Some(own_cost) = self.estimator.cost() else {
             let (commands, per_command) = (BATCHES * tried, Duration::ZERO);
-            let is_closed = is_behind || BATCHES <= pending.batches;
+            let is_closed = is_behind || pending.batches >= BATCHES;
             return AdmissionWindow {
                 commands,
                 used,
@@ -128,7 +128,7 @@ impl Admission {
         let time = if is_ahead { time + self.time_in_transit().mul_f64(share) } else { time };
         let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
         let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;
-        let has_slot = pending.batches < batches || 1 < batches && self.has_further_slot(pending, now);
+        let has_slot = pending.batches < batches || batches > 1 && self.has_further_slot(pending, now);
         AdmissionWindow {
             commands,
             used,
@@ -234,7 +234,7 @@ impl Admission {
         if apply.own_commands == 0 || self.backlog.majority_applied().is_none_or(|applied| apply.last <= applied) {
             return;
         }
-        let is_full = AHEAD_MAX <= self.ahead.len();
+        let is_full = self.ahead.len() >= AHEAD_MAX;
         let merged = self.ahead.pop_back_if(|_| is_full).map_or(0, |(_, commands)| commands);
         self.ahead.push_back((apply.last, merged + apply.own_commands));
         self.ahead_commands += apply.own_commands;
@@ -282,7 +282,7 @@ impl AdmissionWindow {
     pub(crate) fn admits(&self, commands: usize) -> bool {
         // Waiting for space keeps batches from splitting into ever smaller ones. A second batch may have exceeded its
         // size by most of a call, and noise in the cost by an eighth. An odd window needs a slack of at least one.
-        let excess = if 1 < self.batches { commands.saturating_sub(1) } else { 0 };
+        let excess = if self.batches > 1 { commands.saturating_sub(1) } else { 0 };
         let slack = self.batch.div_ceil(8) + excess;
         let wanted = commands.max(self.queued.min(self.batch.saturating_sub(slack)));
         !self.is_closed && (self.used == 0 || self.used + wanted <= self.commands)

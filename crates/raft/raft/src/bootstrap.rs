@@ -108,7 +108,7 @@ impl BootstrapTask<'_> {
         let (began, mut responses) = (Instant::now(), BootstrapRound::new());
         loop {
             let elapsed = began.elapsed();
-            if ROUND_TIME_MAX <= elapsed || awaited.is_empty() && ROUND_TIME_MIN <= elapsed {
+            if elapsed >= ROUND_TIME_MAX || awaited.is_empty() && elapsed >= ROUND_TIME_MIN {
                 return Ok(responses);
             }
             let Ok(incoming) = timeout_at(next_look(began, elapsed), self.transport.receive()).await else {

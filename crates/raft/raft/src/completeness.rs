@@ -68,7 +68,7 @@ impl<A: App> RunningMember<A> {
             };
             if lacking.iter().any(is_progress) {
                 progressed = Instant::now();
-            } else if self.request_timeout <= progressed.elapsed() {
+            } else if progressed.elapsed() >= self.request_timeout {
                 return Err(self.refusal(&lacking, has_majority));
             }
             let question = Message::AskBlocks { token: self.health.block_questions.load(Ordering::Relaxed) };

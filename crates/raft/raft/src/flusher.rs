@@ -159,7 +159,7 @@ impl StoredState {
     /// A large snapshot is replaced only after entries of a quarter of its size, so that the cost of snapshots grows no
     /// faster than the log. Only a small volume makes it due earlier.
     fn new(anchor: Anchor, applied_bytes: u64, files: &dyn FileStore) -> Self {
-        let large = files.length(SNAPSHOT).ok().filter(|bytes| LARGE_BYTES_MIN <= *bytes);
+        let large = files.length(SNAPSHOT).ok().filter(|bytes| *bytes >= LARGE_BYTES_MIN);
         Self {
             anchor,
             applied_bytes,

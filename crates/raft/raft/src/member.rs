@@ -107,7 +107,7 @@ impl<A: App> Member<A> {
         let undone = opened.undone.clone();
         let JoinedStorage { replica, log, log_state, active_membership, marks } =
             self.blocking(move || opened.join(first, version, observer)).await??;
-        if self.listed.len() == 1 && 1 < active_membership.members().count() {
+        if self.listed.len() == 1 && active_membership.members().count() > 1 {
             warn!(node = self.own.node.0, "list_names_no_other_member");
         }
         set_addresses(self.own.node, &active_membership, self.transport.as_ref(), &self.listed_ids());
@@ -384,7 +384,7 @@ impl<A: App> Member<A> {
     async fn bootstrapped_by_mistake(&self, running: &RunningMember<A>, genesis: &Membership) -> NodeId {
         let began_alone = genesis.voters.keys().eq([&self.own.node]);
         let has_grown = || running.membership().next_id() != genesis.next_id();
-        self.policy.objection(|peers| began_alone && (!has_grown() || self.listed.len() == 1 && 2 <= peers)).await
+        self.policy.objection(|peers| began_alone && (!has_grown() || self.listed.len() == 1 && peers >= 2)).await
     }
 
     /// A member that can't run alone needs no record of its loss, since every start asks its peers.

@@ -36,7 +36,7 @@ async fn publish_leadership<A: App>(running: &RunningMember<A>, shared: &MemberS
 async fn warn_of_stalls<A: App>(running: &RunningMember<A>) {
     loop {
         sleep(STALL_TIME).await;
-        if let Some(busy) = running.state.busy_for().filter(|busy| STALL_TIME <= *busy) {
+        if let Some(busy) = running.state.busy_for().filter(|busy| *busy >= STALL_TIME) {
             let (node, applied) = (running.driver.node().0, running.driver.applied_index().0);
             warn!(node, applied, seconds = busy.as_secs(), "state_machine_stalled");
             sleep(busy.min(REMINDER_INTERVAL_MAX)).await;

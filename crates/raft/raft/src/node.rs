@@ -313,7 +313,7 @@ impl<A: App> RaftNode<A> {
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
         unless_fenced(ErrorKind::Unavailable)?;
         let deadline = Instant::now() + shared.request_timeout;
-        if 0 < version {
+        if version > 0 {
             // Boxed, to keep the future of every other command small.
             Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
         }

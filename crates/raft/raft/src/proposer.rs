@@ -70,7 +70,7 @@ async fn propose_batches<A: App>(
         let Some(OutgoingBatch { sequence, body, commands, time_needed, settled }) = outgoing else {
             continue;
         };
-        has_many_callers = 1 < commands;
+        has_many_callers = commands > 1;
         tokio::select! {
             biased;
             _ = settled => back_off = BackOff::default(),
@@ -177,7 +177,7 @@ impl BackOff {
         let mut roles = running.roles.clone();
         roles.mark_unchanged();
         sleep(RETRY_PAUSE).await;
-        if RETRY_PAUSE < self.0 {
+        if self.0 > RETRY_PAUSE {
             let _new_leader_or_due = timeout(self.0.saturating_sub(RETRY_PAUSE), roles.changed()).await;
         }
     }

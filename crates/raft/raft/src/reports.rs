@@ -81,7 +81,7 @@ impl<A: App> RunningMember<A> {
             let last_contact = contact.and_then(|contact| Some(contact.heard?.elapsed()));
             let report = contact.and_then(|contact| contact.report.as_ref());
             let report = report.filter(|report| process.is_none_or(|process| process == report.process));
-            let is_silent = last_contact.is_some_and(|silence| SILENCE_MAX < silence);
+            let is_silent = last_contact.is_some_and(|silence| silence > SILENCE_MAX);
             let connected = process.is_some() && !is_silent;
             let goal = report.filter(|_| connected).map_or(committed, |report| report.committed);
             let blocks = table.blocks.get(&id).filter(|(from, _)| process.is_none_or(|process| process == *from));

@@ -76,7 +76,7 @@ impl<A: App> MemberShared<A> {
             ErrorKind::Unknown => "the command may have taken effect or may still do so",
             _ => return error,
         };
-        if let Some(busy) = running.state.busy_for().filter(|busy| self.request_timeout / 2 <= *busy) {
+        if let Some(busy) = running.state.busy_for().filter(|busy| *busy >= self.request_timeout / 2) {
             return error.kind().saying(format_args!(
                 "this member's state machine has been busy for {busy:.1?} after entry {}, in `apply`, `restore`, the \
                  database or a read: {outcome}",

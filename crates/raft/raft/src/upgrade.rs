@@ -49,7 +49,7 @@ impl<A: App> RunningMember<A> {
                      these members, or remove them"
                 )));
             }
-            if self.request_timeout <= waited {
+            if waited >= self.request_timeout {
                 return Err(unavailable());
             }
             sleep(RETRY_PAUSE).await;

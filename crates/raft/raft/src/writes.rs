@@ -136,7 +136,7 @@ impl<R> WriteQueue<R> {
         if commands.is_queue_too_long() {
             return Err(commands.overloaded());
         }
-        if QUEUED_BYTES_MAX <= commands.queued.bytes {
+        if commands.queued.bytes >= QUEUED_BYTES_MAX {
             return Ok(Some(command));
         }
         let was_empty = commands.queue.is_empty();
@@ -319,7 +319,7 @@ impl<R> WriteQueue<R> {
     /// Answers the callers whose time is over.
     pub(crate) fn expire(&self, now: Instant) {
         let mut commands = self.commands.lock();
-        let is_late = |command: &&mut QueuedCommand<R>| command.deadline <= now;
+        let is_late = |command: &&mut QueuedCommand<R>| now >= command.deadline;
         if commands.queue.iter_mut().any(|command| is_late(&command)) {
             let error = commands.too_late(now);
             commands.queue.iter_mut().filter(is_late).for_each(|command| command.respond(Err(error.clone())));
@@ -393,20 +393,20 @@ impl<R> WriteQueueState<R> {
     }
 
     fn is_queue_too_long(&mut self) -> bool {
-        if self.queued_max.is_some_and(|queued_max| queued_max < self.queued.commands) {
+        if self.queued_max.is_some_and(|queued_max| self.queued.commands > queued_max) {
             // Commands that are too late already must not keep out one that isn't.
             let now = Instant::now();
             let window = self.window(now);
             self.refuse_late(&window, self.admission.time_needed(&window, now), now);
         }
         self.queued_max.take_if(|_| self.queue.is_empty());
-        self.queued_max.is_some_and(|queued_max| queued_max < self.queued.commands)
+        self.queued_max.is_some_and(|queued_max| self.queued.commands > queued_max)
     }
 
     /// Removes commands from the front of the queue until one has a caller, and more than `time_needed` left.
     fn refuse_late(&mut self, window: &AdmissionWindow, time_needed: Duration, now: Instant) {
         while let Some(mut late) =
-            self.queue.pop_front_if(|next| next.deadline <= now + time_needed || !next.is_awaited())
+            self.queue.pop_front_if(|next| now + time_needed >= next.deadline || !next.is_awaited())
         {
             self.queued.remove(&late);
             if late.is_awaited() {

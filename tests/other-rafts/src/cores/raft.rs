@@ -159,7 +159,7 @@ impl Storage for Log {
         let mut entries = Vec::with_capacity(range.len());
         for entry in range {
             let bytes = entry.data.len() as u64;
-            if budget < bytes && !entries.is_empty() {
+            if bytes > budget && !entries.is_empty() {
                 break;
             }
             budget = budget.saturating_sub(bytes);

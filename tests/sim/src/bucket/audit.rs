@@ -32,7 +32,7 @@ pub(crate) struct Audit<'a> {
 impl Audit<'_> {
     /// Every block in a pack is at its place.
     pub(crate) fn check_locations(&self) -> Verdict {
-        for pack in packs(self.rows).iter().filter(|pack| 0 < pack.live.blocks) {
+        for pack in packs(self.rows).iter().filter(|pack| pack.live.blocks > 0) {
             let key = pack_key(pack);
             let object = self.object(&key);
             for block in self.rows.contents(Some(pack.id), None).map(|page| page.value).unwrap_or_default() {
@@ -52,7 +52,7 @@ impl Audit<'_> {
         let ids: BTreeSet<String> = self.tier.published().map(checkpoint_id).chain(newest).collect();
         let packed: BTreeSet<&Multihash> = self.own(PACKS).flat_map(|(_, pack)| pack.blocks.keys()).collect();
         let mut points = BTreeSet::new();
-        if let Some(history) = self.tier.history.filter(|history| 0 < history.newest.time) {
+        if let Some(history) = self.tier.history.filter(|history| history.newest.time > 0) {
             let [oldest, newest] = [history.oldest, history.newest].map(|it| manifest::id(it.time, self.tier.epoch.0));
             let kept = self.own(POINTS).filter(|(id, _)| *oldest <= **id).filter(is_readable);
             points.extend(kept.map(|(id, _)| id.to_owned()).chain([newest]).chain(self.points().map(|it| it.id)));

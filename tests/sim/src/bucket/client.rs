@@ -106,7 +106,7 @@ async fn read_packed_blocks(host: Host, mut rng: SeededRng) {
             let cold_reads = host.node.bucket_status().traffic.cold_reads;
             host.boot.env(|env| match read {
                 Err(ReadError::Bucket { what, .. }) => check_failure(env, host.boot.node_index, &what),
-                Ok(_) if 0 < cold_reads => env.meet(CoveragePoint::ColdRead),
+                Ok(_) if cold_reads > 0 => env.meet(CoveragePoint::ColdRead),
                 Ok(_) | Err(_) => {}
             });
         }

@@ -151,14 +151,14 @@ impl BucketModel {
     fn mark_of(&self, change: &ColdChange, before: &BucketTier) -> Option<CoveragePoint> {
         let after = self.tier.as_ref()?;
         Some(match (change, before.phase) {
-            (ColdChange::Attach(_), TierPhase::Probing) if 0 < self.rows.state().blocks => {
+            (ColdChange::Attach(_), TierPhase::Probing) if self.rows.state().blocks > 0 => {
                 CoveragePoint::AttachedOverBlocks
             }
             (ColdChange::Attach(_), TierPhase::Detaching) => CoveragePoint::DetachmentCancelled,
             (ColdChange::Detach(_), TierPhase::Detaching) => CoveragePoint::Detached,
             (ColdChange::Locate(..), _) if after.damaged_packs < before.damaged_packs => CoveragePoint::PackHealed,
             (ColdChange::Locate(..), _) if after.queued.blocks < before.queued.blocks => CoveragePoint::Packed,
-            (ColdChange::Locate(pack, _), _) if 0 < self.rows.pack(*pack).ok()?.value?.live.blocks => {
+            (ColdChange::Locate(pack, _), _) if self.rows.pack(*pack).ok()?.value?.live.blocks > 0 => {
                 CoveragePoint::Repacked
             }
             (ColdChange::Forget(_), _) => CoveragePoint::PackRemoved,

@@ -124,7 +124,7 @@ impl TakeoverCluster {
         }
         // An index may have been stored wrongly, and the packs of a forced recovery may take the ids of the group's.
         let mut indexes = audit.objects.below(&format!("{}/{INDEXES}", audit.prefix));
-        if 0 < tier.queued.blocks && tier.former.len() == 1 && indexes.all(|(_, it)| Index::decode(&it.bytes).is_ok()) {
+        if tier.queued.blocks > 0 && tier.former.len() == 1 && indexes.all(|(_, it)| Index::decode(&it.bytes).is_ok()) {
             return Err(format!("the heir finds no pack for {} blocks of {}", tier.queued.blocks, backup.id).into());
         }
         if tier.checkpoint_time < backup.time {

@@ -77,7 +77,7 @@ impl Environment {
                 model.audit(objects).map_or(Ok(None), |audit| TakeoverCluster::restore(&audit)).and_then(|restored| {
                     let Some(restored) = restored else { return Ok(()) };
                     coverage.meet(CoveragePoint::TakenOver);
-                    if 1 < restored.layers {
+                    if restored.layers > 1 {
                         coverage.meet(CoveragePoint::TakenOverFromIncrement);
                     }
                     heir.insert(restored).arrive(objects)

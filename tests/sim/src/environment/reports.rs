@@ -44,7 +44,7 @@ impl Environment {
         if role.role == Role::Leader && was != role {
             let verdict = self.shadows.leads(node_index, role.term);
             self.check(verdict);
-            if Term(1) < role.term {
+            if role.term > Term(1) {
                 self.meet(CoveragePoint::Reelected);
             }
             if is_joint {

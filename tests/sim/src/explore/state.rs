@@ -216,10 +216,10 @@ impl ExploredState {
         for at in 0..self.network.len() {
             if self.may_arrive(at, setting.bounds.order) {
                 actions.push(Action::Deliver(at));
-                if 0 < self.left.repeats {
+                if self.left.repeats > 0 {
                     actions.push(Action::Repeat(at));
                 }
-                if 0 < self.left.losses {
+                if self.left.losses > 0 {
                     actions.push(Action::Lose(at));
                 }
             }
@@ -227,19 +227,19 @@ impl ExploredState {
         for member in &self.members {
             let (id, leads) = (member.value.id, member.value.raft.role() == Role::Leader);
             let writes = member.value.writes.len();
-            if 0 < writes {
+            if writes > 0 {
                 actions.push(Action::Persist(id));
             }
-            if 0 < self.left.crashes {
+            if self.left.crashes > 0 {
                 actions.extend((0..=writes).map(|survivors| Action::Reboot(id, survivors)));
             }
-            if 0 < self.left.forgets && !member.value.disk.heads().is_empty() {
+            if self.left.forgets > 0 && !member.value.disk.heads().is_empty() {
                 actions.push(Action::Forget(id));
             }
             if leads {
                 self.lead_actions(id, setting, &mut actions);
                 self.voter_actions(&member.value, setting, &mut actions);
-            } else if 0 < self.left.timeouts {
+            } else if self.left.timeouts > 0 {
                 actions.push(Action::Timeout(id));
             }
         }
@@ -252,22 +252,22 @@ impl ExploredState {
 
     fn lead_actions(&self, id: NodeId, setting: &Setting, actions: &mut Vec<Action>) {
         let Left { beats, proposals, reads, transfers, changes, reverts, .. } = self.left;
-        if 0 < changes && !setting.sets_voters() {
+        if changes > 0 && !setting.sets_voters() {
             actions.push(Action::Change(id));
         }
-        if 0 < reverts {
+        if reverts > 0 {
             actions.push(Action::Revert(id));
         }
-        if 0 < beats {
+        if beats > 0 {
             actions.push(Action::Beat(id));
         }
-        if 0 < proposals {
+        if proposals > 0 {
             actions.push(Action::Propose(id));
         }
-        if 0 < reads {
+        if reads > 0 {
             actions.push(Action::Read(id));
         }
-        if 0 < transfers {
+        if transfers > 0 {
             let others = self.members.iter().map(|member| member.value.id).filter(|other| *other != id);
             actions.extend(others.map(|other| Action::Transfer(id, other)));
         }
@@ -277,7 +277,7 @@ impl ExploredState {
     fn voter_actions(&self, leader: &Member, setting: &Setting, actions: &mut Vec<Action>) {
         for request in 0..setting.voter_requests.len() {
             let indexes = self.history.value.configuration_indexes();
-            let allowed = indexes.filter(|based_on| 0 < self.left.changes || *based_on != leader.membership_index());
+            let allowed = indexes.filter(|based_on| self.left.changes > 0 || *based_on != leader.membership_index());
             actions.extend(allowed.map(|based_on| Action::SetVoters(leader.id, request, based_on)));
         }
     }

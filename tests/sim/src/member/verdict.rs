@@ -32,7 +32,7 @@ impl Member {
 
     /// Restarts the node a few times, as a supervisor would, until an operator replaces it.
     pub(super) fn supervise(&mut self, env: &mut Environment) {
-        let Some(verdict) = self.verdict.as_mut().filter(|verdict| 0 < verdict.starts_left) else {
+        let Some(verdict) = self.verdict.as_mut().filter(|verdict| verdict.starts_left > 0) else {
             return self.wipe(env);
         };
         verdict.starts_left -= 1;

@@ -33,7 +33,7 @@ fn all_known_faults_and_ten_orders_of_events_are_covered() {
     for number in 1..=48 {
         assert!(sources.contains(format!("fault {number}").as_str()), "nothing makes fault {number}");
     }
-    assert!(10 <= sources.iter().filter(|source| source.starts_with("rule ")).count());
+    assert!(sources.iter().filter(|source| source.starts_with("rule ")).count() >= 10);
 }
 
 /// Whether a read asks again after its proof of freshness expired while the copy was read.

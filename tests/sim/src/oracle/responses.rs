@@ -61,7 +61,7 @@ impl Oracle {
         let entry = self.committed.get((said.position.index.0 as usize).wrapping_sub(1));
         let mut commands = entry.iter().flat_map(|entry| entry.requests.iter().zip(&entry.outcomes));
         let is_there = commands.any(|(request, settled)| is_it(request) && *settled == said);
-        demand(is_there && min_index < said.position.index, Invariant::WritesAreTrue, || {
+        demand(is_there && said.position.index > min_index, Invariant::WritesAreTrue, || {
             format!("{wanted:?}, requested after {min_index}, returned {said:?}, but the log has {entry:?}")
         })
     }

@@ -94,7 +94,7 @@ impl Pin {
     }
 
     pub(super) fn has_work(&self) -> bool {
-        0 < self.wanted().count() + self.visited.dag_nodes.len()
+        self.wanted().count() + self.visited.dag_nodes.len() > 0
     }
 
     /// Whether the step examines lacking vertices, and the vertices in their order.
@@ -116,7 +116,7 @@ impl Pin {
         let (is_retry, due) = self.begin_step();
         let mut followed = 0;
         for dag_node in due.into_iter().take(limits.dag_nodes_max) {
-            if limits.links_max <= followed {
+            if followed >= limits.links_max {
                 break;
             }
             let links = below(dag_node, self.request.mode);

@@ -55,7 +55,7 @@ impl Shares {
     fn walk(&mut self, pin: &mut Pin, work: Work, first: Option<DagNodeId>, left: &mut StepLimits, below: Below<'_>) {
         let (is_retry, due) = pin.begin_step();
         let (mut due, mut stack) = (due.into_iter(), Vec::from_iter(first));
-        while 0 < left.dag_nodes_max && 0 < left.links_max {
+        while left.dag_nodes_max > 0 && left.links_max > 0 {
             let is_due = stack.is_empty();
             let Some(dag_node) = stack.pop().or_else(|| due.next()) else { break };
             if is_due {

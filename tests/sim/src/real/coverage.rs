@@ -81,7 +81,7 @@ pub(super) fn of_deposed_leader(frame: &Bytes) -> Option<CoveragePoint> {
 
 /// Counts the marks of the newest committed entry.
 pub(crate) fn count_entry(env: &mut Environment, entry: &Entry, outcomes: &[RecordedOutcome]) {
-    if 1 < outcomes.len() {
+    if outcomes.len() > 1 {
         env.meet(CoveragePoint::SharedEntry);
     }
     for (request, settled) in batch::decode(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
@@ -91,7 +91,7 @@ pub(crate) fn count_entry(env: &mut Environment, entry: &Entry, outcomes: &[Reco
             let (is_new, is_short) = (settled.outcome == Outcome::Created, length <= env.parameters.inline_bytes_max);
             let coverage = [
                 (CoveragePoint::Inlined, inline.is_some()),
-                (CoveragePoint::Diverted, is_new && is_short && inline.is_none() && 1 < env.load_factor),
+                (CoveragePoint::Diverted, is_new && is_short && inline.is_none() && env.load_factor > 1),
                 (CoveragePoint::Reput, is_new && env.oracle.is_back(&multihash)),
             ];
             coverage.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| env.meet(mark));

@@ -63,7 +63,7 @@ pub(super) fn tasks_lead() -> bool {
 async fn wait(boot: &Boot, fault: Fault, micros_max: u64) -> u64 {
     let draw = |env: &mut Environment| {
         let micros = env.delays.between(0, micros_max).min(env.parameters.fault_duration.saturating_sub(env.now.0));
-        (0 < micros).then(|| {
+        (micros > 0).then(|| {
             env.strike(fault);
             (micros, env.duration(micros))
         })

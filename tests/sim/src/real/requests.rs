@@ -107,7 +107,7 @@ impl Request {
             env.check(verdict);
             // A put of a present block needs no entry.
             if let (ClientOperation::Put(block, None), Outcome::AlreadyPresent) = (wanted, outcome)
-                && *min_index <= position.index
+                && position.index >= *min_index
                 && env.oracle.presence_at(block.multihash(), position.index) == Presence::Present
             {
                 return End::Responded(Some(position));

@@ -175,8 +175,8 @@ impl Running {
             let driver = node.status().driver;
             let coverage = [
                 (CoveragePoint::LeaderLostTail, node.is_leader() && driver.commit_index() < driver.last().index),
-                (CoveragePoint::CutBeforeSync, 0 < driver.persists_inflight),
-                (CoveragePoint::CutWhileStoring, 0 < self.observer.state.lock().store_writes),
+                (CoveragePoint::CutBeforeSync, driver.persists_inflight > 0),
+                (CoveragePoint::CutWhileStoring, self.observer.state.lock().store_writes > 0),
             ];
             coverage.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| env.meet(mark));
         }

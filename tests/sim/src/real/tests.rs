@@ -66,7 +66,7 @@ fn the_gc_checker_learns_what_a_node_had_applied_when_it_selected_garbage() {
         }));
     });
     let (collected_at, selected_at) = seen.get().unwrap();
-    assert!(selected_at.is_some_and(|index| LogIndex::ZERO < index && index < collected_at), "{selected_at:?}");
+    assert!(selected_at.is_some_and(|index| index > LogIndex::ZERO && index < collected_at), "{selected_at:?}");
     assert_eq!(invariant, None);
 }
 

@@ -119,7 +119,7 @@ impl Cluster {
             if holds().await {
                 return Some(());
             }
-            if deadline <= Instant::now() {
+            if Instant::now() >= deadline {
                 self.record.borrow_mut().violate(invariant, otherwise.to_owned());
             }
             sleep(POLL_INTERVAL).await;

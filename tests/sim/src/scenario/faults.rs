@@ -53,7 +53,7 @@ pub(super) async fn lose_blocks(cluster: &mut Cluster, without: Faults) -> Optio
         let applied = cluster.on(node_index, async |_, node| node.status().catalog.position.index).await?;
         // The log may still hold the only copy of a small block.
         let copy = cluster.disks[intact].blocks.get(name).await;
-        let is_large = matches!(copy, Ok(Lookup::Present(block)) if INLINE_BYTES_MAX < block.bytes().len());
+        let is_large = matches!(copy, Ok(Lookup::Present(block)) if block.bytes().len() > INLINE_BYTES_MAX);
         if acknowledged[&name] <= applied && is_large && !has(&cluster.disks[node_index], name).await {
             let what = format!("the cluster is called healthy, and node {} still lacks {name}", node_index + 1);
             cluster.record.borrow_mut().violate(Invariant::NothingLost, what);
@@ -92,7 +92,7 @@ async fn stop_if_allowed(cluster: &mut Cluster, node_index: usize) -> Option<()>
         if verdict == StopVerdict::Yes {
             break;
         }
-        if deadline <= Instant::now() {
+        if Instant::now() >= deadline {
             cluster.record.borrow_mut().coverage.push(CoveragePoint::StopRefused);
             return Some(());
         }

@@ -83,7 +83,7 @@ impl Tenant {
             blocks: record.rng.pick(&[1, 2, 2, 3, 3, QUOTA_BLOCKS + 2])?,
             ending: record.rng.pick(&[Ending::Finished, Ending::Finished, Ending::Failed, Ending::Dropped])?,
         };
-        let releases = 1 < self.acknowledged.borrow().len() && record.rng.permille(700);
+        let releases = self.acknowledged.borrow().len() > 1 && record.rng.permille(700);
         Some((releases, plan, record.millis(0, 400)))
     }
 
@@ -99,7 +99,7 @@ impl Tenant {
         let upload = Upload::new(node.pin_set().of_owner(self.owner.clone()), Some(account), plan.kind);
         let mut result = self.put(&upload, &blocks).await;
         if result.is_ok() {
-            self.is_amid_upload.set(1 < plan.blocks);
+            self.is_amid_upload.set(plan.blocks > 1);
             pause.await;
             self.is_amid_upload.set(false);
             result = match plan.ending {
@@ -130,7 +130,7 @@ impl Tenant {
         let left = node.owner_garbage_bytes(&self.owner).await.ok()?;
         let coverage = &mut self.record.borrow_mut().coverage;
         coverage.extend((left < garbage).then_some(CoveragePoint::OwnerGarbageDeleted));
-        coverage.extend((2 * self.quota() < left.min(garbage)).then_some(CoveragePoint::UploadedDespiteGarbage));
+        coverage.extend((left.min(garbage) > 2 * self.quota()).then_some(CoveragePoint::UploadedDespiteGarbage));
         Some(())
     }
 
@@ -140,7 +140,7 @@ impl Tenant {
                 self.record
                     .borrow_mut()
                     .coverage
-                    .extend((0 < index && is_refusal(error)).then_some(CoveragePoint::RefusedAmidUpload));
+                    .extend((index > 0 && is_refusal(error)).then_some(CoveragePoint::RefusedAmidUpload));
             })?;
         }
         Ok(())

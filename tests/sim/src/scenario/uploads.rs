@@ -131,7 +131,7 @@ async fn settle(cluster: &Cluster, tenants: &[Rc<Tenant>], time_max: Duration) -
     let deadline = Instant::now() + time_max;
     loop {
         let settled = each_catalog(cluster, |rows| compare_usage(rows, tenants));
-        if settled.is_ok() || deadline <= Instant::now() {
+        if settled.is_ok() || Instant::now() >= deadline {
             return settled;
         }
         sleep(POLL_INTERVAL).await;

@@ -29,7 +29,7 @@ impl WallClocks {
 
     /// Judges an expiry that takes effect now. It may be early only if the clocks of a whole quorum are ahead.
     pub(crate) fn check(self, expiry: u64, now: Time, members: &Membership) -> Verdict {
-        let is_excused = is_quorum(members, |node| 0 < self.error(index_of(node)).1);
+        let is_excused = is_quorum(members, |node| self.error(index_of(node)).1 > 0);
         demand(is_excused || expiry <= self.model(now), Invariant::NoEarlyExpiry, || {
             format!("a pin expires {} ms early", expiry - self.model(now))
         })

@@ -42,7 +42,7 @@ async fn act(client: &Client) -> Option<()> {
             supply(client, pin.root).await?;
             finish(client, order(client, pin.root, pin.notes.replaced_pin()).await?).await
         }
-        (drawn, Some((_, pin))) if drawn == 9 || PINS_MAX <= pins.len() => {
+        (drawn, Some((_, pin))) if drawn == 9 || pins.len() >= PINS_MAX => {
             if client.permille(400) {
                 return client
                     .pin_set()

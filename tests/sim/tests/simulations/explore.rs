@@ -16,7 +16,7 @@ fn no_invariant_is_broken_in_any_state_of_the_small_spaces() {
     for Space { name, bounds, .. } in Space::ALL.iter().filter(|space| space.size == Size::Small).step_by(sized(3, 1)) {
         let census = closes(*bounds);
         println!("{name}: {census:?}");
-        assert!(500 < census.states, "that is too few to have gone through {name}");
+        assert!(census.states > 500, "that is too few to have gone through {name}");
     }
 }
 
@@ -29,11 +29,11 @@ fn changes_of_voters_break_no_invariant_and_reach_every_kind_of_demotion() {
             explore_voters(space, STATES_MAX, |config| config).unwrap_or_else(|example| panic!("{name}: {example}"));
         println!("{name}: {census:?}, {coverage:?}");
         assert!(census.closed, "{name}: the limit of states came first");
-        assert!(0 < coverage.demoted_followers + coverage.demoted_leaders, "{name}: no demotion was committed");
-        assert!(0 < coverage.outdated_requests, "{name}: no stale request was refused");
+        assert!(coverage.demoted_followers + coverage.demoted_leaders > 0, "{name}: no demotion was committed");
+        assert!(coverage.outdated_requests > 0, "{name}: no stale request was refused");
         coverages.push(coverage);
     }
-    let reached = |count: fn(&VoterCoverage) -> u64| coverages.iter().any(|coverage| 0 < count(coverage));
+    let reached = |count: fn(&VoterCoverage) -> u64| coverages.iter().any(|coverage| count(coverage) > 0);
     assert!(reached(|coverage| coverage.demoted_followers));
     assert!(reached(|coverage| coverage.demoted_leaders));
     assert!(reached(|coverage| coverage.swaps));

@@ -53,7 +53,7 @@ fn no_invariant_is_broken_in_runs_with_a_bucket_and_each_takes_the_same_way_twic
         CoveragePoint::PackRemoved,
         CoveragePoint::Purged,
     ] {
-        assert!(0 < sum.coverage.count(mark), "{mark:?}");
+        assert!(sum.coverage.count(mark) > 0, "{mark:?}");
     }
 }
 
@@ -64,7 +64,7 @@ fn each_restore_point_has_the_state_at_its_position() {
     let sum = Campaign { limits: Limits { plain: true, ..limits }, ..campaign(26, 27, Times::Once) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in OF_POINTS {
-        assert!(0 < sum.coverage.count(mark), "{mark:?}");
+        assert!(sum.coverage.count(mark) > 0, "{mark:?}");
     }
 }
 
@@ -81,7 +81,7 @@ fn no_invariant_is_broken_in_runs_with_a_keeper_and_each_takes_the_same_way_twic
         CoveragePoint::SparedForPin,
         CoveragePoint::MfsCommitted,
     ] {
-        assert!(0 < sum.coverage.count(mark), "{mark:?}");
+        assert!(sum.coverage.count(mark) > 0, "{mark:?}");
     }
 }
 
@@ -94,7 +94,7 @@ fn no_invariant_is_broken_in_runs_with_owners_and_each_takes_the_same_way_twice(
         assert_eq!(sum.failures, []);
     }
     for mark in CoveragePoint::ALL.iter().filter(|mark| mark.needs_owners()) {
-        assert!(sums.iter().any(|sum| 0 < sum.coverage.count(*mark)), "{mark:?}");
+        assert!(sums.iter().any(|sum| sum.coverage.count(*mark) > 0), "{mark:?}");
     }
 }
 
@@ -111,7 +111,7 @@ fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
         CoveragePoint::DeposedChangedBucket,
         CoveragePoint::DeposedChangedPin,
     ] {
-        assert!(sums.iter().any(|sum| 0 < sum.coverage.count(mark)), "{mark:?}");
+        assert!(sums.iter().any(|sum| sum.coverage.count(mark) > 0), "{mark:?}");
     }
 }
 
@@ -130,7 +130,7 @@ fn a_seed_takes_the_same_way_each_time() {
     let sum = campaign(200, 220, Times::Twice).run(|_| {});
     assert_eq!(sum.failures, []);
     for fault in [Fault::PowerCut, Fault::Shutdown] {
-        assert!(0 < sum.struck[fault as usize], "{fault}");
+        assert!(sum.struck[fault as usize] > 0, "{fault}");
     }
     let told = run(207, &Limits::default(), ActiveMutation::default(), Lines::Kept);
     let untold = run(207, &Limits::default(), ActiveMutation::default(), Lines::Dropped);
@@ -193,10 +193,10 @@ fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
     let sum = Campaign { limits: short_runs(), ..campaign(24, 44, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for fault in Fault::OF_SCENARIOS {
-        assert!(0 < sum.struck[fault as usize], "{fault}");
+        assert!(sum.struck[fault as usize] > 0, "{fault}");
     }
     for mark in [CoveragePoint::RefusedAsRemoved, CoveragePoint::StopAllowed, CoveragePoint::StopRefused] {
-        assert!(0 < sum.coverage.count(mark), "{mark:?}");
+        assert!(sum.coverage.count(mark) > 0, "{mark:?}");
     }
 }
 
@@ -235,7 +235,7 @@ fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twic
     let sum = Campaign { limits: runs_with_uploads(), ..campaign(0, 10, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in CoveragePoint::ALL.iter().filter(|mark| mark.needs_uploads()) {
-        assert!(0 < sum.coverage.count(*mark), "{mark:?}");
+        assert!(sum.coverage.count(*mark) > 0, "{mark:?}");
     }
 }
 

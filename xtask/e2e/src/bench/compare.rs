@@ -135,7 +135,7 @@ impl Compare {
             compared.failed.extend(failed);
             all.push((cell, scores));
         }
-        if 1 < all.len() {
+        if all.len() > 1 {
             println!("{}", plot::bars(&all));
         }
         Ok(compared)

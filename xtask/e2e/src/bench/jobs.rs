@@ -166,7 +166,7 @@ impl Contest {
 
     fn read(&mut self, job: &str, command: &str, bytes_min: u64) -> Result<()> {
         self.time(job, |system| {
-            ensure!(bytes_min <= system.call(command)?, "the answer is too short");
+            ensure!(system.call(command)? >= bytes_min, "the answer is too short");
             Ok(())
         })
     }

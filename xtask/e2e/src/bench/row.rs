@@ -55,7 +55,7 @@ impl Row {
     /// Adds the floor.
     pub(crate) fn beside(self, baseline: &Samples) -> Self {
         match baseline.spread() {
-            Some(baseline) if 0.0 < baseline.median => Self {
+            Some(baseline) if baseline.median > 0.0 => Self {
                 ratio: Some(self.value / baseline.median),
                 floor: Some(baseline.median),
                 floor_min: Some(baseline.min),

@@ -93,7 +93,7 @@ impl Transfers {
                 let members = start(&programs, protocol, budget_mib, scratch.path())?;
                 let rows = measure(&members, protocol, &curl, scratch.path())?;
                 print!("{}", table(&rows));
-                let over = rows.iter().filter(|row| row.limit.is_some_and(|limit| limit < row.value));
+                let over = rows.iter().filter(|row| row.limit.is_some_and(|limit| row.value > limit));
                 exceeded.extend(over.map(|row| format!("{} ({title})", row.name)));
             }
         }

@@ -77,7 +77,7 @@ impl Comparison<'_> {
                 failures.push(format!("fewer than {EQUAL_PERCENT_MIN} % of the {} are equal", kind.plural()));
             }
         }
-        if 0 < tally.failed() {
+        if tally.failed() > 0 {
             failures.push(format!("{} cases of {} failed, see above", tally.failed(), cases::DIRECTORY));
         }
         ensure!(failures.is_empty(), "{}", failures.join("; "));

@@ -43,7 +43,7 @@ impl DenylistCase {
         };
         let (mut rules, mut names_directory) = (Vec::new(), false);
         for index in 0..=rng.below(4) {
-            let sign = if 0 < index && rng.below(2) == 0 { "!" } else { "" };
+            let sign = if index > 0 && rng.below(2) == 0 { "!" } else { "" };
             let subject = pick(&mut rng, &subjects);
             names_directory |= subject.hashed == directory.to_string();
             rules.push(format!("{sign}{}", subject.rule(&mut rng)?));

@@ -124,7 +124,7 @@ fn the_table_is_large_and_nearly_all_of_it_has_to_be_equal() {
     let manual = Manual::read();
     for (kind, least) in [(Kind::Command, 220), (Kind::Request, 260)] {
         let (all, equal) = manual.count(kind);
-        assert!(least <= all && EQUAL_PERCENT_MIN * all <= 100 * equal, "{equal} of {all} {}", kind.plural());
+        assert!(all >= least && EQUAL_PERCENT_MIN * all <= 100 * equal, "{equal} of {all} {}", kind.plural());
     }
 }
 

@@ -35,7 +35,7 @@ impl CaseResponse {
             Self::Command { errors, .. } => {
                 errors.find("Error: ").map_or(errors.as_str(), |at| &errors[at..]).as_bytes()
             }
-            Self::Reply(reply) if 400 <= reply.status => &reply.body,
+            Self::Reply(reply) if reply.status >= 400 => &reply.body,
             Self::Reply(_) => &[],
             Self::None(why) => why.as_bytes(),
         };
@@ -77,7 +77,7 @@ impl Form {
     fn of(reply: &Reply) -> Self {
         let etag = reply.header("etag");
         let is_sites_error_page = matches!(reply.status, 404 | 410 | 451) && !etag.is_empty();
-        if 300 <= reply.status && !is_sites_error_page {
+        if reply.status >= 300 && !is_sites_error_page {
             Self::Notice
         } else if etag.contains("DirIndex-") || etag.contains("DagIndex-") {
             Self::Listing

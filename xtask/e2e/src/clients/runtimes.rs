@@ -28,7 +28,7 @@ pub(crate) fn check_python() -> Result<String> {
 /// Whether `version`, such as `v26.1.0`, is a supported release of Node.js.
 fn is_new_enough(version: &str) -> bool {
     let major = version.trim().trim_start_matches('v').split('.').next().and_then(|major| major.parse::<u32>().ok());
-    major.is_some_and(|major| NODE_MIN <= major)
+    major.is_some_and(|major| major >= NODE_MIN)
 }
 
 const NODE_MIN: u32 = 26;

@@ -34,7 +34,7 @@ impl Sample {
                 (files, bytes) = (files + 1, bytes + found.len());
             }
         }
-        ensure!(1 << 20 <= bytes, "{} has less than 1 MiB, too little for a kill in mid-upload", path.display());
+        ensure!(bytes >= 1 << 20, "{} has less than 1 MiB, too little for a kill in mid-upload", path.display());
         let mut hash = kubo.offline();
         hash.args(ADD).arg("--only-hash").arg(&path);
         let cid = output(hash).context("Kubo can't hash by itself")?;
@@ -47,7 +47,7 @@ impl Sample {
         let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
         let home = home.or_else(|| Some(std::env::home_dir()?.join(".cargo"))).context("no home; use --tree")?;
         let tree = Self::of(kubo, &home.join("registry/src"))?;
-        ensure!(FILES_MIN <= tree.files, "cargo's sources have fewer than {FILES_MIN} files; use --tree");
+        ensure!(tree.files >= FILES_MIN, "cargo's sources have fewer than {FILES_MIN} files; use --tree");
         Ok(tree)
     }
 

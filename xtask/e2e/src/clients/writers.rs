@@ -128,7 +128,7 @@ fn write(node: Rpc, own: usize, is_over: &AtomicBool) -> WriterOutcomes {
 }
 
 fn check_outcomes(node: Rpc, outcomes: &WriterOutcomes) -> Result<()> {
-    ensure!(ACKNOWLEDGED_MIN <= outcomes.acknowledged, "only {} changes were acknowledged", outcomes.acknowledged);
+    ensure!(outcomes.acknowledged >= ACKNOWLEDGED_MIN, "only {} changes were acknowledged", outcomes.acknowledged);
     let listed = BTreeMap::from_iter(node.entries(DIRECTORY)?);
     for (name, bytes) in &outcomes.files {
         ensure!(listed.contains_key(name) == bytes.is_some(), "a change of {name} was lost");

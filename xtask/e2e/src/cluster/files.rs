@@ -16,7 +16,7 @@ pub(crate) fn check_cleanup(run_state: &RunState, members: &mut Members) -> Resu
     let imports = || Ok(at.cli("imports ls")?.len());
     let begin_upload = |label: &str| {
         let connection = at.begin_upload(&Dag::above(label, &[Dag::shared(2)]))?;
-        let is_open = || imports().is_ok_and(|count| 0 < count).then_some(());
+        let is_open = || imports().is_ok_and(|count| count > 0).then_some(());
         wait::until(CLEANUP_TIME_MAX, is_open).context("an upload opens no import").map(|()| connection)
     };
 

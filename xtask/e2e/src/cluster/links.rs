@@ -44,7 +44,7 @@ impl nat::Medium for Weak<Cuts> {
     const IDLE_TIME_MAX: Duration = IDLE_TIME_MAX;
 
     fn is_open(&self) -> bool {
-        0 < self.strong_count()
+        self.strong_count() > 0
     }
 
     fn carry(&self, direction: [SocketAddr; 2], payload: &[u8], socket: &Arc<UdpSocket>) {

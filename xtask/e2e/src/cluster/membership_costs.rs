@@ -67,7 +67,7 @@ impl MembershipCosts {
     /// A sentence for each step with failed writes, except for steps that kill a node.
     pub(crate) fn broken(&self) -> Vec<String> {
         let quiet = self.costs().filter(|(taken, _)| !taken.step.kills());
-        let failed = quiet.filter(|(_, cost)| 0 < cost.refused + cost.unknown);
+        let failed = quiet.filter(|(_, cost)| cost.refused + cost.unknown > 0);
         let sentence = |(taken, Cost { refused, unknown, .. }): (&Taken, Cost)| {
             format!("{refused} writes refused and {unknown} unknown though nobody was killed: {}", taken.words())
         };

@@ -242,7 +242,7 @@ impl Nemesis {
 impl ActiveFault {
     fn repair(self, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
         outcome.outages.push(Outage { node: self.node_index + 1, unix_ms: self.from_unix_ms..=unix_ms() });
-        if 0 < self.cuts.iter().map(|direction| stage.links.heal(*direction)).sum::<u64>() {
+        if self.cuts.iter().map(|direction| stage.links.heal(*direction)).sum::<u64>() > 0 {
             outcome.struck(self.fault);
         }
         match stage.members.node(self.node_index) {

@@ -81,7 +81,7 @@ impl Outcome {
             (most(|node| node.wrong), "wrong"),
             (most(|node| node.unreadable), "unreadable"),
         ] {
-            if 0 < count {
+            if count > 0 {
                 broken.push(format!("{} blocks {what}", number_format::count(count)));
             }
         }
@@ -95,7 +95,7 @@ impl Outcome {
                 let faults =
                     verdict.faults.iter().map(|(fault, count)| format!("{fault} {}", number_format::count(*count)));
                 broken.extend(faults);
-                if 0 < verdict.undecided {
+                if verdict.undecided > 0 {
                     broken.push(format!("{} blocks undecided", number_format::count(verdict.undecided)));
                 }
             }
@@ -136,7 +136,7 @@ impl Outcome {
                 ),
             );
         }
-        if 0 < self.checked_exits {
+        if self.checked_exits > 0 {
             line(
                 "stops",
                 format!("{} exit codes and {} restore points checked", self.checked_exits, self.checked_points),

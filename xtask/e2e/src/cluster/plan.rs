@@ -158,7 +158,7 @@ impl Selection {
 
     fn faults(&self, setting: Setting, rng: &mut SeededRng) -> Result<Vec<Fault>> {
         let fits = |fault: &Fault| {
-            3 <= setting.nodes || *fault <= Fault::PowerCut || *fault == Fault::FailedSync || fault.needs_bucket()
+            setting.nodes >= 3 || *fault <= Fault::PowerCut || *fault == Fault::FailedSync || fault.needs_bucket()
         };
         let can_happen = |fault: &Fault| setting.can_cut_links || !fault.is_of_links();
         let mut faults = self.faults.clone().unwrap_or_default();

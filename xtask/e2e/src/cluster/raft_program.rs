@@ -103,7 +103,7 @@ impl RaftProgram {
         if has_blocks {
             let count = group.count_in_logs("installed_snapshot")?;
             ensure!(
-                0 < count,
+                count > 0,
                 "no member logged `installed_snapshot`: use a short log, and print events from `info` on"
             );
             println!("snapshots: {count} installed");

@@ -40,7 +40,7 @@ impl Exits {
     pub(crate) fn check_all(&self) -> Result<()> {
         let is_complete = |events: &String| {
             let starts = events.matches(" start").count();
-            0 < starts && starts == events.matches(" die ").count()
+            starts > 0 && starts == events.matches(" die ").count()
         };
         wait::until(TIMEOUT, || fs::read_to_string(&self.log).ok().filter(is_complete))
             .context("the engine didn't report every exit")?;

@@ -88,7 +88,7 @@ fn restore_through_outage(arguments: &str, single_node: &SingleNode, proxy: &Pro
     });
     proxy.repair();
     let status = process::wait(restore, TIME_MAX)?;
-    ensure!(0 < proxy.counts().failed, "no request met the outage: {}", said());
+    ensure!(proxy.counts().failed > 0, "no request met the outage: {}", said());
     Ok((!status.success()).then(said))
 }
 

@@ -140,7 +140,7 @@ async fn replicate<A: App>(app: A, log: Log, options: &Options) -> Result<RaftNo
 /// Group commit: without a log, a put is durable only after a flush, which all waiting puts share.
 async fn write_and_flush(store: Flatfs, mut puts: mpsc::Receiver<Put>) {
     let mut batch = Vec::new();
-    while 0 < puts.recv_many(&mut batch, BATCH_BLOCKS_MAX).await {
+    while puts.recv_many(&mut batch, BATCH_BLOCKS_MAX).await > 0 {
         let (blocks, senders): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
         if let Err(error) = store.put_many(&blocks).await.and(store.flush().await) {
             tracing::error!("the store has failed: {error}");

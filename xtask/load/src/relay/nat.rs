@@ -19,7 +19,7 @@ pub(super) fn start<M: Medium>(front: UdpSocket, target: SocketAddr, there: M, b
         while there.is_open() {
             let Ok((length, source)) = front.recv_from(&mut buffer) else { continue };
             let flow = flows.get(&source).and_then(Weak::upgrade).or_else(|| {
-                flows.retain(|_, flow| 0 < flow.strong_count());
+                flows.retain(|_, flow| flow.strong_count() > 0);
                 let open = || open_flow(Arc::clone(&front), [target, source], back.clone()).ok();
                 let flow = (flows.len() < M::SOURCES_MAX).then(open)??;
                 flows.insert(source, Arc::downgrade(&flow));

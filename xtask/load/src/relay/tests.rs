@@ -63,7 +63,7 @@ async fn a_round_trip_takes_the_delay_of_both_ways() {
 async fn a_burst_takes_as_long_as_the_bandwidth_says() {
     let slow = LineOptions { bits_per_second: Some(2_000_000), ..LineOptions::default() };
     let slow = round_trip(echo_behind(slow).await, 100).await;
-    assert!(Duration::from_millis(400) <= slow, "{slow:?}");
+    assert!(slow >= Duration::from_millis(400), "{slow:?}");
 }
 
 #[tokio::test]

@@ -26,7 +26,7 @@ pub(crate) fn compilers(bytes_each: u64) -> Option<usize> {
 
 fn fitting(cores: usize, free: Option<u64>, bytes_each: u64) -> Option<usize> {
     let capacity = free.map_or(cores, |free| usize::try_from(free / bytes_each).unwrap_or(cores));
-    Some(cores.min(capacity)).filter(|compilers| 0 < *compilers)
+    Some(cores.min(capacity)).filter(|compilers| *compilers > 0)
 }
 
 /// The free memory in bytes, as reported by Linux.

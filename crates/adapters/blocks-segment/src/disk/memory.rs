@@ -444,7 +444,7 @@ impl MemoryDiskState {
 
     /// Refuses a read that touches a bad sector.
     fn try_sectors(&mut self, file: FileId, range: Range<usize>) -> io::Result<()> {
-        let touched = |bad: &&mut BadSector| bad.file == file && 0 < bad.reads && range.contains(&bad.offset);
+        let touched = |bad: &&mut BadSector| bad.file == file && bad.reads > 0 && range.contains(&bad.offset);
         match self.bad_sectors.iter_mut().find(touched) {
             Some(bad) => {
                 bad.reads -= 1;

@@ -35,7 +35,7 @@ impl WritebackWindow {
 }
 
 const fn is_stream(window: &Range<u64>) -> bool {
-    WINDOW_BYTES_MIN <= window.end - window.start
+    window.end - window.start >= WINDOW_BYTES_MIN
 }
 
 /// So many bytes within [`WINDOW_TIME_MAX`] are a stream: 8 MiB a second.

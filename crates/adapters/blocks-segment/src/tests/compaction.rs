@@ -70,8 +70,8 @@ fn a_put_waits_for_a_thousand_records_at_most_while_a_dead_segment_is_compacted(
         assert_eq!(segments.write(&[Write::Put(block(1_000_000 + rounds))]).unwrap(), [Written::Created]);
         rounds += 1;
     }
-    assert!(64 <= rounds, "{rounds}");
-    assert!(1 <= segments.status().segments_removed);
+    assert!(rounds >= 64, "{rounds}");
+    assert!(segments.status().segments_removed >= 1);
     for n in 0..rounds {
         let kept = block(1_000_000 + n);
         assert_eq!(segments.reader().get(kept.multihash()).unwrap(), Lookup::Present(kept));
@@ -89,7 +89,7 @@ fn the_work_of_batches_and_steps_does_not_grow_with_the_number_of_segments() {
             segments.write(&[Write::Delete(*block(n).multihash())]).unwrap();
             segments.compact(CompactionThreshold::Lazy).unwrap();
         }
-        assert!(3 <= segments.status().segments_removed);
+        assert!(segments.status().segments_removed >= 3);
         assert_eq!(
             segments.status().live_bytes,
             segments.space.usages().values().map(|usage| usage.live_bytes).sum::<u64>()

@@ -41,7 +41,7 @@ fn a_store_of_many_segments_is_opened_read_and_compacted_with_few_files() {
     while segments.has_compaction_due(CompactionThreshold::Lazy) {
         segments.compact(CompactionThreshold::Lazy).unwrap();
     }
-    assert!(80 < segments.status().segments_removed);
+    assert!(segments.status().segments_removed > 80);
     for n in (0..1_600).step_by(8) {
         assert_eq!(segments.reader().get(block(n).multihash()).unwrap(), Lookup::Present(block(n)));
     }

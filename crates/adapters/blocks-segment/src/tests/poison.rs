@@ -65,7 +65,7 @@ fn what_a_failed_sync_lost_is_written_again_by_the_next_life() {
             }
         }
         if disk.steps() <= step {
-            assert!(60 < step, "only {step} steps were made to fail");
+            assert!(step > 60, "only {step} steps were made to fail");
             return;
         }
         // Only the process ended: its writes can still be read, though no later sync would write them.

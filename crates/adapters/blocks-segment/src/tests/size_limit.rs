@@ -159,7 +159,7 @@ fn compaction_becomes_thorough_before_the_files_reach_the_reserve() {
     let mut segments = open(&disk, &MemoryTable::new(), Some(BOUND));
     segments.write(&puts(0..BLOCKS / 8 * 7)).unwrap();
     segments.write(&deletes((0..BLOCKS / 8 * 7).step_by(6))).unwrap();
-    assert!(BOUND / 8 * 7 < used_bytes(&disk));
+    assert!(used_bytes(&disk) > BOUND / 8 * 7);
     settle(&mut segments);
     assert!(used_bytes(&disk) <= BOUND / 8 * 7);
 }
@@ -196,7 +196,7 @@ fn twenty_times_the_bound_stream_through_without_a_refusal_and_with_little_copyi
     let mut oldest = 0;
     for first in (0..20 * BLOCKS).step_by(64) {
         // Above 5/8 the oldest blocks are deleted down to 1/2, while the next puts arrive.
-        let kept_from = if BLOCKS / 8 * 5 < first - oldest { first - BLOCKS / 2 } else { oldest };
+        let kept_from = if first - oldest > BLOCKS / 8 * 5 { first - BLOCKS / 2 } else { oldest };
         let evicted = try_join_all((oldest..kept_from).map(|n| store.delete(*block(n).multihash())));
         let (evicted, stored) = block_on(join(evicted, store.put_many(&blocks(first..first + 64))));
         evicted.and(stored).unwrap();

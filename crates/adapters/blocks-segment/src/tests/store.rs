@@ -47,7 +47,7 @@ fn a_store_tells_the_free_space_of_its_disk_until_it_is_closed() {
     disk.set_capacity_bytes(0);
     assert_eq!(block_on(store.free_bytes()), Some(0));
     disk.set_capacity_bytes(u64::MAX);
-    assert!(block_on(store.free_bytes()).is_some_and(|bytes| 0 < bytes));
+    assert!(block_on(store.free_bytes()).is_some_and(|bytes| bytes > 0));
     block_on(store.close()).unwrap();
     assert_eq!(block_on(store.free_bytes()), None);
 }

@@ -16,7 +16,7 @@ impl CompactionDelay {
     pub(super) fn written(&mut self, now: Instant, deletes: usize) {
         match &mut self.0 {
             Some((_, latest)) => *latest = now,
-            None => self.0 = (BULK_DELETES_MIN <= deletes).then_some((now, now)),
+            None => self.0 = (deletes >= BULK_DELETES_MIN).then_some((now, now)),
         }
     }
 

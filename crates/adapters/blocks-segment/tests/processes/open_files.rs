@@ -29,7 +29,7 @@ fn two_thousand_segments_live_in_a_process_that_may_open_128_files() {
     assert!(lived.status.success(), "{}", String::from_utf8_lossy(&lived.stderr));
     let names = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().path());
     let segments = names.filter(|path| path.extension().is_some_and(|extension| extension == "segment")).count();
-    assert!(SEGMENTS as usize <= segments, "{segments}");
+    assert!(segments >= SEGMENTS as usize, "{segments}");
 }
 
 fn live_twice(directory: &Path) {

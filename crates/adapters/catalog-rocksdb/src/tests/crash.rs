@@ -170,8 +170,8 @@ fn a_killed_catalog_is_a_replay_of_the_log_up_to_the_position_that_it_names() {
         replay.apply(&log.up_to(position.index), |_| None).unwrap();
         assert_eq!(before, image(&replay), "round {round}");
     }
-    assert!(0 < replay.state().position.index.0, "no child came to apply anything");
-    assert!(rounds < 20 || 0 < installations, "no child came to install a snapshot");
+    assert!(replay.state().position.index.0 > 0, "no child came to apply anything");
+    assert!(rounds < 20 || installations > 0, "no child came to install a snapshot");
     println!(
         "{rounds} kills up to entry {}; {between_flushes} of them between two flushes; {installations} snapshots \
          installed, {installed_last} times just before the kill",

@@ -114,7 +114,7 @@ async fn catch_up(node: &Node) -> Result<usize> {
 
 async fn remove_dead_member(node: &Node, dead: NodeId) -> Result<()> {
     // A dead member can't confirm that it lacks the damaged blocks too, so only force removes it then.
-    let has_lost_blocks = 0 < node.read_stale(CidBlocks::missing_blocks).await?.unwrap_or(0);
+    let has_lost_blocks = node.read_stale(CidBlocks::missing_blocks).await?.unwrap_or(0) > 0;
     let start = Instant::now();
     while let Err(error) =
         if has_lost_blocks { node.force_remove_member(dead).await } else { node.remove_member(dead).await }

@@ -240,7 +240,7 @@ impl VolumeFile for File {
         let mut bytes = parts.iter().map(|part| &**part).collect::<Vec<_>>().concat();
         let offset = offset as usize;
         let mut result = state.operate();
-        if result.is_err() && SECTOR < offset + bytes.len() {
+        if result.is_err() && offset + bytes.len() > SECTOR {
             bytes.truncate(state.random.next_u32() as usize % bytes.len());
         }
         let inode = &mut state.inodes[self.inode];

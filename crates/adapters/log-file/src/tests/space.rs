@@ -53,7 +53,7 @@ fn a_short_log_takes_little_space_however_much_has_passed_through_it() {
         let bytes: u64 = log.reader.index.read().segments.values().map(|segment| segment.bytes).sum();
         assert!(bytes < 6 << 20, "{bytes}");
     }
-    assert!(8 << 20 < log.totals().bytes_written, "{:?}", log.totals());
+    assert!(log.totals().bytes_written > 8 << 20, "{:?}", log.totals());
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn compacting_a_single_busy_group_copies_no_entry() {
         disk.state().calls.clear();
         append_and_compact(&mut log, 90);
         // A frame without entries has two parts at most.
-        let has_entries = |call: &&Call| matches!(call, Call::Write(parts) if 2 < parts.len());
+        let has_entries = |call: &&Call| matches!(call, Call::Write(parts) if parts.len() > 2);
         assert_eq!(disk.state().calls.iter().filter(has_entries).count(), 1);
         assert!(segments(&disk) <= 8);
     }

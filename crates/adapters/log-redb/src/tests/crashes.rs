@@ -80,7 +80,7 @@ fn a_power_cut_at_any_write_keeps_all_acknowledged_transactions_and_no_partial_o
                     (0..STEPS).find(|number| step(&mut log, *number).is_err()).unwrap_or(STEPS)
                 }
             };
-            let was_closed = 0 < disk.file().calls_left;
+            let was_closed = disk.file().calls_left > 0;
             disk.tear(survives);
             let found = content(&disk.log().unwrap()).unwrap();
             assert!(found == expected(done) || found == expected(done + 1), "after {calls} calls");

@@ -44,7 +44,7 @@ fn damage_under_an_open_log_gives_errors_but_no_panic_or_wrong_entry() {
         (after(STEPS, disk.uncached_log()), disk)
     };
     let (file, mut errors) = (fresh().1.file().cached.clone(), 0);
-    for offset in offsets(&file).into_iter().filter(|offset| 4096 <= *offset).step_by(sized(5, 1)) {
+    for offset in offsets(&file).into_iter().filter(|offset| *offset >= 4096).step_by(sized(5, 1)) {
         let (mut log, disk) = fresh();
         disk.file().cached[offset] ^= 0x40;
         match content(&log) {

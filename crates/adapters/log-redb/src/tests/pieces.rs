@@ -142,7 +142,7 @@ fn pieces_are_never_empty_and_never_exceed_the_body() {
         for body in (0..20_000).chain((0..5 << 20).step_by(4093)) {
             let pieces = fill_pages(head, body, usize::MAX);
             assert!(!pieces.contains(&0) && pieces.iter().sum::<usize>() <= body, "{head} + {body}");
-            assert!(pieces.is_empty() || 4076 < head + body, "{head} + {body}");
+            assert!(pieces.is_empty() || head + body > 4076, "{head} + {body}");
         }
     }
 }

@@ -204,7 +204,7 @@ fn next_batch(state: &LogState, draw: &dyn Fn(u64) -> u64) -> (Batch, String) {
     let mut term = last.position.term.0.max(1);
     let held = last.position.index.since(anchor.position.index);
     // Only a truncation down to the anchor needs no digest of an entry in the middle.
-    if draw(5).is_multiple_of(11) && 0 < held {
+    if draw(5).is_multiple_of(11) && held > 0 {
         batch.truncate_from = Some(anchor.position.index.next());
         last = anchor;
         term += 1;

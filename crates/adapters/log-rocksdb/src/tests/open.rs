@@ -100,7 +100,7 @@ fn write_ahead_logs_are_not_recycled() {
             }
         }
     }
-    assert!(5 < seen.len() && inodes.len() == seen.len(), "{} names on {} files", seen.len(), inodes.len());
+    assert!(seen.len() > 5 && inodes.len() == seen.len(), "{} names on {} files", seen.len(), inodes.len());
     drop(log);
     assert!(test_writer.is_kept_by(&RocksLog::open(dir.path()).expect("closed well")));
 }
@@ -149,7 +149,7 @@ fn the_opener_formats_once_and_finishes_a_format_that_was_cut_short() {
 #[test]
 fn the_opener_keeps_large_entries_out_of_the_tables_checks_them_and_frees_their_space() {
     let ((dir, mut test_writer), open) = (test_writer::written(), |path: &_| RocksLog::opener()(path));
-    let large_files = |path: &_| test_writer::files(path).into_iter().filter(|(_, bytes)| 1 << 20 < bytes.len());
+    let large_files = |path: &_| test_writer::files(path).into_iter().filter(|(_, bytes)| bytes.len() > 1 << 20);
     let mut log = open(dir.path()).unwrap();
     log.persist(vec![test_writer.entries(2, 2, 1 << 20)]).unwrap();
     log.shared.db.flush().unwrap();
@@ -202,7 +202,7 @@ fn any_file_of_another_engine_prevents_formatting() {
         let golden = format!("{}/../blockraft-log-{engine}/golden/directory.v1", env!("CARGO_MANIFEST_DIR"));
         let mut files = test_writer::files(golden.as_ref());
         files.retain(|(path, _)| !path.ends_with("FORMAT"));
-        assert!(2 <= files.len(), "a log has entries and a watermark");
+        assert!(files.len() >= 2, "a log has entries and a watermark");
         for (path, bytes) in files {
             let directory = tempfile::tempdir().unwrap();
             let survivor = directory.path().join(path.file_name().unwrap());

@@ -35,7 +35,7 @@ impl Mock {
     pub(super) async fn take(&self) -> (String, TcpStream) {
         let (socket, _) = time::timeout(Duration::from_secs(25), self.0.accept()).await.unwrap().unwrap();
         let (mut socket, mut head) = (BufReader::new(socket), String::new());
-        while 2 < socket.read_line(&mut head).await.unwrap() {}
+        while socket.read_line(&mut head).await.unwrap() > 2 {}
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
         socket.read_exact(&mut vec![0; length.unwrap_or(0)]).await.unwrap();
         (head, socket.into_inner())

@@ -81,7 +81,7 @@ fn a_crash_at_any_write_keeps_all_flushed_batches_and_needs_no_full_repair() {
             let found = content(&disk.torn(survives).table().unwrap()).unwrap();
             assert!((flushed..=4).any(|batches| found == expected(batches)), "after {calls} calls");
         }
-        if 0 < disk.file().calls_left {
+        if disk.file().calls_left > 0 {
             return assert_eq!(flushed, 3);
         }
     }

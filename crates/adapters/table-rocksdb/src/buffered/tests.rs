@@ -214,7 +214,7 @@ fn one_thread_passes_all_full_buffers_on_and_ends_with_the_table() {
     assert_eq!(Arc::strong_count(&table), 1);
     let mut writers = WRITERS.lock();
     assert_eq!(writers.pop(), Some(thread::current().id()));
-    assert!(3 < writers.len() && writers.iter().all(|writer| *writer == writers[0]), "{writers:?}");
+    assert!(writers.len() > 3 && writers.iter().all(|writer| *writer == writers[0]), "{writers:?}");
 }
 
 #[test]

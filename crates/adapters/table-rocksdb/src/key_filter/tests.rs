@@ -168,7 +168,7 @@ fn old_and_new_views_show_what_the_unfiltered_table_shows() {
             let expected = plain.view().get_many(&keys).unwrap();
             assert!(keys.iter().map(|key| table.get(key).unwrap()).eq(expected.iter().cloned()));
             views.push_back((table.view(), expected));
-            if 100 < views.len() {
+            if views.len() > 100 {
                 let (view, expected) = views.pop_front().unwrap();
                 assert_eq!(view.get_many(&keys).unwrap(), expected);
             }

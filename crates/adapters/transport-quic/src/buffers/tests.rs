@@ -9,7 +9,7 @@ fn idle_buffers_are_used_again_by_transfers_of_their_length_and_are_bounded() {
     assert_eq!(idle.take(1_000_001), None, "it is too small");
     assert_eq!(idle.take(500_000), None, "half of it would be wasted");
     let buffer = idle.take(900_000).unwrap();
-    assert!(buffer.is_empty() && 900_000 <= buffer.capacity());
+    assert!(buffer.is_empty() && buffer.capacity() >= 900_000);
     assert_eq!((idle.take(900_000), idle.capacity), (None, 0));
     for _ in 0..100 {
         idle.give_back(Vec::with_capacity(1 << 20));

@@ -247,7 +247,7 @@ impl ClientConnection {
     ///
     /// [`RequestError`]; only after [`Unknown`](RequestError::Unknown), the request may have been carried out.
     pub async fn request(&self, header: Bytes, body: Bytes) -> Result<(Bytes, Bytes), RequestError> {
-        if BULK_HEADER_BYTES_MAX < header.len() || BULK_BODY_BYTES_MAX < body.len() {
+        if header.len() > BULK_HEADER_BYTES_MAX || body.len() > BULK_BODY_BYTES_MAX {
             return Err(RequestError::TooLarge { header_bytes: header.len(), body_bytes: body.len() });
         }
         let mut permit = self.bodies.enter(body.len()).await;

@@ -114,7 +114,7 @@ impl Responder {
     ///
     /// [`RespondError`].
     pub async fn respond(mut self, header: Bytes, body: Bytes) -> Result<(), RespondError> {
-        if BULK_HEADER_BYTES_MAX < header.len() || BULK_BODY_BYTES_MAX < body.len() {
+        if header.len() > BULK_HEADER_BYTES_MAX || body.len() > BULK_BODY_BYTES_MAX {
             return Err(RespondError::TooLarge { header_bytes: header.len(), body_bytes: body.len() });
         }
         let counted = self.under_way.token();

@@ -95,7 +95,7 @@ impl RequestBudget {
             if moved < buffer.len() {
                 (moved, moved_at) = (buffer.len(), now);
             }
-            let is_slow = received() - before < PACE_BYTES && 0 < self.waiting.load(Ordering::Relaxed);
+            let is_slow = received() - before < PACE_BYTES && self.waiting.load(Ordering::Relaxed) > 0;
             if is_slow || moved_at + stillness_max <= now {
                 return Err(ReadError::Slow);
             }
@@ -107,7 +107,7 @@ impl RequestBudget {
     fn share(&self, client: &ClientName) -> Arc<ClientBudget> {
         let mut clients = self.clients.lock();
         clients.get(client).and_then(Weak::upgrade).unwrap_or_else(|| {
-            clients.retain(|_, share| 0 < share.strong_count());
+            clients.retain(|_, share| share.strong_count() > 0);
             let budget = Arc::new(Semaphore::new((self.bytes_max / 2) as usize));
             let share = Arc::new(ClientBudget { budget, received_bytes: AtomicU64::new(0) });
             clients.insert(client.clone(), Arc::downgrade(&share));

@@ -94,7 +94,7 @@ async fn read_frames(link: &Connection<LinkRoute>, receive: &mut RecvStream) -> 
             return error.to_string();
         }
         let bytes = u32::from_be_bytes(length) as usize;
-        if FRAME_BYTES_MAX < bytes {
+        if bytes > FRAME_BYTES_MAX {
             return format!("a frame of {bytes} bytes");
         }
         match read_bytes(receive, bytes).await {

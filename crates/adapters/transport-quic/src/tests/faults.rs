@@ -270,7 +270,7 @@ async fn the_path_grows_to_large_datagrams_and_is_told_in_the_status() {
             let (sent, received) = tokio::join!(two.transport.bulk(NodeId(1), transfer), one.transport.receive_bulk());
             assert_eq!((sent, received.is_some()), (Ok(()), true));
             let path = two.transport.peers()[0].path.expect("a connected peer has a path");
-            if MTU_BYTES_MAX - 100 <= path.mtu_bytes {
+            if path.mtu_bytes >= MTU_BYTES_MAX - 100 {
                 return path;
             }
         }

@@ -35,7 +35,7 @@ async fn a_node_whose_certificate_ended_is_reached_again_once_it_shows_a_new_one
 
     node.transport.renew(&cluster.credentials(peer(1, 1))).unwrap();
     let client = connect(&cluster, &node).await.unwrap();
-    assert!(0 < client.certificate_validity().unwrap().days_left());
+    assert!(client.certificate_validity().unwrap().days_left() > 0);
     other.expect(Incoming::Connected(peer(1, 1))).await;
 }
 

@@ -9,7 +9,7 @@ use crate::sha256::library::{self, Digest, knows_sha256};
 
 /// Hashes one message.
 pub(crate) fn of(message: &[u8]) -> Digest {
-    if HALVES_BYTES_MIN <= message.len()
+    if message.len() >= HALVES_BYTES_MIN
         && let Some(avx512) = *HALVES
     {
         return halves::of(avx512, message);

@@ -32,7 +32,7 @@ fn an_identity_cid_converts_if_the_target_is_large_enough() {
     for bytes in 0..=INLINE_BYTES_MAX {
         let ours = Cid::try_from(raw(0, bytes)).unwrap();
         assert_eq!(CidGeneric::<128>::try_from(&ours).unwrap().to_bytes(), raw(0, bytes).to_bytes());
-        assert_eq!(::cid::Cid::try_from(&ours).err(), (64 < bytes).then_some(DigestTooLong { bytes, bytes_max: 64 }));
+        assert_eq!(::cid::Cid::try_from(&ours).err(), (bytes > 64).then_some(DigestTooLong { bytes, bytes_max: 64 }));
     }
     assert_eq!(Cid::try_from(raw(0, 129)), Err(ParseCidError::Inline { bytes: 129 }));
 }

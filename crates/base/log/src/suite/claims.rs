@@ -169,7 +169,7 @@ fn one_call_syncs_once_however_many_batches(directory: &dyn Directory) -> Result
     let after = store.totals();
     let syncs = after.syncs - before.syncs;
     // A second sync is allowed for data that a store keeps outside the log, such as the end of each group.
-    if syncs == 0 || 2 < syncs {
+    if syncs == 0 || syncs > 2 {
         return Err(format!("64 batches of 8 groups took {syncs} syncs"));
     }
     if after.bytes_written <= before.bytes_written {

@@ -58,7 +58,7 @@ fn one_seed_always_fails_the_same_write() {
     let drawn: Vec<_> = (0..32).map(failing_write).collect();
     assert_eq!(drawn, (0..32).map(failing_write).collect::<Vec<_>>());
     let different = drawn.iter().collect::<std::collections::BTreeSet<_>>();
-    assert!(4 < different.len(), "seeds draw different writes: {drawn:?}");
+    assert!(different.len() > 4, "seeds draw different writes: {drawn:?}");
 }
 
 #[test]

@@ -190,7 +190,7 @@ fn a_power_cut_leaves_whole_batches_in_order(directory: &dyn Directory) -> Resul
             return Err(format!("{own} batches after a power cut, although {flushed} were flushed"));
         }
         let mut expected: Vec<Pair> = (1..=own).map(|number| pair(&format!("own {number}"), "")).collect();
-        if 0 < own {
+        if own > 0 {
             expected.extend([pair("latest", &own.to_string()), pair("twin", &own.to_string())]);
         }
         expected.sort();

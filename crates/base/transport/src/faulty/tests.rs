@@ -58,7 +58,7 @@ async fn each_fault_does_what_it_is_called() {
     assert!(dropped.len() < 190 && dropped.is_sorted());
 
     let duplicated = heard(Faults { frames_duplicated_per_mille: 300, ..Faults::default() }, 3).await;
-    assert!(210 < duplicated.len() && duplicated.is_sorted());
+    assert!(duplicated.len() > 210 && duplicated.is_sorted());
 
     let mut delayed = heard(Faults { frames_delayed_per_mille: 300, ..Faults::default() }, 3).await;
     assert!(!delayed.is_sorted());
@@ -80,6 +80,6 @@ async fn a_refused_transfer_never_arrives_and_a_lost_one_may() {
         assert_eq!(one.bulk(NodeId(2), transfer.clone()).await, Err(BulkError::Lost { peer: NodeId(2) }));
     }
     let arrived = one.peers()[0].bulks_sent;
-    assert!(0 < arrived && arrived < 20, "some lost transfers arrive, {arrived} of 20 did");
+    assert!(arrived > 0 && arrived < 20, "some lost transfers arrive, {arrived} of 20 did");
     assert_eq!(two.receive_bulk().await, Some((peer(1), transfer)));
 }

@@ -56,7 +56,7 @@ impl<const MAX: usize> Visitor<'_> for TextVisitor<MAX> {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<String, E> {
-        if MAX < text.len() {
+        if text.len() > MAX {
             return Err(E::invalid_length(text.len(), &self));
         }
         Ok(text.to_owned())

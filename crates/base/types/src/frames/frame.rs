@@ -410,7 +410,7 @@ pub(crate) fn seal(kind: FrameKind, header: HeaderWriter, bodies: Vec<Bytes>) ->
 
 /// Refuses to write more elements than a reader takes.
 pub fn at_most(what: &'static str, found: usize, max: usize) -> Result<(), EncodeError> {
-    if max < found {
+    if found > max {
         return Err(EncodeError::TooMany { what, found: found as u64, max: max as u64 });
     }
     Ok(())

@@ -240,7 +240,7 @@ fn take<T: serde::de::DeserializeOwned>(reader: &mut HeaderReader<'_>) -> Result
 }
 
 fn counted(what: &'static str, found: u32, max: usize) -> Result<usize, DecodeError> {
-    if max < found as usize {
+    if found as usize > max {
         return Err(DecodeError::TooMany { what, found: found.into(), max: max as u64 });
     }
     Ok(found as usize)

@@ -153,7 +153,7 @@ async fn new_node(
                 _ => failure,
             }
         })?;
-    if 0 < missing.blocks {
+    if missing.blocks > 0 {
         output.warn(format_args!(
             "lost blocks: {}; once the node runs, `blockraft scrub` lists them and how to repair them",
             missing.blocks

@@ -61,7 +61,7 @@ pub(super) fn bottleneck(
     let puts_at = |node: &NodeId| nodes.get(node).and_then(|stages| stages.get("put")).map_or(0, Histogram::count);
     let puts_min = nodes.keys().map(puts_at).max()? / PUTS_RATIO_MAX;
     let longest_of =
-        |stage: &str| of_stage(stage).iter().rfind(|(_, node)| puts_min <= puts_at(node)).map(|(time, _)| *time);
+        |stage: &str| of_stage(stage).iter().rfind(|(_, node)| puts_at(node) >= puts_min).map(|(time, _)| *time);
     if 2 * (longest_of("put")? + longest_of("hash").unwrap_or_default()) < put {
         return Some(Bottleneck::Client);
     }

@@ -50,7 +50,7 @@ pub(crate) fn problems(status: &BucketStatus) -> Vec<String> {
     let members = status.members.iter().filter_map(|member| {
         Some(format!("node {} has trouble with the bucket: {}", member.node, escaped(member.trouble.as_ref()?)))
     });
-    let damage = (0 < status.damaged_packs)
+    let damage = (status.damaged_packs > 0)
         .then(|| format!("damaged packs in the bucket: {}; {DAMAGE_ADVICE}", status.damaged_packs));
     members.chain(damage).chain(status.awaits_adoption.then(|| ADOPTION.to_owned())).collect()
 }
@@ -147,7 +147,7 @@ fn ago(time: u64) -> String {
 
 /// The seconds by which `time` is in the future, unless clock skew explains them.
 fn ahead(time: u64) -> Option<u64> {
-    time.checked_sub(now()).filter(|seconds| SKEW_SECONDS_MAX < *seconds)
+    time.checked_sub(now()).filter(|seconds| *seconds > SKEW_SECONDS_MAX)
 }
 
 fn now() -> u64 {

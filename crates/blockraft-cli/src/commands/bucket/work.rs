@@ -73,7 +73,7 @@ impl BucketWork {
         loop {
             match self.state(begun, &now) {
                 WorkState::UnderWay => {}
-                WorkState::Done if self == Self::Checkpoint && 0 < now.damaged_packs => {
+                WorkState::Done if self == Self::Checkpoint && now.damaged_packs > 0 => {
                     let message = format!("the checkpoint is stored, but needs damaged packs: {}", now.damaged_packs);
                     return Err(CommandError::new(Exit::Failed, message).hint(DAMAGE_ADVICE));
                 }

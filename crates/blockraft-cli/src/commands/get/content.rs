@@ -88,13 +88,13 @@ pub(super) async fn write(
     let to = to.display().to_string();
     let noun = if files == 1 { "file" } else { "files" };
     output.remark(format_args!("{}: {} in {files} {noun}", escaped(&to), size::human(bytes)));
-    if 0 < found_bytes {
+    if found_bytes > 0 {
         output.remark(format_args!("Already on the disk: {}", size::human(found_bytes)));
     }
     if has_skipped_metadata {
         output.remark("Some stored modes or times weren't applied. Setuid and setgid never are.");
     }
-    if 0 < skipped {
+    if skipped > 0 {
         let noun = if skipped == 1 { "entry" } else { "entries" };
         return Err(CommandError {
             hint,

@@ -98,7 +98,7 @@ impl FetchDisplay<'_> {
             if core::mem::replace(&mut counted, now) != now {
                 moved = Instant::now();
             }
-            let is_stuck = !status.asked.is_empty() || SILENCE_MAX <= moved.elapsed();
+            let is_stuck = !status.asked.is_empty() || moved.elapsed() >= SILENCE_MAX;
             if is_stuck && matches!(status.phase, FetchPhase::Running(_)) && said != sentence(status) {
                 said = sentence(status);
                 let text = said.as_deref().unwrap_or_default();
@@ -120,7 +120,7 @@ struct FetchNotice<'a> {
 
 impl Drop for FetchNotice<'_> {
     fn drop(&mut self) {
-        if 0 < self.unfinished.get() {
+        if self.unfinished.get() > 0 {
             self.output.warn(advice(self.options, self.owner));
         }
     }

@@ -16,7 +16,7 @@ pub(super) async fn read() -> Result<Vec<ContentPath>, CommandError> {
         let read = tokio::io::stdin().take(LIST_BYTES_MAX + 1).read_to_end(&mut bytes).await;
         read.map_err(|error| CommandError::failed("reading standard input", &error))?;
     }
-    if LIST_BYTES_MAX < bytes.len() as u64 {
+    if bytes.len() as u64 > LIST_BYTES_MAX {
         return Err(
             CommandError::usage(format!("the list has more than {LIST_BYTES_MAX} bytes")).hint("split the list")
         );

@@ -52,7 +52,7 @@ pub(super) fn parse_meta(text: &str) -> Result<(String, String), String> {
             Err("this key sets an expiry only over HTTP; use --expires or `pin expire`".to_owned())
         }
         None | Some(("", _)) => Err("metadata has the form KEY=VALUE".to_owned()),
-        Some((key, value)) if LABEL_BYTES_MAX < key.len().max(value.len()) => {
+        Some((key, value)) if key.len().max(value.len()) > LABEL_BYTES_MAX => {
             Err(format!("a key or a value has at most {LABEL_BYTES_MAX} bytes"))
         }
         Some((key, value)) => Ok((key.to_owned(), value.to_owned())),

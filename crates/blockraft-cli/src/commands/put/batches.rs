@@ -46,8 +46,8 @@ impl BatchBuilder {
     fn add(&mut self, piece: Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed> {
         self.bytes += piece.as_ref().map_or(0, |piece| piece.block.bytes().len());
         self.batch.push(piece);
-        let full = BATCH_BYTES_MAX <= self.bytes || BATCH_PIECES_MAX <= self.batch.len();
-        let wanted = 0 < self.sender.capacity() || self.sender.is_closed();
+        let full = self.bytes >= BATCH_BYTES_MAX || self.batch.len() >= BATCH_PIECES_MAX;
+        let wanted = self.sender.capacity() > 0 || self.sender.is_closed();
         if full || wanted { self.send() } else { Ok(()) }
     }
 

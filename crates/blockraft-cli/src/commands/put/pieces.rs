@@ -80,7 +80,7 @@ pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<InputFiles, Com
         }
         let metadata = match fs::metadata(path) {
             Ok(metadata) => metadata,
-            Err(error) if 1 < paths.len() => {
+            Err(error) if paths.len() > 1 => {
                 sources.push(InputSource::Unreadable(path.clone(), error));
                 continue;
             }
@@ -163,7 +163,7 @@ impl<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>> Unha
     fn add(&mut self, source: String, offset: u64, bytes: Vec<u8>) -> Result<(), ReceiverClosed> {
         self.bytes += bytes.len();
         self.pieces.push((source, offset, bytes));
-        let is_full = UNNAMED_BYTES_MAX <= self.bytes || UNNAMED_MAX <= self.pieces.len();
+        let is_full = self.bytes >= UNNAMED_BYTES_MAX || self.pieces.len() >= UNNAMED_MAX;
         if is_full { self.name_all() } else { Ok(()) }
     }
 
@@ -206,7 +206,7 @@ fn read_source<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClo
         }
         let length = bytes.len() as u64;
         // An empty file is one empty block. At the end of any other file, no further block follows.
-        if length == 0 && 0 < offset {
+        if length == 0 && offset > 0 {
             return Ok(());
         }
         if chunk.is_none() && length == piece_bytes && !is_at_end(&mut reader) {

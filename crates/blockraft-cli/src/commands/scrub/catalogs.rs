@@ -57,7 +57,7 @@ async fn follow(client: &Client, nodes: &[NodeId], scope: AuditScope) -> Result<
     };
     let progress = |audit: &CatalogAudit| (audit.index, nodes.len() - awaited(audit), audit.is_in_force);
     let mut worked = Instant::now();
-    while (0 < awaited(&audit) || !audit.is_in_force) && worked.elapsed() < WAIT_TIMEOUT {
+    while (awaited(&audit) > 0 || !audit.is_in_force) && worked.elapsed() < WAIT_TIMEOUT {
         sleep(LOOK_PAUSE).await;
         for told in join_all(nodes.iter().map(|node| client.catalog_audit_of(*node))).await.into_iter().flatten() {
             if told.is_reading {

@@ -38,7 +38,7 @@ impl LostBlocks {
     pub(super) fn note(&mut self, node: NodeId, names: &[Multihash]) {
         for name in names {
             self.blocks.entry(*name).or_default().nodes.insert(node.0);
-            if LISTED_MAX < self.blocks.len() {
+            if self.blocks.len() > LISTED_MAX {
                 self.blocks.pop_last();
                 self.has_more = true;
             }
@@ -64,7 +64,7 @@ impl LostBlocks {
                 let page = client.pin_set().covering(&cid, after).await.map_err(|error| failure(&error))?;
                 page.pins.iter().try_for_each(|found| self.note_pin(name, &found.pin))?;
                 // The count is missing if the pins take several pages.
-                has_untraced |= 0 < page.untraced || page.next.is_some();
+                has_untraced |= page.untraced > 0 || page.next.is_some();
                 after = page.next;
                 if after.is_none() {
                     break;

@@ -25,7 +25,7 @@ pub(crate) async fn until_ready(
     };
     loop {
         let asked = ask(connection).await;
-        let is_late = time_max <= begun.elapsed();
+        let is_late = begun.elapsed() >= time_max;
         match asked.map(|statuses| (unmet_condition_of(&statuses), statuses)) {
             Ok((None, statuses)) => return Ok((statuses, None)),
             Ok((unmet_condition, statuses)) if is_late => return Ok((statuses, unmet_condition)),

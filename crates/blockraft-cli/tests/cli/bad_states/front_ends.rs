@@ -142,7 +142,7 @@ pub(super) fn assert_consequences(cluster: &Cluster, verdict: &Verdict, unready:
         wait_until(&format!("status {status} from /ready of machine {machine}"), TEST_TIMEOUT, is_right);
     }
 
-    if 0 < verdict.tolerates {
+    if verdict.tolerates > 0 {
         cluster.done("members can-stop 1 --wait 60");
     } else if ["this cluster was replaced", "gets no good copy"].iter().any(|shared| verdict.detail.contains(shared)) {
         let allowed = cluster.done("members can-stop 1 --wait 60");
@@ -168,7 +168,7 @@ fn assert_writes_explain(cluster: &Cluster, verdict: &Verdict) {
         let reply = scope.spawn(move || http.upload("block/put", b"refused"));
         (cluster.run("put block --timeout 3"), reply.join().unwrap())
     });
-    assert!(put.code != 0 && 400 <= reply.status, "{}{}", put.stderr, reply.text());
+    assert!(put.code != 0 && reply.status >= 400, "{}{}", put.stderr, reply.text());
     for error in [put.stderr.as_str(), reply.text()].map(without_names) {
         assert!(error.contains(verdict.first_problem()), "{error}");
         let has_verdict = error.contains("no quorum: ") && error.contains(verdict.next_step.as_ref().unwrap());

@@ -31,7 +31,7 @@ impl Repository {
             return Ok(None);
         }
         let mut prefixes = self.cluster_prefixes().await?;
-        if 1 < prefixes.len() {
+        if prefixes.len() > 1 {
             return Err(BackupError::SeveralPrefixes { prefixes });
         }
         Ok(prefixes.pop().map(|(name, _)| name))

@@ -54,7 +54,7 @@ impl OutageRetry {
 
     fn tell(&self, error: &ObjectError, left: Duration) {
         let mut reported_at = self.reported_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if reported_at.is_none_or(|at| REPORTED_EVERY <= at.elapsed()) {
+        if reported_at.is_none_or(|at| at.elapsed() >= REPORTED_EVERY) {
             *reported_at = Some(Instant::now());
             (self.report)(error, left);
         }

@@ -141,7 +141,7 @@ impl Repository {
                     let number = copies.seek(&row.multihash)?.map(|_| copies.position() - 1);
                     match number.and_then(|number| Some((bits.get_mut((number / 8) as usize)?, number % 8))) {
                         Some((byte, bit)) => *byte |= 1 << bit,
-                        None if 0 < excused => excused -= 1,
+                        None if excused > 0 => excused -= 1,
                         None => return Err(BackupError::KeptIncomplete { id: backup.id.clone() }),
                     }
                 }
@@ -225,7 +225,7 @@ fn plan(inventory: &PackInventory, needed: &[u8]) -> std::io::Result<PrunePlan> 
         for copy in &copies {
             let usage = usages.entry(copy.group).or_default();
             usage.bytes += u64::from(copy.length) + copy.name.as_bytes().len() as u64;
-            usage.has_duplicates |= 1 < copies.len();
+            usage.has_duplicates |= copies.len() > 1;
         }
     }
     let (mut unused, mut rewritten) = (Vec::new(), BTreeMap::new());

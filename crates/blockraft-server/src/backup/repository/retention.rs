@@ -120,7 +120,7 @@ fn last_expired(backups: &[BackupManifest], now: u64, limit: Duration) -> Option
     let times = BTreeSet::from_iter(backups.iter().map(|backup| backup.time.min(now)));
     let (mut times, mut age) = (Vec::from_iter(times), 0);
     while let Some(time) = times.pop() {
-        if limit.as_secs() <= age {
+        if age >= limit.as_secs() {
             return Some(time);
         }
         age += match times[..] {

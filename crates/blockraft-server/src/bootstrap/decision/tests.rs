@@ -89,7 +89,7 @@ fn run(plans: &[ClusterPlan; 3], seed: u64, takes_each_round_twice: bool) -> Opt
 fn a_cluster_forms_only_from_volumes_that_were_empty_together() {
     let plans = plans();
     let formed: Option<usize> = (0..1_000).map(|seed| run(&plans, seed, false)).sum();
-    assert!(formed.is_some_and(|clusters| 100 < clusters), "{formed:?}");
+    assert!(formed.is_some_and(|clusters| clusters > 100), "{formed:?}");
     assert!((0..1_000).any(|seed| run(&plans, seed, true).is_none()), "the control decides from a single round");
 }
 

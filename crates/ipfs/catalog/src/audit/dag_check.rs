@@ -53,7 +53,7 @@ impl DagCheck {
     /// The missing parts, at most [`LIST_LIMIT_MAX`]; `None` while steps are left.
     #[must_use]
     pub fn missing(&self) -> Option<&[MissingDagNode]> {
-        (self.ahead.is_empty() || LIST_LIMIT_MAX <= self.missing.len()).then_some(&self.missing)
+        (self.ahead.is_empty() || self.missing.len() >= LIST_LIMIT_MAX).then_some(&self.missing)
     }
 
     /// Examines the next vertices in the present state.
@@ -82,7 +82,7 @@ impl DagCheck {
             }
             newer.insert(dag_node);
             self.path.push((dag_node, index));
-            if self.half_max <= newer.len() {
+            if newer.len() >= self.half_max {
                 self.kept.extend(self.path.iter().map(|(parent, _)| *parent));
                 *older = core::mem::take(newer);
             }

@@ -25,7 +25,7 @@ impl CatalogExport<'_> {
                     pending.extend_from_slice(&(part.len() as u64).to_le_bytes());
                     pending.extend_from_slice(part);
                 }
-                if CHUNK_BYTES <= pending.len() {
+                if pending.len() >= CHUNK_BYTES {
                     pending = hash(&pending).to_vec();
                 }
                 Ok(())

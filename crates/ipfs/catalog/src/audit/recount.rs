@@ -94,7 +94,7 @@ struct PinSums {
 impl Recounter<'_> {
     fn all(&mut self, state: CatalogState, window: usize) -> Result<(), AuditError> {
         let sums = self.pins()?;
-        let has_private_holds = 0 < self.private_holds(&sums)?;
+        let has_private_holds = self.private_holds(&sums)? > 0;
         self.shared_holds(&sums)?;
         let mut after = None;
         while let Some(last) = self.refs_records(after, window, has_private_holds)? {
@@ -114,7 +114,7 @@ impl Recounter<'_> {
 
     fn pins(&mut self) -> Result<PinSums, AuditError> {
         let (keys, mut sums) = (self.scan.keys, PinSums::default());
-        let knows_hosting = ClusterVersion::Hosting <= version_in(self.scan.view, keys)?;
+        let knows_hosting = version_in(self.scan.view, keys)? >= ClusterVersion::Hosting;
         self.each(RecordKind::Pins, |this, key, record| {
             let id = keys.pin_id(&[&keys.first(RecordKind::Pins), key].concat()).map_err(damaged)?;
             let pin = GradualPin::decode(record).map_err(damaged)?;
@@ -210,7 +210,7 @@ impl Recounter<'_> {
             let share: SharedHold = decode(record).map_err(damaged)?;
             recorded = recorded.saturating_add(share.referrers());
             orphans += u64::from(share.referrers() == 0);
-            if 0 < share.far {
+            if share.far > 0 {
                 let far = this.scan.below(&this.scan.keys.referrers_of(&dag_node), &mut |_, _| Ok(()))?;
                 this.compare(share.far, far, format_args!("the further referrers of block {multihash}"));
             }

@@ -15,7 +15,7 @@ impl UnderflowCount {
     /// As [`take`](Self::take), for a count that can't be less than `minimum`.
     pub(crate) const fn take_above(&mut self, minimum: u64, count: &mut u64, amount: u64) {
         *count = match count.checked_sub(amount) {
-            Some(rest) if minimum <= rest => rest,
+            Some(rest) if rest >= minimum => rest,
             _ => {
                 self.0 += 1;
                 minimum

@@ -39,7 +39,7 @@ impl Clients {
         if bytes.first() != Some(&IMPORTS_VERSION) {
             return Ok(Self { sessions: Sessions::decode(bytes)?, imports: OpenImports::default() });
         }
-        if sessions::ENCODED_BYTES_MAX + IMPORTS_MAX * IMPORT_BYTES_MAX < bytes.len() {
+        if bytes.len() > sessions::ENCODED_BYTES_MAX + IMPORTS_MAX * IMPORT_BYTES_MAX {
             return Err(DecodeRecordError::Import);
         }
         let (sessions, imports) = decode_as(IMPORTS_VERSION, bytes)?;

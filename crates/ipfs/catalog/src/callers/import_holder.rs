@@ -17,7 +17,7 @@ impl ImportHolder {
     /// The holder of an import.
     #[must_use]
     pub const fn of(import: ImportId) -> Self {
-        if FIRST_NUMBER <= import.number && import.number % 2 == 1 { Self::Node } else { Self::Client }
+        if import.number >= FIRST_NUMBER && import.number % 2 == 1 { Self::Node } else { Self::Client }
     }
 
     /// The id of the import that command `command_number` of the entry `opened` opens.

@@ -105,7 +105,7 @@ impl OpenImports {
     }
 
     fn of(open: BTreeMap<ImportId, LogIndex>) -> Result<Self, DecodeRecordError> {
-        if IMPORTS_MAX < open.len() { Err(DecodeRecordError::Import) } else { Ok(Self { open }) }
+        if open.len() > IMPORTS_MAX { Err(DecodeRecordError::Import) } else { Ok(Self { open }) }
     }
 }
 
@@ -148,7 +148,7 @@ impl<'a> ImportsRun<'a> {
     }
 
     pub(crate) const fn is_any_open(&self) -> bool {
-        0 < self.count
+        self.count > 0
     }
 
     pub(crate) fn is_open(&self, id: &ImportId) -> bool {
@@ -156,7 +156,7 @@ impl<'a> ImportsRun<'a> {
     }
 
     pub(crate) fn open(&mut self, id: ImportId) -> Outcome {
-        if self.limits.imports_max <= self.count {
+        if self.count >= self.limits.imports_max {
             return Outcome::ImportsFull;
         }
         self.count += 1;

@@ -49,7 +49,7 @@ impl Session {
         let known = match self.settled.get(&request_id.sequence) {
             Some(settled) => SessionLookup::Settled(*settled),
             None if request_id.sequence < self.first_unanswered => SessionLookup::Refused(Outcome::Overtaken),
-            None if PENDING_COMMANDS_MAX <= self.settled.len() as u64 => SessionLookup::Refused(Outcome::SessionFull),
+            None if self.settled.len() as u64 >= PENDING_COMMANDS_MAX => SessionLookup::Refused(Outcome::SessionFull),
             None => SessionLookup::Nothing,
         };
         (known, before - self.settled.len())
@@ -73,7 +73,7 @@ impl Session {
         let mut first = Some(first_unanswered);
         for run in runs {
             let in_order = first.is_some_and(|first| first <= run.first);
-            if !in_order || PENDING_COMMANDS_MAX < settled.len() as u64 + run.outcomes.len() as u64 {
+            if !in_order || settled.len() as u64 + run.outcomes.len() as u64 > PENDING_COMMANDS_MAX {
                 return Err(DecodeRecordError::Session);
             }
             first = run.end();

@@ -56,7 +56,7 @@ impl Sessions {
     pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Self, LoadError> {
         let range = KeyRange { first: &keys.first(RecordKind::Sessions), end: &keys.end(RecordKind::Sessions) };
         let pairs = view.scan(range, SESSIONS_MAX + 1).map_err(LoadError::Table)?;
-        if SESSIONS_MAX < pairs.len() {
+        if pairs.len() > SESSIONS_MAX {
             return Err(LoadError::Record(DecodeRecordError::Session));
         }
         let session = |(key, record): Pair| Ok((keys.session_id(&key)?, Session::decode(&record)?));
@@ -81,7 +81,7 @@ impl Sessions {
     /// # Errors
     /// The bytes are not a valid table, or the table is larger than a catalog keeps.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
-        if ENCODED_BYTES_MAX < bytes.len() {
+        if bytes.len() > ENCODED_BYTES_MAX {
             return Err(DecodeRecordError::Session);
         }
         Self::of_records(decode(bytes)?)
@@ -94,7 +94,7 @@ impl Sessions {
             let session = Session::decode(&record)?;
             table.outcomes += session.settled.len();
             let is_new = table.sessions.insert(id, session).is_none();
-            if !is_new || SESSIONS_MAX < table.sessions.len() || OUTCOMES_MAX < table.outcomes {
+            if !is_new || table.sessions.len() > SESSIONS_MAX || table.outcomes > OUTCOMES_MAX {
                 return Err(DecodeRecordError::Session);
             }
         }
@@ -186,10 +186,10 @@ impl<'a> SessionsRun<'a> {
 
     /// Lets sessions expire until the table is within its bounds.
     fn expire(&mut self) {
-        while self.limits.sessions_max < self.count {
+        while self.count > self.limits.sessions_max {
             self.expire_least_recent(|_| true);
         }
-        while self.limits.outcomes_max < self.changed.outcomes {
+        while self.changed.outcomes > self.limits.outcomes_max {
             self.expire_least_recent(|session| !session.settled.is_empty());
         }
     }

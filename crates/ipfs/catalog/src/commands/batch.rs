@@ -204,7 +204,7 @@ impl BatchBuilder {
         let fits = self.commands < self.limits.commands_max.min(COMMANDS_MAX)
             && walks <= WALKS_MAX
             && grown <= self.limits.batch_bytes_max.min(BATCH_BYTES_MAX);
-        if !fits && 0 < self.commands {
+        if !fits && self.commands > 0 {
             self.heads.truncate(length_before);
             return Err(PushError::Full);
         }
@@ -277,13 +277,13 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
     if !(VERSION_WITHOUT_REQUEST_IDS..=BATCH_VERSION).contains(&version) {
         return Err(DecodeBatchError::Version { found: version, supported: BATCH_VERSION });
     }
-    if BATCH_BYTES_MAX < body.len() {
+    if body.len() > BATCH_BYTES_MAX {
         return Err(DecodeBatchError::TooLong { bytes: body.len() });
     }
     let behind_version = body.slice(1..);
     let (count, mut rest) =
         postcard::take_from_bytes::<u32>(&behind_version).map_err(|source| DecodeBatchError::Count { source })?;
-    if COMMANDS_MAX < count as usize {
+    if count as usize > COMMANDS_MAX {
         return Err(DecodeBatchError::TooMany { found: count });
     }
     // Each command takes at least a byte.
@@ -300,7 +300,7 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
         command.check(number)?;
         named += u64::from(command.inline_bytes());
         walks += usize::from(command.walks());
-        if WALKS_MAX < walks {
+        if walks > WALKS_MAX {
             return Err(DecodeBatchError::TooManyWalks);
         }
         heads.push((request_id, command));
@@ -349,14 +349,14 @@ impl WireCommand {
             AnyCommand::Dag(command) => return Ok((Self::Graph(command), Bytes::new())),
         };
         let head = match command {
-            Command::Put { length, .. } if BLOCK_BYTES_MAX < length => return Err(PushError::BlockTooLong { length }),
+            Command::Put { length, .. } if length > BLOCK_BYTES_MAX => return Err(PushError::BlockTooLong { length }),
             Command::Put { multihash, length, inline: None } => Self::Put { multihash, length },
             Command::Put { multihash, length, inline: Some(inline) } => {
                 let inline_bytes = inline.len();
                 if inline_bytes != length as usize {
                     return Err(PushError::LengthMismatch { length, inline_bytes });
                 }
-                if inline_bytes_max < inline_bytes {
+                if inline_bytes > inline_bytes_max {
                     return Err(PushError::InlineTooLong { bytes: inline_bytes, bytes_max: inline_bytes_max });
                 }
                 return Ok((Self::PutInline { multihash, length }, inline));
@@ -403,8 +403,8 @@ impl WireCommand {
 
     fn check(&self, number: u32) -> Result<(), DecodeBatchError> {
         match *self {
-            Self::Put { length, .. } if BLOCK_BYTES_MAX < length => Err(DecodeBatchError::Length { number, length }),
-            Self::PutInline { length, .. } if INLINE_BYTES_MAX < length as usize => {
+            Self::Put { length, .. } if length > BLOCK_BYTES_MAX => Err(DecodeBatchError::Length { number, length }),
+            Self::PutInline { length, .. } if length as usize > INLINE_BYTES_MAX => {
                 Err(DecodeBatchError::Length { number, length })
             }
             _ => Ok(()),

@@ -20,7 +20,7 @@ impl Names {
     /// # Errors
     /// More than [`NAMES_MAX`] names.
     pub fn new(names: Vec<Multihash>) -> Result<Self, TooManyNames> {
-        if NAMES_MAX < names.len() { Err(TooManyNames) } else { Ok(Self(names)) }
+        if names.len() > NAMES_MAX { Err(TooManyNames) } else { Ok(Self(names)) }
     }
 
     /// The names, in lists of at most [`NAMES_MAX`].

@@ -31,12 +31,12 @@ impl BlockRefs {
     /// Whether a pin covers the block.
     #[must_use]
     pub const fn is_held(&self) -> bool {
-        0 < self.holders
+        self.holders > 0
     }
 
     /// Whether the block may have shared holds under several codecs.
     pub(crate) fn may_have_twin(&self) -> bool {
-        1 < self.holders && !self.linked.is_empty()
+        self.holders > 1 && !self.linked.is_empty()
     }
 
     /// Whether the block has neither links nor pins.
@@ -58,7 +58,7 @@ impl BlockRefs {
 
     fn checked(self) -> Result<Self, DecodeRecordError> {
         let used_slots = self.codecs().into_iter().filter(|codec| !is_plain(*codec)).count();
-        if self.is_empty() || CODECS_MAX < used_slots || self.holders < self.pins.len() as u64 {
+        if self.is_empty() || used_slots > CODECS_MAX || self.holders < self.pins.len() as u64 {
             return Err(DecodeRecordError::BlockRefs);
         }
         Ok(self)

@@ -223,7 +223,7 @@ impl<'a> DagRun<'a> {
         let stored =
             scan_block_refs(self.view(), self.keys, None, None, most + 1 + self.refs_records.count_changed(|_| true))?;
         let unchanged = stored.iter().filter(|(name, _)| !self.refs_records.is_changed(name)).count();
-        Ok(most < unchanged + self.refs_records.count_changed(Option::is_some))
+        Ok(unchanged + self.refs_records.count_changed(Option::is_some) > most)
     }
 
     /// Whether any pin covers a block.
@@ -297,7 +297,7 @@ impl<'a> DagRun<'a> {
         let mut codecs = block_refs.codecs();
         codecs.insert(new.codec);
         let mut used_slots = codecs.len();
-        if CODECS_MAX < used_slots && ClusterVersion::Upkeep <= self.raised.max(version_in(self.view(), self.keys)?) {
+        if used_slots > CODECS_MAX && self.raised.max(version_in(self.view(), self.keys)?) >= ClusterVersion::Upkeep {
             for codec in codecs.into_iter().filter(|codec| is_plain(*codec)) {
                 let recorded = self.links(&DagNodeId { codec, ..new })?;
                 let links = recorded.as_ref().or((codec == new.codec).then_some(links));

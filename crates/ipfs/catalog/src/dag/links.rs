@@ -46,7 +46,7 @@ impl DagLinks {
     /// # Errors
     /// [`LinksError::TooWide`] beyond [`WIDE_LINKS_BYTES_MAX`].
     pub fn wide(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, LinksError> {
-        Self::collect(links, |_, bytes| if WIDE_LINKS_BYTES_MAX < bytes { Err(LinksError::TooWide) } else { Ok(()) })
+        Self::collect(links, |_, bytes| if bytes > WIDE_LINKS_BYTES_MAX { Err(LinksError::TooWide) } else { Ok(()) })
     }
 
     /// Whether the links are beyond the limits of [`new`](Self::new).
@@ -100,9 +100,9 @@ impl Default for DagLinks {
 }
 
 const fn check_narrow(links: usize, bytes: usize) -> Result<(), LinksError> {
-    if LINKS_MAX < links {
+    if links > LINKS_MAX {
         Err(LinksError::TooMany)
-    } else if LINKS_BYTES_MAX < bytes {
+    } else if bytes > LINKS_BYTES_MAX {
         Err(LinksError::TooLong)
     } else {
         Ok(())

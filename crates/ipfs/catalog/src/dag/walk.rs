@@ -73,7 +73,7 @@ impl DagWalk {
             };
             reach.found.insert(dag_node.multihash);
             links += known.as_slice().len();
-            if limits.links_max < links {
+            if links > limits.links_max {
                 reach.extent = WalkExtent::TooLarge;
                 return Ok(reach);
             }
@@ -81,7 +81,7 @@ impl DagWalk {
                 if met.insert(link) {
                     ahead.push_back(link);
                 }
-                if limits.dag_nodes_max < met.len() {
+                if met.len() > limits.dag_nodes_max {
                     reach.extent = WalkExtent::TooLarge;
                     return Ok(reach);
                 }

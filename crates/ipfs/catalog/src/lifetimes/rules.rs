@@ -46,7 +46,7 @@ impl PinRules<'_, '_> {
                 let is_due = due.is_some() && due <= clocks.and_then(|clocks| clocks.agreed(&voters));
                 return if is_due { self.gradual.release(self.dag, &pin) } else { Ok(DagOutcome::PinAbsent) };
             }
-            LifetimeCommand::Keep { versions, .. } if VERSIONS_MAX < versions => return Ok(DagOutcome::NotAllowed),
+            LifetimeCommand::Keep { versions, .. } if versions > VERSIONS_MAX => return Ok(DagOutcome::NotAllowed),
             LifetimeCommand::Keep { name, .. } | LifetimeCommand::Serve { name, .. }
                 if name.version_pin().is_none() =>
             {
@@ -54,7 +54,7 @@ impl PinRules<'_, '_> {
             }
             LifetimeCommand::Keep { name, versions } => {
                 let retention = ReferenceRetention { versions, ..self.retention(&name)?.unwrap_or_default() };
-                let stays = 0 < versions || !retention.servers.is_empty();
+                let stays = versions > 0 || !retention.servers.is_empty();
                 self.retain(&name, stays.then_some(&retention), if stays { &[] } else { &retention.pins })?;
                 self.gradual.review(name);
             }
@@ -137,7 +137,7 @@ impl PinRules<'_, '_> {
         for (id, pin) in versions {
             let is_complete = pin.phase == PinPhase::Complete;
             let newer = if is_complete { whole.len() } else { retention.pins.len() };
-            if most <= newer || whole.contains(&pin.root) {
+            if newer >= most || whole.contains(&pin.root) {
                 surplus.push(id);
             } else {
                 retention.pins.push(id);

@@ -55,7 +55,7 @@ impl IndexBacklog {
     /// The command `raise` brings the index. A small catalog is indexed at once.
     pub(crate) fn begin(store: &mut PinStore, dag: &DagRun<'_>, raise: PinId) -> Result<(), RowError> {
         let pins = store.totals.map_or(0, |record| record.totals.pins);
-        if (SMALL as u64) < pins || dag.has_more_block_refs_than(SMALL)? {
+        if pins > SMALL as u64 || dag.has_more_block_refs_than(SMALL)? {
             store.add(RecordKind::Ledger, Self::key(store.keys), encode(&Self { done: None, raise: Some(raise) }));
         }
         Ok(())

@@ -27,7 +27,7 @@ type CounterChanges = BTreeMap<Vec<u8>, BTreeMap<u16, i64>>;
 /// Call once, after the last command of the run.
 pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result<(), RowError> {
     let (view, keys) = (dag.view(), gradual.store.keys);
-    if !dag.repinned.is_empty() && ClusterVersion::Upkeep <= version_in(view, keys)? {
+    if !dag.repinned.is_empty() && version_in(view, keys)? >= ClusterVersion::Upkeep {
         gradual.begin(dag)?;
     }
     if !gradual.knows_upkeep() {
@@ -105,7 +105,7 @@ fn write_counter(
             *pins = pins.saturating_add_signed(change);
         }
     }
-    let counter: SpanCounts = parts.into_iter().filter(|(_, pins)| 0 < *pins).collect();
+    let counter: SpanCounts = parts.into_iter().filter(|(_, pins)| *pins > 0).collect();
     match (before, counter.is_empty()) {
         (None, true) => {}
         (None, false) => store.add(RecordKind::Ledger, key, encode(&counter)),

@@ -48,7 +48,7 @@ impl AnyOutcome {
         if !rest.is_empty() {
             return Err(DecodeOutcomesError::Malformed);
         }
-        if COMMANDS_MAX < outcomes.len() {
+        if outcomes.len() > COMMANDS_MAX {
             return Err(DecodeOutcomesError::TooMany { found: outcomes.len() });
         }
         let outcome = |outcome| match outcome {

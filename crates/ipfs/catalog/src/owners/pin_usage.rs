@@ -44,7 +44,7 @@ impl RootSizes {
     }
 
     pub(crate) fn is_stored(&self) -> bool {
-        1 < self.0.len() || self.0.values().any(|pins| 1 < *pins)
+        self.0.len() > 1 || self.0.values().any(|pins| *pins > 1)
     }
 }
 
@@ -116,7 +116,7 @@ impl GradualRun {
         self.change_uncharged(view, owner, |uncharged| &mut uncharged.requested_bytes, [pin.bytes - bytes, 0])?;
         let Some(mut sizes) = self.store.record::<RootSizes>(view, &key)? else { return Ok(bytes) };
         self.store.underflows.take(sizes.0.entry(bytes).or_default(), 1);
-        sizes.0.retain(|_, pins| 0 < *pins);
+        sizes.0.retain(|_, pins| *pins > 0);
         self.store.write(RecordKind::Ledger, key, true, sizes.is_stored().then(|| encode(&sizes)));
         Ok(bytes.saturating_sub(sizes.largest()))
     }

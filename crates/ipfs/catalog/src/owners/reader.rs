@@ -245,12 +245,12 @@ impl<T: Table> CatalogReader<T> {
             return Ok(record.exceeds_quota());
         }
         let Some(mut free_bytes) = record.free_bytes() else { return Ok(false) };
-        if ClusterVersion::Hosting <= version_in(view.as_ref(), keys)? {
+        if version_in(view.as_ref(), keys)? >= ClusterVersion::Hosting {
             match RootSizes::budget(record_in(view.as_ref(), &RootSizes::key(keys, owner, &pin.root))?, pin, free_bytes)
             {
                 None => return Ok(true),
                 // The pin holds its root, so it stopped because of the bytes that it already had.
-                Some(_) if 0 < pin.blocks && **name == pin.root.multihash => return Ok(false),
+                Some(_) if pin.blocks > 0 && **name == pin.root.multihash => return Ok(false),
                 Some(budget) => free_bytes = budget,
             }
         }

@@ -55,7 +55,7 @@ impl OwnerRecord {
     }
 
     pub(crate) fn exceeds_quota(&self) -> bool {
-        self.quota.is_some_and(|quota| quota < self.usage.bytes())
+        self.quota.is_some_and(|quota| self.usage.bytes() > quota)
     }
 
     pub(crate) fn key(keys: KeySpace, owner: &Owner) -> Vec<u8> {

@@ -28,7 +28,7 @@ impl PinRules<'_, '_> {
                 if name == MFS_PIN || (name.starts_with(SHARED_PREFIX) && !record.may_share) {
                     return Ok(Some(DagOutcome::NotAllowed));
                 }
-                let is_full = record.pins_max().is_some_and(|pins_max| pins_max <= record.usage.pins);
+                let is_full = record.pins_max().is_some_and(|pins_max| record.usage.pins >= pins_max);
                 (is_full && self.joined(request)?.is_none()).then_some(DagOutcome::OverQuota)
             }
             RequestCommand::AbandonPin { pin, .. } | RequestCommand::ReleasePin(pin) => {

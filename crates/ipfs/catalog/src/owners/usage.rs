@@ -197,7 +197,7 @@ impl GradualRun {
         if self.charged_blocks.replace(count) == Some(count) {
             return Ok(());
         }
-        self.store.set_ledger(view, self.store.keys.ledger(CHARGED_BLOCKS), (0 < count).then(|| encode(&count)))
+        self.store.set_ledger(view, self.store.keys.ledger(CHARGED_BLOCKS), (count > 0).then(|| encode(&count)))
     }
 
     pub(super) fn add_usage(&mut self, view: &dyn View, owner: &Owner, part: OwnerUsage) -> Result<(), RowError> {

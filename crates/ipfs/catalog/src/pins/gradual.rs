@@ -90,12 +90,12 @@ impl GradualRun {
 
     /// Whether the rules of [`ClusterVersion::Upkeep`] apply. Valid after [`begin`](Self::begin).
     pub(crate) fn knows_upkeep(&self) -> bool {
-        self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Upkeep <= totals.version)
+        self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Upkeep)
     }
 
     /// Likewise for [`ClusterVersion::Hosting`].
     pub(crate) fn knows_hosting(&self) -> bool {
-        self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Hosting <= totals.version)
+        self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Hosting)
     }
 
     pub(crate) fn pin(&self, dag: &DagRun<'_>, id: &PinId) -> Result<Option<GradualPin>, RowError> {
@@ -296,7 +296,7 @@ impl GradualRun {
 
     /// Whether the log has a request command. Earlier entries are replayed under the rules of their time.
     fn has_requests(&self) -> bool {
-        self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Requests <= totals.version)
+        self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Requests)
     }
 
     /// Moves a reference if the pin is complete. The caller knows that the import is open.
@@ -355,7 +355,7 @@ impl GradualRun {
                 }
                 DagOutcome::PinComplete
             }
-            PinPhase::Filling if 0 < wanted && pin.frontier.ahead == 0 && pin.frontier.is_round_over() => {
+            PinPhase::Filling if wanted > 0 && pin.frontier.ahead == 0 && pin.frontier.is_round_over() => {
                 DagOutcome::PinStuck { lacking: wanted }
             }
             PinPhase::Filling | PinPhase::Complete | PinPhase::Releasing => DagOutcome::PinGoesOn { wanted },
@@ -407,7 +407,7 @@ impl GradualRun {
         }
         let (part, mut links) = (pin.frontier.begin_step(), 0);
         for dag_node in self.store.next(dag.view(), id, &pin.frontier, part, self.limits.dag_nodes_max)? {
-            if self.limits.links_max <= links {
+            if links >= self.limits.links_max {
                 break;
             }
             if let Some(left) = free_bytes {
@@ -459,7 +459,7 @@ impl GradualRun {
         for link in links.as_slice() {
             let is_known = self.store.holds(dag.view(), id, link)?
                 || self.store.is_wanted(dag.view(), id, FrontierPart::Ahead, link)?
-                || (0 < pin.frontier.count(FrontierPart::Lacking)
+                || (pin.frontier.count(FrontierPart::Lacking) > 0
                     && self.store.is_wanted(dag.view(), id, FrontierPart::Lacking, link)?);
             if !is_known {
                 self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, link);

@@ -262,7 +262,7 @@ impl GradualPin {
     pub fn needs_converting(&self) -> bool {
         // A single vertex has no subgraph to share.
         self.phase == PinPhase::Complete
-            && 1 < self.vertices
+            && self.vertices > 1
             && matches!(self.holding, HoldMode::Private | HoldMode::Converting)
     }
 
@@ -298,7 +298,7 @@ impl PinFrontier {
 
     /// The part for the next step.
     pub(crate) const fn next_part(&self) -> FrontierPart {
-        if 0 < self.ahead { FrontierPart::Ahead } else { FrontierPart::Lacking }
+        if self.ahead > 0 { FrontierPart::Ahead } else { FrontierPart::Lacking }
     }
 
     pub(crate) const fn after(&self, part: FrontierPart) -> Option<DagNodeId> {

@@ -25,7 +25,7 @@ impl Label {
     /// The text has more than [`LABEL_BYTES_MAX`] bytes.
     pub fn new(text: impl Into<String>) -> Result<Self, LabelTooLong> {
         let text = text.into();
-        if LABEL_BYTES_MAX < text.len() { Err(LabelTooLong { bytes: text.len() }) } else { Ok(Self(text)) }
+        if text.len() > LABEL_BYTES_MAX { Err(LabelTooLong { bytes: text.len() }) } else { Ok(Self(text)) }
     }
 
     /// The text.

@@ -91,7 +91,7 @@ fn gradual_pins(
             let pin = pin_in(view, keys, &id)?;
             let pin = pin.ok_or(RowError::Pin { source: DecodeRecordError::Pin })?;
             // A page never ends between two pins of one root.
-            if limit <= seen && root != Some(pin.root.multihash) {
+            if seen >= limit && root != Some(pin.root.multihash) {
                 return Ok(PinPage { items: pins, next: root });
             }
             (seen, root) = (seen + 1, Some(pin.root.multihash));

@@ -40,11 +40,11 @@ impl TotalsRecord {
         let RecordCounts { shares, referrers, ledger, .. } = self.totals;
         match self.collects_since {
             // From `Upkeep` on, the record's version is the cluster's.
-            since if 0 < ledger => encode_as(self.version as u8, &(self.totals, since, shares, referrers, ledger)),
-            since if ClusterVersion::Upkeep <= self.version => {
+            since if ledger > 0 => encode_as(self.version as u8, &(self.totals, since, shares, referrers, ledger)),
+            since if self.version >= ClusterVersion::Upkeep => {
                 encode_as(self.version as u8, &(self.totals, since, shares, referrers))
             }
-            since if 0 < shares => encode_as(SHARES_VERSION, &(self.totals, since, shares, referrers)),
+            since if shares > 0 => encode_as(SHARES_VERSION, &(self.totals, since, shares, referrers)),
             since if self.version == ClusterVersion::Requests => encode_as(REQUESTS_VERSION, &(self.totals, since)),
             None => encode(&self.totals),
             Some(since) => encode_as(COLLECTS_VERSION, &(self.totals, since)),

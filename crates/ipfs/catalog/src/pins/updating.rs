@@ -114,5 +114,5 @@ impl GradualPin {
 
 fn outgrows(before: &OwnerRecord, after: &OwnerRecord) -> bool {
     (before.usage.bytes() < after.usage.bytes() && after.exceeds_quota())
-        || after.pins_max().is_some_and(|pins_max| pins_max < after.usage.pins)
+        || after.pins_max().is_some_and(|pins_max| after.usage.pins > pins_max)
 }

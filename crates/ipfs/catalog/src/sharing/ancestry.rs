@@ -61,7 +61,7 @@ impl CoveringPinQuery {
                 {
                     pins.push(id);
                 }
-                if reads_max <= shares.reads() {
+                if shares.reads() >= reads_max {
                     return Ok(None);
                 }
                 if pins.len() == self.limit {

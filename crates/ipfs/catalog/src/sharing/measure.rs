@@ -56,7 +56,7 @@ fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin
     while let Some(dag_node) = ahead.pop_front().filter(|_| samples < SAMPLES_MAX && shares.reads() < SEARCH_READS_MAX)
     {
         let share = shares.share(&dag_node)?;
-        if 1 < share.referrers() {
+        if share.referrers() > 1 {
             samples += 1;
             recent_pins_above(shares, dag_node)?.into_iter().for_each(|id| *votes.entry(id).or_default() += 1);
         }
@@ -160,7 +160,7 @@ impl DagNodeCounter {
             return Ok(());
         }
         let share = shares.share(&dag_node)?;
-        if 1 < share.referrers() {
+        if share.referrers() > 1 {
             self.dag_nodes.insert(dag_node);
         }
         if share.is_parent() {

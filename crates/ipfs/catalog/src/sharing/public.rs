@@ -82,7 +82,7 @@ impl PublicBlocks {
         loop {
             let found = search.block(multihash, width)?;
             width = width.saturating_mul(8);
-            if found.is_some() || search.is_spent() || reads_max < width {
+            if found.is_some() || search.is_spent() || width > reads_max {
                 return Ok(AsOf { position, value: found });
             }
         }
@@ -164,7 +164,7 @@ impl PublicPinSearch<'_> {
     }
 
     const fn is_spent(&self) -> bool {
-        self.reads_max <= self.shares.reads()
+        self.shares.reads() >= self.reads_max
     }
 }
 
@@ -175,7 +175,7 @@ impl PublicSearchCache {
 
     fn note_witness<'a>(&mut self, id: PinId, dag_nodes: impl Iterator<Item = &'a DagNodeId>) {
         for dag_node in dag_nodes.take(DAG_NODES_MAX) {
-            if DAG_NODES_MAX <= self.witnesses.len() {
+            if self.witnesses.len() >= DAG_NODES_MAX {
                 self.older = core::mem::take(&mut self.witnesses);
             }
             self.witnesses.insert(*dag_node, id);
@@ -187,7 +187,7 @@ impl PublicSearchCache {
     }
 
     fn note_barren(&mut self, position: Position, dag_nodes: impl Iterator<Item = DagNodeId>) {
-        if self.barren_at.replace(position) != Some(position) || DAG_NODES_MAX <= self.barren.len() {
+        if self.barren_at.replace(position) != Some(position) || self.barren.len() >= DAG_NODES_MAX {
             self.barren.clear();
         }
         self.barren.extend(dag_nodes.take(DAG_NODES_MAX - self.barren.len()));

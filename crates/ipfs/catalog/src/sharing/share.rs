@@ -66,7 +66,7 @@ impl SharedHold {
 
     /// Adds a new referrer. The caller stores the share.
     pub(crate) fn add(&mut self, store: &mut PinStore, dag_node: &DagNodeId, referrer: Referrer) {
-        if NEAR_MAX <= self.near.len() {
+        if self.near.len() >= NEAR_MAX {
             let oldest = self.near.remove(0);
             store.add(RecordKind::Referrers, oldest.key(store.keys, dag_node), encode(&()));
             self.far += 1;
@@ -89,7 +89,7 @@ impl SharedHold {
             return Ok(true);
         }
         let key = referrer.key(store.keys, dag_node);
-        let is_far = 0 < self.far && store.has(view, &key)?;
+        let is_far = self.far > 0 && store.has(view, &key)?;
         if is_far {
             store.take(RecordKind::Referrers, key);
             self.far -= 1;

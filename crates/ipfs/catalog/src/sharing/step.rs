@@ -83,7 +83,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     fn walk(&mut self, examine: impl Fn(&mut Self, &DagNodeId) -> Result<bool, RowError>) -> Result<(), RowError> {
         let part = self.pin.frontier.begin_step();
         let mut due = self.next(part)?.into_iter();
-        while 0 < self.left.dag_nodes_max && 0 < self.left.links_max {
+        while self.left.dag_nodes_max > 0 && self.left.links_max > 0 {
             let (dag_node, from) = if let Some(dag_node) = self.stack.pop() {
                 (dag_node, FrontierPart::Ahead)
             } else if let Some(dag_node) = due.next() {
@@ -278,7 +278,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     /// Puts a vertex on the stack, unless the vertex is there already or in one of `parts`.
     fn discover(&mut self, dag_node: &DagNodeId, parts: &[FrontierPart]) -> Result<(), RowError> {
         for &part in parts {
-            if 0 < self.pin.frontier.count(part) && self.store.is_wanted(self.dag.view(), &self.id, part, dag_node)? {
+            if self.pin.frontier.count(part) > 0 && self.store.is_wanted(self.dag.view(), &self.id, part, dag_node)? {
                 return Ok(());
             }
         }

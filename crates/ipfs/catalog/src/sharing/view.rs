@@ -100,7 +100,7 @@ impl<'a> SharesView<'a> {
     pub(crate) fn has_referrer(&self, dag_node: &DagNodeId, referrer: Referrer) -> Result<bool, RowError> {
         let SharedHold { near, far, .. } = self.share(dag_node)?;
         Ok(near.contains(&referrer)
-            || (0 < far && record_in::<()>(self.view, &referrer.key(self.keys, dag_node))?.is_some()))
+            || (far > 0 && record_in::<()>(self.view, &referrer.key(self.keys, dag_node))?.is_some()))
     }
 
     fn charge(&self, reads: usize) {

@@ -88,7 +88,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
 
     /// Sorts a large cache by key. A table sorts small batches in its buffer, but inserts a large batch as it comes.
     pub(crate) fn sorted_if_large(mut self) -> Self {
-        if SORTED_MIN <= self.len() {
+        if self.len() >= SORTED_MIN {
             self.0.get_mut().sort_unstable_keys();
         }
         self

@@ -55,7 +55,7 @@ fn the_loss_of_any_record_changes_the_digest_and_fails_the_recount() {
     let (intact, faults) = audit(&catalog);
     assert_eq!(faults, [""; 0]);
     let records = table.view().scan(KeyRange { first: &[], end: &[0xff] }, 1_000).unwrap();
-    assert!(25 < records.len());
+    assert!(records.len() > 25);
     for (key, value) in records.into_iter().filter(|(key, _)| *key != keys(&catalog).state()) {
         inject(&table, Change::Remove { key: key.clone() });
         let (digest, faults) = audit(&catalog);

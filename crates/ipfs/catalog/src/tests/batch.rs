@@ -42,7 +42,7 @@ fn a_full_batch_is_unchanged_by_the_command_that_did_not_fit() {
     while builder.push(put(taken)).is_ok() {
         taken += 1;
     }
-    assert!(0 < taken && builder.encoded_bytes() <= 200);
+    assert!(taken > 0 && builder.encoded_bytes() <= 200);
     let body = builder.finish();
     assert!(body.len() <= 200);
     assert_eq!(decode(&body).unwrap(), (0..taken).map(|block| put(block).into()).collect::<Vec<_>>());

@@ -74,7 +74,7 @@ fn the_pin_of_a_directory_reads_its_records_in_sorted_batches() {
             let (keys, calls) = (per_block(keys), per_block(calls));
             let counts = format!("{shards} shards, {job}: {keys:.2} keys in {calls:.3} calls, {unsorted} unsorted");
             println!("{counts}");
-            failures.extend((keys_max < keys || calls_max < calls || 0 < unsorted).then_some(counts));
+            failures.extend((keys > keys_max || calls > calls_max || unsorted > 0).then_some(counts));
         };
         // The row.
         commit(&mut catalog, &mut log, &puts);

@@ -89,7 +89,7 @@ fn a_gradual_pin_holds_one_dag_node_after_the_other_and_gives_them_back_in_the_s
         let holders = |&block: &u64| {
             catalog.reader().block_refs(&name(block)).unwrap().value.map_or(0, |block_refs| block_refs.holders)
         };
-        (1..=5).filter(|block| 0 < holders(block)).collect::<Vec<u64>>()
+        (1..=5).filter(|block| holders(block) > 0).collect::<Vec<u64>>()
     };
     assert_eq!(held(&catalog), [0; 0]);
     let advance = DagCommand::AdvancePin { pin };

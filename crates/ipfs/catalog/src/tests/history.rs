@@ -133,14 +133,14 @@ pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
                     command
                 }
                 0 => delete(block),
-                1 if 235 < choice => {
+                1 if choice > 235 => {
                     opens.push(SessionId { opened, number });
                     Command::OpenSession
                 }
-                1 if 225 < choice => Command::Noop,
+                1 if choice > 225 => Command::Noop,
                 _ => put(block),
             };
-            let of_session = 96 < choice && choice < 225 && !sessions.is_empty();
+            let of_session = choice > 96 && choice < 225 && !sessions.is_empty();
             let request_id = of_session.then(|| RequestId {
                 session: sessions[usize::from(choice) % sessions.len()],
                 sequence: Sequence(u64::from(choice / 8)),

@@ -100,7 +100,7 @@ impl Model {
         if let Some((_, settled)) = session.done.iter().find(|(sequence, _)| *sequence == request_id.sequence) {
             return *settled;
         }
-        if PENDING_COMMANDS_MAX as usize <= session.done.len() {
+        if session.done.len() >= PENDING_COMMANDS_MAX as usize {
             return refused(Outcome::SessionFull);
         }
         let settled = refused(self.carry_out(position, number, command, limits));
@@ -154,7 +154,7 @@ impl Model {
 
     fn expire(&mut self, limits: SessionLimits) {
         self.sessions.sort_by_key(|session| (session.last_used, session.id));
-        while limits.sessions_max < self.sessions.len() {
+        while self.sessions.len() > limits.sessions_max {
             self.sessions.remove(0);
         }
         while limits.outcomes_max < self.sessions.iter().map(|session| session.done.len()).sum() {

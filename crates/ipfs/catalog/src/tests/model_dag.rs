@@ -74,7 +74,7 @@ impl ModelDag {
         }
         let met = self.met(root, mode);
         let links: usize = met.iter().map(|dag_node| self.links_of(dag_node).len()).sum();
-        if mode == PinMode::Recursive && (limits.dag_nodes_max < met.len() || limits.links_max < links) {
+        if mode == PinMode::Recursive && (met.len() > limits.dag_nodes_max || links > limits.links_max) {
             return Outcome::TooLarge;
         }
         let is_whole = |dag_node: &DagNodeId| {

@@ -41,7 +41,7 @@ fn mutations_with_imports_links_and_pins_are_found_and_nothing_else_is() {
     for mutation in ["ImportsHoldNothing", "PinnedUnchecked", "PinsIgnored", "PinsForgottenBySnapshot"] {
         let found = found(Some(mutation));
         println!("{mutation}: {found} of {HISTORIES}");
-        assert!(0 < found, "{mutation}");
+        assert!(found > 0, "{mutation}");
     }
 }
 

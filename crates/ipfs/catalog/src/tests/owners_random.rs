@@ -92,7 +92,7 @@ fn act(fixture: &mut Fixture, [kind, who, x, y]: [u8; 4]) {
 }
 
 fn check_usage(fixture: &Fixture, who: &str) {
-    let knows_hosting = ClusterVersion::Hosting <= fixture.catalog.reader().cluster_version().unwrap().value;
+    let knows_hosting = fixture.catalog.reader().cluster_version().unwrap().value >= ClusterVersion::Hosting;
     let size = |pin: &GradualPin| match pin.phase {
         PinPhase::Releasing => 0,
         PinPhase::Filling if knows_hosting && pin.waits_for_blocks() => 0,

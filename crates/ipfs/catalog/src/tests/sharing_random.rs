@@ -29,7 +29,7 @@ fn store(block: u64, shape: &[u32]) -> [Command; 2] {
         let codecs: &[Codec] = match (shape[block as usize] >> (3 * below)) % 8 {
             0 | 1 => &[Codec::DAG_PB],
             2 if below % 3 == 0 => &[Codec::RAW, Codec::DAG_PB],
-            3 if 6 < below => &[Codec::RAW],
+            3 if below > 6 => &[Codec::RAW],
             _ => &[],
         };
         codecs.iter().map(move |codec| dag_node(below, *codec))

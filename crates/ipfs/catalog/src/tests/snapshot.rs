@@ -89,7 +89,7 @@ proptest! {
     ) {
         let entries = history(&choices);
         let at = at.min(entries.len());
-        prop_assume!(0 < at);
+        prop_assume!(at > 0);
         let behind = behind.min(at - 1);
         let mut source = open(&MemoryTable::new());
         apply_all(&mut source, &entries[..at]);
@@ -168,7 +168,7 @@ fn a_crash_at_any_step_leaves_either_state_whole() {
             if found == old { before += 1 } else { after += 1 }
         }
     }
-    assert!(0 < before && 0 < after, "both were met: {before}, {after}");
+    assert!(before > 0 && after > 0, "both were met: {before}, {after}");
 }
 
 #[test]
@@ -430,7 +430,7 @@ fn a_page_ends_early_where_refs_records_are_large_and_a_large_one_goes_alone() {
             break;
         }
     }
-    assert!(pages.iter().any(|rows| PAGE_BLOCK_REFS_BYTES_MAX < rows[0].block_refs.len()));
+    assert!(pages.iter().any(|rows| rows[0].block_refs.len() > PAGE_BLOCK_REFS_BYTES_MAX));
     assert_eq!(pages.iter().map(Vec::len).sum::<usize>(), 30);
     let table = MemoryTable::new();
     let mut target = open(&table);

@@ -31,7 +31,7 @@ fn batch_of(count: usize) -> (Request, Bytes) {
 fn the_widest_links_fit_in_a_batch() {
     let most = WIDE_LINKS_BYTES_MAX / 36;
     // The shortest link to such a block in dag-pb has 38 bytes.
-    assert!((4 << 20) / 38 <= most);
+    assert!(most >= (4 << 20) / 38);
     let (request, body) = batch_of(most);
     assert!(body.len() <= BATCH_BYTES_MAX && decode(&body) == Ok(vec![request]));
     assert_eq!(DagLinks::wide(links(most + 1)), Err(LinksError::TooWide));

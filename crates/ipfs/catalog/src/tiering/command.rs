@@ -141,7 +141,7 @@ impl TryFrom<Vec<(Multihash, u32)>> for BlockOffsets {
     type Error = TooManyNames;
 
     fn try_from(blocks: Vec<(Multihash, u32)>) -> Result<Self, TooManyNames> {
-        if NAMES_MAX < blocks.len() { Err(TooManyNames) } else { Ok(Self(blocks)) }
+        if blocks.len() > NAMES_MAX { Err(TooManyNames) } else { Ok(Self(blocks)) }
     }
 }
 

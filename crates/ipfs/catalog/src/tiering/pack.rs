@@ -66,7 +66,7 @@ impl PackRecord {
     /// Whether the pack is damaged, and blocks still depend on it.
     #[must_use]
     pub const fn needs_healing(&self) -> bool {
-        self.is_damaged && 0 < self.live.blocks
+        self.is_damaged && self.live.blocks > 0
     }
 }
 

@@ -117,7 +117,7 @@ impl ColdRun {
                 (tier.epoch, tier.former, tier.checkpoint_wanted) = (epoch, former, now);
             }
             ColdChange::Inherit { id, epoch, nonce, length, written, time }
-                if CommandPosition::ZERO < id && id < now =>
+                if id > CommandPosition::ZERO && id < now =>
             {
                 if self.pack(dag.view(), id)?.is_some() {
                     return Ok(false);

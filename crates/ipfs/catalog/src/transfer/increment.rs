@@ -77,7 +77,7 @@ impl CatalogExport<'_> {
         let reached = journal::read(self.view.as_ref(), self.keys, since, |name| {
             let name = rank(name).map(|rank| (rank, Bytes::copy_from_slice(name)));
             names.extend(name.filter(|name| after < Some(name)));
-            if NAMES_IN_MEMORY < names.len() {
+            if names.len() > NAMES_IN_MEMORY {
                 names.pop_last();
             }
         })?;
@@ -196,7 +196,7 @@ fn block_of(name: &[u8]) -> Result<Multihash, DecodeRecordError> {
 }
 
 const fn is_full(records: usize, bytes: usize) -> bool {
-    LIST_LIMIT_MAX <= records || PAGE_BYTES_MAX <= bytes
+    records >= LIST_LIMIT_MAX || bytes >= PAGE_BYTES_MAX
 }
 
 const NAMES_IN_MEMORY: usize = if cfg!(test) { 16 } else { 1 << 18 };

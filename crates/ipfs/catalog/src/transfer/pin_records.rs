@@ -68,7 +68,7 @@ impl PinRecordPage {
                 let name = [&[kind.name()], key.get(start.len()..).unwrap_or_default()].concat();
                 bytes += name.len() + value.len();
                 records.push(PinRecord { name: name.into(), value: value.into() });
-                if records.len() == limit || PAGE_BYTES_MAX <= bytes {
+                if records.len() == limit || bytes >= PAGE_BYTES_MAX {
                     let next = records.last().map(|record| record.name.clone());
                     return Ok(Self { records, next });
                 }

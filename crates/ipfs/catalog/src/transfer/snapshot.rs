@@ -126,7 +126,7 @@ impl<'a> CatalogExport<'a> {
                 refs_records.remove(&multihash).map(|block_refs| self.carried(multihash, block_refs)).transpose()?;
             let block_refs = block_refs.unwrap_or_default();
             block_refs_bytes += block_refs.len();
-            if !rows.is_empty() && PAGE_BLOCK_REFS_BYTES_MAX < block_refs_bytes {
+            if !rows.is_empty() && block_refs_bytes > PAGE_BLOCK_REFS_BYTES_MAX {
                 break;
             }
             rows.push(ExportRow { multihash, row, block_refs });

@@ -86,7 +86,7 @@ fn convert<T: ConvertibleValue>(root: &T) -> Result<T::Other, ConvertValueError>
         if let Some(child) = waiting.next() {
             parents.push((current, waiting, converted));
             let children = child.children();
-            if children.is_some() && DEPTH_MAX <= parents.len() {
+            if children.is_some() && parents.len() >= DEPTH_MAX {
                 return Err(ConvertValueError::TooDeep);
             }
             (current, waiting) = (child, children.unwrap_or_default().into_iter());

@@ -139,7 +139,7 @@ fn push_float(text: &mut String, number: f64) {
             let fraction = if fraction.is_empty() { "0" } else { fraction };
             write!(text, "{whole:0<width$}.{fraction}")
         }
-        Err(_) if -7 < exponent => write!(text, "0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1)),
+        Err(_) if exponent > -7 => write!(text, "0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1)),
         _ => write!(text, "{mantissa}e{exponent:+}"),
     }
     .expect("a string takes any text");

@@ -79,7 +79,7 @@ impl<'a> HamtBuilder<'a> {
                 return Ok(trie.encode(slots, metadata));
             }
             // A lone entry moves up.
-            let is_needed = 1 < slots.len() || slots.values().any(|slot| slot.name.is_empty());
+            let is_needed = slots.len() > 1 || slots.values().any(|slot| slot.name.is_empty());
             slot = if is_needed {
                 Some(trie.encode(slots, Metadata::NONE).into_slot())
             } else {

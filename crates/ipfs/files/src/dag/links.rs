@@ -147,10 +147,10 @@ impl LinkCollector {
         if self.seen.insert((cid.codec(), cid.target().clone())) {
             let LinksLimits { links_max, bytes_max } = self.limits;
             self.bytes += name_bytes(&cid);
-            if links_max < self.seen.len() {
+            if self.seen.len() > links_max {
                 return Err(LinksError::TooMany { links_max });
             }
-            if bytes_max < self.bytes {
+            if self.bytes > bytes_max {
                 return Err(LinksError::TooLong { bytes_max });
             }
         }

@@ -285,7 +285,7 @@ pub(crate) fn build<'a>(mut events: impl EventReader<'a>) -> Result<Value, Decod
     let mut root = None;
     while let Some(event) = events.next_event()? {
         items += 1;
-        if ITEMS_MAX < items {
+        if items > ITEMS_MAX {
             return Err(DecodeValueError::TooMany { at: events.at() });
         }
         let value = match event {

@@ -394,7 +394,7 @@ impl DagWalk {
 
     fn check_memory(&self) -> Result<(), WalkError> {
         let remembered_max = self.options.remembered_max;
-        let is_over = remembered_max < self.seen.len() + self.pending.len();
+        let is_over = self.seen.len() + self.pending.len() > remembered_max;
         if is_over { Err(WalkError::Memory { remembered_max }) } else { Ok(()) }
     }
 
@@ -427,7 +427,7 @@ impl DagWalk {
 
 fn check(cid: &Cid, of: &'static str, budget: Option<u64>, spent: u64) -> Result<(), WalkError> {
     match budget {
-        Some(budget) if budget < spent => Err(WalkError::Budget { cid: Box::new(cid.clone()), of, budget }),
+        Some(budget) if spent > budget => Err(WalkError::Budget { cid: Box::new(cid.clone()), of, budget }),
         _ => Ok(()),
     }
 }

@@ -68,7 +68,7 @@ impl PartialFile {
                 offset += size;
                 continue;
             }
-            let below = children(access, &cid, (0 < depth).then_some(size)).await;
+            let below = children(access, &cid, (depth > 0).then_some(size)).await;
             let Some(below) = below.filter(|_| depth < DEPTH_MAX && parts.len() < LINKS_MAX) else {
                 return Ok((offset, false));
             };
@@ -79,7 +79,7 @@ impl PartialFile {
 
     async fn check(&self, at: u64, size: u64, test: impl FnOnce(Vec<u8>) -> bool + Send + 'static) -> io::Result<bool> {
         let (file, mut bytes) = (Arc::clone(&self.file), vec![0; size as usize]);
-        let is_long = SHORT_BYTES_MAX < bytes.len();
+        let is_long = bytes.len() > SHORT_BYTES_MAX;
         offload_if(is_long, move || file.read_exact_at(&mut bytes, at).map(|()| test(bytes))).await
     }
 }
@@ -105,6 +105,6 @@ async fn children(access: &dyn BlockAccess, cid: &Cid, size: Option<u64>) -> Opt
     let sum = message.block_sizes.iter().try_fold(0, |sum: u64, size| sum.checked_add(*size))?;
     let is_plain = message.kind == UnixFsKind::File && message.data.is_none();
     let adds_up = links.len() == message.block_sizes.len() && message.file_size == Some(sum);
-    let parts = links.into_iter().map(|link| link.cid).zip(message.block_sizes).filter(|(_, size)| 0 < *size);
+    let parts = links.into_iter().map(|link| link.cid).zip(message.block_sizes).filter(|(_, size)| *size > 0);
     (is_plain && adds_up && size.is_none_or(|size| size == sum)).then(|| parts.collect())
 }

@@ -252,7 +252,7 @@ impl RestoreContext<'_> {
                     Err(error) => skip(error)?,
                 }
                 entries += 1;
-                if ENTRIES_MAX < entries {
+                if entries > ENTRIES_MAX {
                     return Err(RestoreError::TooManyEntries);
                 }
             }
@@ -343,7 +343,7 @@ impl RestoreContext<'_> {
         mut existing: Existing,
     ) -> Result<RestoredEntry, RestoreError> {
         let failed = |source| RestoreError::Write { path: path.to_owned(), source };
-        let is_shared = 1 < found.nlink();
+        let is_shared = found.nlink() > 1;
         let may_stamp = !is_shared || is_stamped(found, metadata);
         match &content {
             Content::Directory if found.is_dir() => {
@@ -405,7 +405,7 @@ impl RestoreContext<'_> {
             let piece = piece.map_err(|error| unreadable(path, error))?;
             let length = piece.len();
             let write = move || file.write_all(&piece).map(|()| file);
-            file = offload_if(SHORT_BYTES_MAX < length, write).await.map_err(failed)?;
+            file = offload_if(length > SHORT_BYTES_MAX, write).await.map_err(failed)?;
             bytes += length as u64;
             (self.watch)(length as u64);
         }

@@ -37,7 +37,7 @@ fn unfinished(path: &Path) -> PathBuf {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let end = format!(".{}-{:x}.part", process::id(), now.as_nanos());
     let mut name = path.file_name().unwrap_or_default().to_owned();
-    if NAME_MAX < name.len() + end.len() {
+    if name.len() + end.len() > NAME_MAX {
         name = "unfinished".into();
     }
     name.push(end);

@@ -279,7 +279,7 @@ impl<'a> MfsDraft<'a> {
         if now.cid == before.cid || (options.truncate && lasting(&now) == lasting(before)) {
             return self.tree.set(path, Some(after)).await;
         }
-        if QUICK_BYTES_MAX < *bytes {
+        if *bytes > QUICK_BYTES_MAX {
             return Err(MfsError::Overtaken);
         }
         let again = self.rewrite(written).await?;

@@ -96,12 +96,12 @@ struct WriteInput<'a> {
 impl MfsFileWriter<'_> {
     async fn run(&mut self, file: &Cid, options: WriteOptions) -> Result<MfsStat, MfsError> {
         let mut root = self.open(file, None, 0).await?;
-        let is_emptied = options.truncate && 0 < root.size();
+        let is_emptied = options.truncate && root.size() > 0;
         if is_emptied {
             self.empty(&mut root, 0).await?;
         }
         self.input.zeros = options.offset.saturating_sub(root.size());
-        if HOLE_BYTES_MAX < self.input.zeros {
+        if self.input.zeros > HOLE_BYTES_MAX {
             return Err(MfsError::Hole { bytes_max: HOLE_BYTES_MAX });
         }
         self.input.zeros_per_leaf = if self.input.zeros <= SMALL_HOLE_BYTES_MAX { 4096 } else { LEAF_BYTES as u64 };
@@ -176,7 +176,7 @@ impl MfsFileWriter<'_> {
                 *data = [head, new.clone(), tail.split_off(new.len())].concat().into();
             }
             for (link, size) in open.node.links.iter_mut().zip(&open.node.message.block_sizes) {
-                if 0 < *size && offset < start + size {
+                if *size > 0 && offset < start + size {
                     if !self.input.has_more().await? {
                         break;
                     }
@@ -243,7 +243,7 @@ impl MfsFileWriter<'_> {
         let codec = if is_raw { Codec::RAW } else { Codec::DAG_PB };
         let made =
             self.close(EditedNode { node: leaf(UnixFsKind::Raw, bytes), codec, cid_format: self.cid_format }).await;
-        if 0 < zeros {
+        if zeros > 0 {
             self.zero_leaf = Some(made.clone());
         }
         Ok(made)
@@ -255,7 +255,7 @@ impl MfsFileWriter<'_> {
 
     /// Reads a node, whose sizes have to add up to what its parent `said`.
     async fn open(&mut self, cid: &Cid, said: Option<u64>, depth: usize) -> Result<EditedNode, MfsError> {
-        if DEPTH_MAX < depth {
+        if depth > DEPTH_MAX {
             return Err(ReadFileError::TooLarge { cid: cid.clone() }.into());
         }
         let node = match self.overwritten.get(&depth) {
@@ -285,7 +285,7 @@ impl MfsFileWriter<'_> {
 
     /// Stores a node.
     async fn close(&mut self, open: EditedNode) -> MfsStat {
-        let is_long = (SHORT_BYTES_MAX as u64) < open.own_bytes();
+        let is_long = open.own_bytes() > SHORT_BYTES_MAX as u64;
         let (stat, named) = offload_if(is_long, move || encode(&open.node, open.codec, open.cid_format)).await;
         self.sink.put(named.block).await;
         stat

@@ -46,7 +46,7 @@ impl MfsPath {
             [] => return Err(ParseMfsPathError::Empty),
             [first, ..] if *first != b'/' => return Err(ParseMfsPathError::Relative),
             _ if text.contains(&0) => return Err(ParseMfsPathError::Nul),
-            _ if BYTES_MAX < text.len() => return Err(ParseMfsPathError::TooLong),
+            _ if text.len() > BYTES_MAX => return Err(ParseMfsPathError::TooLong),
             _ => {}
         }
         let mut names = Vec::new();
@@ -57,7 +57,7 @@ impl MfsPath {
                 name => names.push(Bytes::copy_from_slice(name)),
             }
         }
-        if NAMES_MAX < names.len() {
+        if names.len() > NAMES_MAX {
             return Err(ParseMfsPathError::TooLong);
         }
         Ok(Self { has_slash: names.is_empty() || text.ends_with(b"/"), names })

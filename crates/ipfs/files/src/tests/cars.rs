@@ -129,7 +129,7 @@ fn wherever_an_import_breaks_off_no_root_lacks_blocks() {
                 break;
             }
         }
-        assert!(5 < seen.len(), "{seen:?}");
+        assert!(seen.len() > 5, "{seen:?}");
         seen.dedup();
         assert_eq!(seen, [[false, false], [false, true], [true, true]]);
     });

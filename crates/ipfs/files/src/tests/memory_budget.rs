@@ -118,7 +118,7 @@ async fn paused_downloads_give_their_blocks_back_and_later_continue() {
         paused.push((start, first.to_vec(), pieces));
         advance(SLOW_AFTER).await;
     }
-    assert!(2 * CHUNK <= store.budget.spare());
+    assert!(store.budget.spare() >= 2 * CHUNK);
     for (start, mut read, mut pieces) in paused {
         while let Some(piece) = pieces.try_next().await.unwrap() {
             read.extend_from_slice(&piece);

@@ -87,7 +87,7 @@ async fn a_directory_is_completed_from_any_byte_without_the_leaves_on_the_disk()
         let go_on = || resume(&store, root.clone(), &copy, Existing::Kept, &|_| {}).boxed();
         assert_eq!(go_on().await.unwrap().found_bytes, 0);
         for length in 0..=LONG.len() {
-            if 0 < length && length % 5 == 0 {
+            if length > 0 && length % 5 == 0 {
                 let leaf = store.add(&LONG.as_bytes()[length - 5..length], profile).await.cid;
                 store.remove(leaf.multihash().unwrap()).await;
             }

@@ -50,7 +50,7 @@ impl<'a> TreeBuilder<'a> {
     /// As [`Self::insert_file`].
     pub async fn insert_link(&mut self, path: Bytes, target: Bytes, own: Metadata) -> Result<(), TreeError> {
         self.share_thread().await;
-        let (options, is_long) = (self.options(), SHORT_BYTES_MAX < target.len());
+        let (options, is_long) = (self.options(), target.len() > SHORT_BYTES_MAX);
         let build = move || symlink_with(&options.unixfs_options(), target, options.stored_metadata(own));
         let BuiltNode { blocks, cid, total_size } = offload_if(is_long, build).await;
         for named in blocks {
@@ -117,7 +117,7 @@ impl<'a> TreeBuilder<'a> {
     }
 
     const fn is_large(&self) -> bool {
-        SHORT_BLOCKS_MAX < self.outline.entry_count()
+        self.outline.entry_count() > SHORT_BLOCKS_MAX
     }
 
     fn take(&mut self) -> TreeOutline {

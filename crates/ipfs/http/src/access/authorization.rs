@@ -33,7 +33,7 @@ pub(crate) fn may_be_ours(request: &Parts) -> bool {
 fn is_in_login(login: &[u8]) -> bool {
     let text = String::from_utf8_lossy(login);
     let is_password = text.split_once(':').is_some_and(|(_, password)| parse(password).is_some());
-    is_password || (has_prefix(login) && (SECRET_DIGITS < login.len() || text.contains("_owned_")))
+    is_password || (has_prefix(login) && (login.len() > SECRET_DIGITS || text.contains("_owned_")))
 }
 
 fn has_prefix(text: &[u8]) -> bool {

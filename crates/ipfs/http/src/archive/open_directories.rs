@@ -95,7 +95,7 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
                 }
             }
             while entries.len() < count
-                && 0 < directory.suspended
+                && directory.suspended > 0
                 && let Some((cid, name, total_size)) = self.suspended.pop().map_err(stack_failed)?
             {
                 directory.suspended -= 1;

@@ -39,7 +39,7 @@ impl TarHeaderBuilder {
         };
         let mut time = entry.metadata.modified.unwrap_or(self.now);
         if self.precision == TimePrecision::Seconds {
-            let seconds = time.seconds.saturating_add((NANOSECONDS / 2 <= time.nanoseconds).into());
+            let seconds = time.seconds.saturating_add((time.nanoseconds >= NANOSECONDS / 2).into());
             time = UnixFsTime { seconds, nanoseconds: 0 };
         }
         let mut head = Vec::new();
@@ -48,7 +48,7 @@ impl TarHeaderBuilder {
             extend(&mut head, EntryType::XHeader, time_line(time).as_bytes());
         }
         for (kind, long) in [(EntryType::GNULongName, path), (EntryType::GNULongLink, target)] {
-            if NAME_BYTES_MAX < long.len() {
+            if long.len() > NAME_BYTES_MAX {
                 extend(&mut head, kind, &[long, b"\0"].concat());
             }
         }

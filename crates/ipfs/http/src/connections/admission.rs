@@ -108,7 +108,7 @@ impl RequestSlots {
         let may_refuse = !may_write(&request);
         let mut response = next.run(request.map(|body| upload.watch_upload(body))).await;
         let length = length(&response);
-        if needs_transfer_slot && length.is_none_or(|length| SMALL_BYTES_MAX < length) {
+        if needs_transfer_slot && length.is_none_or(|length| length > SMALL_BYTES_MAX) {
             match self.transfers.take(&claim, transfers_max(self.requests_max())) {
                 Some(slot) => slots.push(slot),
                 None if !may_refuse || (length.is_none() && ends_soon(response.body_mut()).await) => {}
@@ -167,7 +167,7 @@ async fn ends_soon(body: &mut Body) -> bool {
             let has_failed = frame.is_err();
             bytes += frame.as_ref().ok().and_then(|frame| frame.data_ref()).map_or(0, |data| data.len() as u64);
             frames.push(frame);
-            if has_failed || SMALL_BYTES_MAX < bytes {
+            if has_failed || bytes > SMALL_BYTES_MAX {
                 return has_failed;
             }
         }
@@ -254,13 +254,13 @@ mod tests {
     #[test]
     fn the_default_limits_fit_a_busy_client_and_leave_connections_and_imports_to_others() {
         let HttpConfig { requests_max, connections_max, .. } = HttpConfig::new("1.2.3");
-        assert!(400 <= share(requests_max) && 200 <= share(uploads_max(requests_max, 3)));
+        assert!(share(requests_max) >= 400 && share(uploads_max(requests_max, 3)) >= 200);
         assert!(share(requests_max) + DRAINS_MAX < share(connections_max));
         assert!(requests_max + DRAINS_MAX < connections_max);
         assert!(share(requests_max) + share(WAITING_MAX) + DRAINS_MAX < connections_max);
         for members in 1..=15 {
             assert!(members * imports_max(members) <= IMPORTS_MAX, "{members} members");
-            assert!(240 <= share(uploads_max(requests_max, members)), "{members} members");
+            assert!(share(uploads_max(requests_max, members)) >= 240, "{members} members");
         }
     }
 }

@@ -119,12 +119,12 @@ impl ResponseBuffers {
         while let Some(piece) = pieces.next().await {
             let piece = piece.map_err(TruncationCause::Failed)?;
             buffer.bytes.extend_from_slice(&piece);
-            if self.response_bytes_max < buffer.bytes.len() {
+            if buffer.bytes.len() > self.response_bytes_max {
                 return Err(TruncationCause::TooLong);
             }
             buffer.reservation.resize(buffer.bytes.len());
             drop(piece);
-            if SHORT_BYTES < buffer.bytes.len() && buffer.overdraft.is_none() && self.budget.spare() == 0 {
+            if buffer.bytes.len() > SHORT_BYTES && buffer.overdraft.is_none() && self.budget.spare() == 0 {
                 match effect {
                     RequestEffect::Reads => buffer.overdraft = Some(self.acquire_overdraft(stall).await),
                     // An upload may take hours, so it must not hold the turn.

@@ -239,7 +239,7 @@ impl OpenConnections {
         }
         let loser = self.clients.iter().filter_map(|(other, connections)| {
             let (idle_sequence, (since, _)) = connections.idle.first_key_value()?;
-            let may_replace_own = || kind == ConnectionKind::Overflow || OWN_IDLE_MIN <= since.elapsed();
+            let may_replace_own = || kind == ConnectionKind::Overflow || since.elapsed() >= OWN_IDLE_MIN;
             let may_lose = own < connections.all || (*other == client && may_replace_own());
             may_lose.then_some((connections.all, Reverse(*idle_sequence), *other))
         });

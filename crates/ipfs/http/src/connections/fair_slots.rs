@@ -121,7 +121,7 @@ impl SlotCounts {
             .max_by_key(|(duration, ..)| *duration);
         let Some((duration, number, stalls)) = longest else { return false };
         // Both directions must end: an upload isn't polled while its response is blocked.
-        let has_ended = STALL_GRACE <= duration && stalls.each_ref().map(StallTracker::end).contains(&true);
+        let has_ended = duration >= STALL_GRACE && stalls.each_ref().map(StallTracker::end).contains(&true);
         if has_ended {
             self.remove(number);
         }
@@ -265,7 +265,7 @@ mod tests {
         drop((cancelled, slot));
         let _slot = first.await.unwrap();
         assert_eq!(began.elapsed(), Duration::ZERO);
-        assert!(second.await.is_none() && SLOT_TIMEOUT <= began.elapsed());
+        assert!(second.await.is_none() && began.elapsed() >= SLOT_TIMEOUT);
     }
 
     #[test]

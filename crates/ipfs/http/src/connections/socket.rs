@@ -65,7 +65,7 @@ impl ClientSocket {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 written => return Poll::Ready(written),
             }
-            if STALL_TIMEOUT <= self.writes.stall.duration(Instant::now()) {
+            if self.writes.stall.duration(Instant::now()) >= STALL_TIMEOUT {
                 self.writes.stall.end();
             }
         }
@@ -75,7 +75,7 @@ impl ClientSocket {
 impl Drop for ClientSocket {
     /// Resets a stalled connection, or the system would keep its unsent bytes for minutes.
     fn drop(&mut self) {
-        if STALL_GRACE <= self.writes.stall.duration(Instant::now()) {
+        if self.writes.stall.duration(Instant::now()) >= STALL_GRACE {
             let _unchanged = SockRef::from(&self.stream).set_linger(Some(Duration::ZERO));
         }
     }

@@ -58,7 +58,7 @@ impl StallTracker {
             return Poll::Pending;
         };
         state.bytes += bytes(&outcome);
-        if PROGRESS_BYTES <= state.bytes {
+        if state.bytes >= PROGRESS_BYTES {
             *state = StallState::default();
         }
         Poll::Ready(Ok(outcome))

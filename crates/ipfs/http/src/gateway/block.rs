@@ -83,7 +83,7 @@ async fn send(
         }
         return Ok(headers.finish(status, Body::empty()));
     }
-    let Some(name) = cid.multihash().filter(|_| SHORT_BLOCK_BYTES_MAX < bytes) else {
+    let Some(name) = cid.multihash().filter(|_| bytes > SHORT_BLOCK_BYTES_MAX) else {
         return Ok(headers.finish(status, Body::from(part(&read(access, cid).await?, range))));
     };
     let mut pieces = download(access.clone(), Cid::v1(Codec::RAW, *name), range);

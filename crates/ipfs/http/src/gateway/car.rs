@@ -153,7 +153,7 @@ fn file(
         let (cid, block) = block?;
         // A hostile graph of 100 blocks can have 2^50 paths.
         met += 1;
-        if BLOCKS_MAX < met {
+        if met > BLOCKS_MAX {
             return Err(CarFault::TooMany);
         }
         if repeats == CarRepeats::LeftOut && !sent.add(&Cid::v1(cid.codec(), *block.multihash()))? {

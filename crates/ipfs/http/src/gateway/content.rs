@@ -130,7 +130,7 @@ async fn file(
         None => match beginning(&file).await {
             Ok(beginning) => by_bytes(&beginning, file.bytes),
             // A later part of a file needs no block in front of it.
-            Err(refusal) if refusal.status == StatusCode::NOT_FOUND && 0 < range.start => UNKNOWN.to_owned(),
+            Err(refusal) if refusal.status == StatusCode::NOT_FOUND && range.start > 0 => UNKNOWN.to_owned(),
             Err(refusal) => return Err(refusal),
         },
     };

@@ -82,7 +82,7 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
             Ok((cid, Some(Content::File { bytes }))) => (cid, bytes),
             Ok(_) => return Err(not_a_file(&path)),
         };
-        if REDIRECTS_BYTES_MAX < bytes {
+        if bytes > REDIRECTS_BYTES_MAX {
             let cause = format!("redirects file size cannot exceed {REDIRECTS_BYTES_MAX} bytes, and is {bytes}");
             return Err(unusable(&cause));
         }

@@ -203,7 +203,7 @@ impl PathTraversal {
 
     /// Notes names that lead to values inside of the last block.
     fn stay(&mut self, names: usize) -> Result<(), GatewayError> {
-        if ROOTS_MAX < self.roots.len() + names {
+        if self.roots.len() + names > ROOTS_MAX {
             return Err(GatewayError::new(StatusCode::BAD_REQUEST, "the path has too many segments"));
         }
         self.roots.extend(std::iter::repeat_n(self.end.clone(), names));
@@ -222,7 +222,7 @@ impl PathTraversal {
     fn count(&mut self, block_bytes: usize) -> Result<(), GatewayError> {
         self.passed_blocks += 1;
         self.passed_bytes += block_bytes;
-        if TRAVERSAL_BYTES_MAX < self.passed_bytes || TRAVERSAL_BLOCKS_MAX < self.passed_blocks {
+        if self.passed_bytes > TRAVERSAL_BYTES_MAX || self.passed_blocks > TRAVERSAL_BLOCKS_MAX {
             return Err(GatewayError::new(StatusCode::BAD_REQUEST, "the path leads through too many blocks"));
         }
         Ok(())

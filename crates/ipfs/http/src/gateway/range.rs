@@ -14,7 +14,7 @@ use crate::gateway::headers::ResponseHeaders;
 pub(crate) fn announce(request: &HeaderMap, response: &mut ResponseHeaders, bytes: u64) -> (StatusCode, Range<u64>) {
     let text = request.get(header::RANGE).and_then(|value| value.to_str().ok());
     // Some clients send a range with every request, and can't know that a file is empty.
-    let text = text.filter(|_| 0 < bytes && allows_range(request, response));
+    let text = text.filter(|_| bytes > 0 && allows_range(request, response));
     let (status, range) = match text.and_then(|text| ranges(text, bytes)).map(|ranges| ranges.into_iter().next()) {
         None => (StatusCode::OK, 0..bytes),
         Some(Some(range)) => {

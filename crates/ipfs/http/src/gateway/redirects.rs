@@ -131,7 +131,7 @@ impl<'a> RedirectRule<'a> {
         let mut placeholders: Vec<&str> = names.clone().filter_map(placeholder).collect();
         placeholders.extend(splat.is_some().then_some(SPLAT));
         placeholders.sort_unstable();
-        if PLACEHOLDERS_MAX < placeholders.len() || !placeholders.is_sorted_by(|one, next| one < next) {
+        if placeholders.len() > PLACEHOLDERS_MAX || !placeholders.is_sorted_by(|one, next| one < next) {
             return Err("FROM may have 64 placeholders, each with a name of its own");
         }
         let segment = |name: &'a str| {
@@ -185,7 +185,7 @@ impl<'a> RedirectRule<'a> {
                 to.push(':');
                 rest = behind;
             }
-            if DESTINATION_BYTES_MAX < to.len() {
+            if to.len() > DESTINATION_BYTES_MAX {
                 return Err("TO becomes too long with this path");
             }
         }

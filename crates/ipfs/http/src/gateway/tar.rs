@@ -81,7 +81,7 @@ fn check(
         entries += 1;
         let names = [path.names.as_slice(), names].concat();
         let denied = access.denial_of(&path.root, &names).or_else(|| access.denial_of_inline(cid));
-        let excluded = denied.map(ExcludedEntry::Denied).or((ENTRIES_MAX < entries).then_some(ExcludedEntry::TooMany));
+        let excluded = denied.map(ExcludedEntry::Denied).or((entries > ENTRIES_MAX).then_some(ExcludedEntry::TooMany));
         excluded.map_or(Ok(()), |excluded| Err(AccessError::new("writing an archive", excluded)))
     }
 }

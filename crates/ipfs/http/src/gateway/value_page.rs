@@ -95,7 +95,7 @@ impl ValuePage {
         self.text += "<ul>\n";
         self.depth += 1;
         for (name, value) in entries {
-            if PAGE_BYTES < self.text.len() || DEPTH_MAX < self.depth {
+            if self.text.len() > PAGE_BYTES || self.depth > DEPTH_MAX {
                 self.text += "<li>… and more</li>\n";
                 break;
             }

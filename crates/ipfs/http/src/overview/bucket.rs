@@ -44,7 +44,7 @@ fn member_problem(member: &BucketMember, caller: &Caller) -> Option<BucketProble
 
 fn problems(status: &BucketStatus) -> Vec<BucketProblem> {
     let mut problems = Vec::new();
-    if 0 < status.damaged_packs {
+    if status.damaged_packs > 0 {
         let what = match status.damaged_packs {
             1 => "1 pack is missing or damaged in the bucket.".to_owned(),
             packs => format!("{packs} packs are missing or damaged in the bucket."),
@@ -52,7 +52,7 @@ fn problems(status: &BucketStatus) -> Vec<BucketProblem> {
         problems.push((what, "Restore the objects, or add their blocks again. To list them, run: blockraft scrub"));
     }
     // From here on, puts slow down.
-    if status.local_bytes.zip(status.local_bytes_max).is_some_and(|(bytes, bound)| bound / 4 * 3 < bytes) {
+    if status.local_bytes.zip(status.local_bytes_max).is_some_and(|(bytes, bound)| bytes > bound / 4 * 3) {
         let advice = match status.phase {
             BucketPhase::Detaching => {
                 "Raise or remove local_bytes in blockraft.toml: detaching needs local space for all blocks."

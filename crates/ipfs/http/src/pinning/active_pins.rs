@@ -66,7 +66,7 @@ impl ActivePins {
         let mut stalled = self.stalled.lock();
         stalled.remove(&pin);
         if let Err(PinError::Read(error @ ReadError::Bucket { .. })) = filled {
-            if PINS_MAX <= stalled.len() {
+            if stalled.len() >= PINS_MAX {
                 stalled.pop_first();
             }
             stalled.insert(pin, error.clone());

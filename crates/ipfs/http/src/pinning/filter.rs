@@ -45,7 +45,7 @@ impl PinListFilter {
                     let roots = filter.roots.get_or_insert_default();
                     for text in value.split(',') {
                         cids += 1;
-                        if CIDS_MAX < cids {
+                        if cids > CIDS_MAX {
                             return Err(PinningError::bad_request(format!("a listing takes at most {CIDS_MAX} CIDs")));
                         }
                         roots.push(parse_cid(text)?);

@@ -102,7 +102,7 @@ impl NewestPins<'_> {
 
     fn ends_before(&self, pin: &PinInfo) -> bool {
         let millisecond = pin.id.map(|id| CreatedAt::of(id, pin.created).millisecond());
-        self.filter.limit <= self.kept && millisecond < self.entries.keys().next().copied()
+        self.kept >= self.filter.limit && millisecond < self.entries.keys().next().copied()
     }
 
     async fn look_at(&mut self, pin: PinInfo) -> Result<(), PinningError> {

@@ -81,7 +81,7 @@ pub(crate) async fn announce(served: &HandlerState) -> Infallible {
     let (mut memberships, mut roles) = (node.memberships(), node.roles());
     loop {
         // Both waits fail only on a node that has stopped.
-        let _stopped = memberships.wait_for(|in_force| 1 < in_force.membership.members().count()).await.is_err();
+        let _stopped = memberships.wait_for(|in_force| in_force.membership.members().count() > 1).await.is_err();
         let _stopped = roles.wait_for(|role| role.leader.is_some()).await.is_err();
         // If the replica is behind, the change is refused, or a later look finds the difference.
         if let Ok(known) = node.reference(name.clone(), Consistency::Local).await {

@@ -15,11 +15,11 @@ pub(crate) struct PartCount {
 impl PartCount {
     pub(crate) fn admit(&mut self, path: &[u8]) -> Result<(), RpcError> {
         self.parts += 1;
-        if PARTS_MAX < self.parts {
+        if self.parts > PARTS_MAX {
             return Err(RpcError::new(format!("more than {PARTS_MAX} files in one upload")));
         }
         self.name_bytes += path.len();
-        if NAME_BYTES_MAX < self.name_bytes {
+        if self.name_bytes > NAME_BYTES_MAX {
             return Err(RpcError::bad_request(format!("more than {NAME_BYTES_MAX} bytes of names in one upload")));
         }
         Ok(())
@@ -28,11 +28,11 @@ impl PartCount {
 
 /// A path within the limits, without empty names and `.`.
 pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, RpcError> {
-    if PATH_BYTES_MAX < path.len() {
+    if path.len() > PATH_BYTES_MAX {
         return Err(RpcError::bad_request(format!("a path of an upload has at most {PATH_BYTES_MAX} bytes")));
     }
     let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|name| !matches!(*name, b"" | b".")).collect();
-    if names.contains(&&b".."[..]) || DEPTH_MAX < names.len() {
+    if names.contains(&&b".."[..]) || names.len() > DEPTH_MAX {
         let path = String::from_utf8_lossy(path);
         return Err(RpcError::bad_request(format!("{path:?} can't be the path of an upload")));
     }
@@ -41,10 +41,10 @@ pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, RpcError> {
 
 /// Bounds the directories, also those without a part. Each takes far more memory than its name, and a line of the answer.
 pub(crate) fn check_directories(tree: &TreeBuilder<'_>) -> Result<(), RpcError> {
-    if DIRECTORIES_MAX < tree.directory_count() {
+    if tree.directory_count() > DIRECTORIES_MAX {
         return Err(RpcError::bad_request(format!("more than {DIRECTORIES_MAX} directories in one upload")));
     }
-    if ALL_PATH_BYTES_MAX < tree.directory_path_bytes() {
+    if tree.directory_path_bytes() > ALL_PATH_BYTES_MAX {
         let refusal = format!("more than {ALL_PATH_BYTES_MAX} bytes of paths of directories in one upload");
         return Err(RpcError::bad_request(refusal));
     }

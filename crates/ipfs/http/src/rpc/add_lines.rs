@@ -62,7 +62,7 @@ impl ProgressLines {
     pub(crate) fn advance(&self, more: usize) {
         let (line, bytes) = &mut *self.state.lock();
         *bytes += more as u64;
-        if more != 0 && line.bytes.is_none_or(|told| PROGRESS_BYTES <= *bytes - told) {
+        if more != 0 && line.bytes.is_none_or(|told| *bytes - told >= PROGRESS_BYTES) {
             line.bytes = Some(*bytes);
             self.output.try_send_line(line);
         }

@@ -181,7 +181,7 @@ fn late_failure(request: &Parts) -> LateFailure {
     let headers = &request.headers;
     let asks = headers.get_all(TE).iter().any(|value| value.as_bytes().eq_ignore_ascii_case(b"trailers"));
     // Firefox and some proxies ask for trailers on their own, and pass no trailer on.
-    let reads = asks && Version::HTTP_10 < request.version && !is_browser(headers) && !is_forwarded(headers);
+    let reads = asks && request.version > Version::HTTP_10 && !is_browser(headers) && !is_forwarded(headers);
     if reads { LateFailure::Trailer } else { LateFailure::Break }
 }
 

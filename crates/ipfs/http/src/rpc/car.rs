@@ -86,7 +86,7 @@ impl CarImportOptions {
                     roots.push(root);
                 }
             }
-            if ROOTS_MAX < roots.len() {
+            if roots.len() > ROOTS_MAX {
                 return Err(RpcError::new(format!("more than {ROOTS_MAX} roots in one upload")));
             }
         }

@@ -87,7 +87,7 @@ impl CommandSignature {
     /// Refuses surplus arguments.
     pub(crate) fn count_arguments(&self, query: &RpcQuery) -> Result<(), RpcError> {
         let sent = query.arguments().filter(|argument| !argument.is_empty()).count();
-        match self.arguments_max.filter(|most| *most < sent) {
+        match self.arguments_max.filter(|most| sent > *most) {
             Some(most) => {
                 Err(RpcError::bad_request(format!("too many arguments: the command takes {most}, not {sent}")))
             }

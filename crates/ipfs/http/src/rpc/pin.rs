@@ -244,7 +244,7 @@ pub(crate) async fn verify(call: RpcCall) -> Result<Response, RpcError> {
                 output.line(&json!({ "Cid": text.text(&root), "Ok": missing.is_empty(), "BadNodes": bad })).await?;
             }
         }
-        if LOST_LISTED_MAX <= node.scrub_status().unrepairable {
+        if node.scrub_status().unrepairable >= LOST_LISTED_MAX {
             return Err(RpcError::new(
                 "the node's list of lost blocks is full, so more pins may be broken: run `blockraft scrub`",
             ));

@@ -13,7 +13,7 @@ use crate::rpc::pins_by_cid::{PinsByCid, whole_dags};
 /// The options for a pin by Kubo's rules.
 pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOptions, RpcError> {
     let name = name.unwrap_or_default();
-    if LABEL_BYTES_MAX < name.len() {
+    if name.len() > LABEL_BYTES_MAX {
         return Err(RpcError::bad_request(format!("a pin's name has at most {LABEL_BYTES_MAX} bytes")));
     }
     if [MFS_PIN, DENYLIST_PIN].contains(&name) {

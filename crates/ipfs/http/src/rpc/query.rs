@@ -43,7 +43,7 @@ impl RpcQuery {
     pub(crate) fn add_arguments(&mut self, text: &str) -> Result<(), RpcError> {
         let lines = text.lines().filter(|line| !line.is_empty());
         self.pairs.extend(lines.take(LINES_MAX + 1).map(|line| ("arg".to_owned(), line.to_owned(), None)));
-        if LINES_MAX < self.pairs.len() {
+        if self.pairs.len() > LINES_MAX {
             return Err(RpcError::bad_request(format!("more than {LINES_MAX} arguments; send them in several calls")));
         }
         Ok(())

@@ -26,7 +26,7 @@ pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
         (false, None | Some("")) => "<dst>".to_owned(),
         (false, Some(form)) => form.to_owned(),
     };
-    if LINK_NAMES_MAX < form.matches(LINK_NAME).count() {
+    if form.matches(LINK_NAME).count() > LINK_NAMES_MAX {
         return Err(RpcError::bad_request(format!("option format has {LINK_NAME} more than {LINK_NAMES_MAX} times")));
     }
     let mut roots = Vec::new();

@@ -54,7 +54,7 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
             }
             (after, spared) = (sweep.next, spared + sweep.spared_blocks);
             if after.is_none() {
-                if 0 < spared {
+                if spared > 0 {
                     // Kubo's clients take any further line for a removed block or for an error.
                     tracing::info!(blocks = spared, "collection_spared_uploads");
                 }

@@ -97,7 +97,7 @@ impl UploadPart {
                 return Ok(None);
             }
             bytes.extend_from_slice(&piece);
-            if reservation.is_none() && UNCHARGED_BYTES_MAX < bytes.len() {
+            if reservation.is_none() && bytes.len() > UNCHARGED_BYTES_MAX {
                 reservation = Some(budget.reserve(bytes_max).await);
             }
         }
@@ -148,7 +148,7 @@ impl BodyChunks {
             self.unread.store(0, Ordering::Relaxed);
             bytes += piece.len();
             let wait_max = REFUSED_TIMEOUT + Duration::from_secs((bytes / DRAINED_RATE_MIN) as u64);
-            if DRAINED_BYTES_MAX < bytes || wait_max < began.elapsed() {
+            if bytes > DRAINED_BYTES_MAX || began.elapsed() > wait_max {
                 return;
             }
         }
@@ -178,7 +178,7 @@ impl Stream for BodyChunks {
         let next = self.body.lock().poll_next_unpin(context);
         let Poll::Ready(Some(Ok(piece))) = next else { return next };
         self.has_given = true;
-        if UNREAD_BYTES_MAX < self.unread.fetch_add(piece.len(), Ordering::Relaxed) {
+        if self.unread.fetch_add(piece.len(), Ordering::Relaxed) > UNREAD_BYTES_MAX {
             return Poll::Ready(Some(Err(io::Error::other("the headers of a part are too long"))));
         }
         Poll::Ready(Some(Ok(piece)))

@@ -35,7 +35,7 @@ impl<'a> UploadedNames<'a> {
 
     fn remember(&self, blocks: &[Block]) {
         let mut names = self.names.lock();
-        if NAMES_MIN <= names.newer.len() {
+        if names.newer.len() >= NAMES_MIN {
             let full = take(&mut names.newer);
             names.older = full;
         }

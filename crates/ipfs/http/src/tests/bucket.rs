@@ -45,7 +45,7 @@ async fn metrics_and_overview_follow_packs_reads_and_an_outage() {
     cold.evict_all().await;
     cold.node().bucket(BucketOperation::Checkpoint).await.unwrap();
     cold.await_status(|status| !status.has_changed && status.checkpoint_wanted <= status.checkpoint_done).await;
-    cold.await_status(|status| 2 <= status.checkpoints).await;
+    cold.await_status(|status| status.checkpoints >= 2).await;
     for _ in 0..3 {
         assert_eq!(cold.rpc(&format!("block/get?arg={block}")).await.status, 200);
     }
@@ -77,9 +77,9 @@ async fn metrics_and_overview_follow_packs_reads_and_an_outage() {
         assert_eq!(value(&metrics, name), Some(expected), "{name}");
     }
     for kind in ["get", "put", "list", "delete"] {
-        assert!(Some(0) < value(&metrics, &format!("requests_total{{kind=\"{kind}\"}}")), "{kind}");
+        assert!(value(&metrics, &format!("requests_total{{kind=\"{kind}\"}}")) > Some(0), "{kind}");
     }
-    assert!(Some(1000) < value(&metrics, "read_bytes_total").min(value(&metrics, "written_bytes_total")));
+    assert!(value(&metrics, "read_bytes_total").min(value(&metrics, "written_bytes_total")) > Some(1000));
     let overview: Value = serde_json::from_str(&text(&cold, "/overview").await).unwrap();
     let figures = ["phase", "cold_bytes", "reads", "cold_reads", "cache_hits", "problems"];
     assert_eq!(json!(figures.map(|name| &overview["bucket"][name])), json!(["attached", 1000, 3, 3, 2, []]));
@@ -90,7 +90,7 @@ async fn metrics_and_overview_follow_packs_reads_and_an_outage() {
     let metrics = text(&cold, "/metrics").await;
     let names = ["trouble", "backlog_blocks", "backlog_bytes", "checkpoint_outdated"];
     assert_eq!(names.map(|name| value(&metrics, name)), [1, 1, 500, 1].map(Some));
-    assert!(Some(0) < value(&metrics, "failed_requests_total"));
+    assert!(value(&metrics, "failed_requests_total") > Some(0));
     assert!(!metrics.contains(ADDRESS) && !metrics.contains(CAUSE));
 }
 

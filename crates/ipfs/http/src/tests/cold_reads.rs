@@ -76,7 +76,7 @@ async fn a_block_with_links_outlasts_newer_blocks() {
     let newer = cold.site.add_block(Codec::RAW, vec![1; 100_000]).await;
     cold.attach().await;
     cold.node().set_cold_policy(policy(Some(150_000)));
-    cold.await_status(|status| 100_000 <= status.traffic.evicted_bytes).await;
+    cold.await_status(|status| status.traffic.evicted_bytes >= 100_000).await;
     assert_eq!((has_copy(&dir).await, has_copy(&newer).await), (true, false));
 }
 
@@ -89,7 +89,7 @@ async fn the_rpc_reads_and_pins_evicted_blocks() {
     cold.evict_all().await;
 
     body(&cold.rpc(&format!("pin/add?arg={dir}")).await, 200);
-    assert!(0 < cold.node().bucket_status().traffic.cold_reads, "the links were read from the bucket");
+    assert!(cold.node().bucket_status().traffic.cold_reads > 0, "the links were read from the bucket");
     assert!(cold.rpc("pin/ls?type=recursive").await.text().contains(&dir.to_string()));
     assert_eq!(body(&cold.rpc(&format!("cat?arg={file}")).await, 200), TEXT);
     assert_eq!(body(&cold.rpc(&format!("block/get?arg={block}")).await, 200), b"a block");

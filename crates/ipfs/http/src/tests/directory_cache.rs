@@ -59,7 +59,7 @@ async fn a_cached_shard_is_not_read_again_but_must_be_present_and_allowed() {
         }
     }
     let (path, passed) = deepest;
-    assert!(3 <= passed.len(), "no two names share a bucket");
+    assert!(passed.len() >= 3, "no two names share a bucket");
     site.denylist.replace(format!("/ipfs/{}", passed[1]).parse().unwrap());
     assert_eq!(site.get(&path, &[]).await.status, 410);
     site.denylist.replace(Default::default());

@@ -107,7 +107,7 @@ fn idle_connections() -> usize {
     let files = if raised.is_ok() { limit.maximum } else { limit.current };
     let files = files.map_or(usize::MAX, |files| usize::try_from(files).unwrap());
     let number = files.saturating_sub(ALL_CONNECTIONS + FILES_OF_OTHER_TESTS).min(10_000);
-    assert!(ALL_CONNECTIONS < number, "{files} open files are too few for this test");
+    assert!(number > ALL_CONNECTIONS, "{files} open files are too few for this test");
     println!("{number} idle connections; the limit is {files} open files");
     number
 }

@@ -71,7 +71,7 @@ impl FakeSwarm {
 
     /// Whether a fetch is waiting for blocks.
     pub(crate) fn is_asked(&self) -> bool {
-        0 < self.source.blocks.receiver_count()
+        self.source.blocks.receiver_count() > 0
     }
 
     pub(crate) fn origins(&self) -> Vec<String> {

@@ -22,7 +22,7 @@ async fn each_metric_of_the_dashboard_and_the_alerts_exists() {
 #[test]
 fn each_alert_says_what_to_do() {
     let count = |text: &str| ALERTS.matches(text).count();
-    assert!(10 < count("- alert: "));
+    assert!(count("- alert: ") > 10);
     assert_eq!((count(" summary: "), count(" action: ")), (count("- alert: "), count("- alert: ")));
 }
 

@@ -60,7 +60,7 @@ fn mutated_add_defaults_never_combine_cid_version_0_with_another_hash() {
     check_parser(&samples, |bytes| {
         let Ok(defaults) = AddDefaults::parse(String::from_utf8_lossy(bytes).split(',')) else { return false };
         assert!(defaults.cid_version != Some(CidVersion::V0) || defaults.recipe.hash == HashCode::Sha2_256);
-        assert!(0 < defaults.recipe.profile.chunk_bytes && 1 < defaults.recipe.profile.links_per_node);
+        assert!(defaults.recipe.profile.chunk_bytes > 0 && defaults.recipe.profile.links_per_node > 1);
         true
     });
 }

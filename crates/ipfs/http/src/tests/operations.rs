@@ -42,7 +42,7 @@ async fn every_line_of_the_metrics_can_be_parsed() {
     assert_eq!(metrics["blockraft_role{role=\"leader\"}"], 1.0);
     assert_eq!(metrics["blockraft_put_stage_seconds_count{stage=\"put\"}"], 1.0);
     assert!(metrics["blockraft_put_stage_seconds_sum{stage=\"put\"}"] < 60.0);
-    assert!(0.0 < metrics["blockraft_term"] && metrics["blockraft_applied_index"] <= metrics["blockraft_commit_index"]);
+    assert!(metrics["blockraft_term"] > 0.0 && metrics["blockraft_applied_index"] <= metrics["blockraft_commit_index"]);
 
     // A histogram's buckets grow up to the count.
     let buckets: Vec<_> = metrics.iter().filter(|(name, _)| name.contains("_bucket{stage=\"put\"")).collect();
@@ -59,7 +59,7 @@ fn parse(text: &str) -> BTreeMap<String, f64> {
     let (mut family, mut kind) = ("", "");
     let is_name = |name: &str| {
         let is_letter = |byte: u8| byte.is_ascii_alphabetic() || byte == b'_';
-        name.bytes().enumerate().all(|(index, byte)| is_letter(byte) || (0 < index && byte.is_ascii_digit()))
+        name.bytes().enumerate().all(|(index, byte)| is_letter(byte) || (index > 0 && byte.is_ascii_digit()))
     };
     assert!(text.ends_with('\n'));
     for line in text.lines() {

@@ -42,7 +42,7 @@ async fn the_page_comes_with_all_its_files_and_runs_no_other_scripts() {
         seen.extend(new.iter().cloned());
         waiting.extend(new);
     }
-    assert!(10 <= seen.len(), "{seen:?}");
+    assert!(seen.len() >= 10, "{seen:?}");
     assert_eq!(site.get("/", &[]).await.status, 404, "the gateway has stored pages only");
 }
 

@@ -138,7 +138,7 @@ pub(crate) async fn node_with(voters: u8, blocks: Arc<MemoryStore>) -> Node {
     };
     let mut config = NodeConfig::new(identity, Membership::of_voters((1..=voters).map(member)));
     // With more voters, nobody answers in any case.
-    config.limits.request_timeout = if 1 < voters { Duration::from_millis(100) } else { WATCHDOG };
+    config.limits.request_timeout = if voters > 1 { Duration::from_millis(100) } else { WATCHDOG };
     blockraft_node::start(config, parts).await.unwrap()
 }
 

@@ -88,7 +88,7 @@ async fn a_paused_download_is_cut_off_for_a_request_that_needs_its_slot() {
         let started = tokio::time::Instant::now();
         // Refusals are right until the stall is long enough.
         while as_time_passes(site.get("/ipfs/bafkqaaa", &[])).await.status == 429 {}
-        assert!(STALL_GRACE <= started.elapsed());
+        assert!(started.elapsed() >= STALL_GRACE);
         let response = finish(paused).await;
         assert_eq!(response.ending, Ending::CutOff);
         assert!(response.body.len() < 1 << 20, "the system kept the unsent bytes");
@@ -128,7 +128,7 @@ async fn a_paused_http_2_stream_gives_way() {
         let (other, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
         let started = tokio::time::Instant::now();
         while as_time_passes(tls::ask(&other, asked("/ipfs/bafkqaaa"))).await.unwrap().status() == 429 {}
-        assert!(STALL_GRACE <= started.elapsed() && started.elapsed() < STALL_TIMEOUT);
+        assert!(started.elapsed() >= STALL_GRACE && started.elapsed() < STALL_TIMEOUT);
         while let Ok(piece) = paused.data().await.expect("a reset instead of the end") {
             let _is_reset = paused.flow_control().release_capacity(piece.len());
         }

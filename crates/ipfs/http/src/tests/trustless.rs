@@ -161,7 +161,7 @@ async fn paths_lead_through_sharded_directories_and_linked_values() {
     let shards = car(&site, &format!("/ipfs/{directory}?format=car&dag-scope=entity")).await;
     let everything = car(&site, &format!("/ipfs/{directory}?format=car")).await;
     assert_eq!(everything.len(), shards.len() + 300);
-    assert!(1 < shards.len() && shards.iter().all(|cid| cid.codec() == Codec::DAG_PB));
+    assert!(shards.len() > 1 && shards.iter().all(|cid| cid.codec() == Codec::DAG_PB));
 
     let json = format!(r#"{{"files":[{{"/":"{directory}"}}],"size":300}}"#);
     let value = site.add_block(Codec::DAG_JSON, json).await;

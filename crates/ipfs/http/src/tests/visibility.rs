@@ -156,7 +156,7 @@ async fn a_site_is_public_under_its_host_and_leads_to_no_other_root() {
     }
     let paths = ["/ipfs", "/..", "/%2e%2e", "/routing/v1/providers"].map(|start| format!("{start}/{other}"));
     for target in paths.iter().map(String::as_str).chain(["/a", "/b", "/c"]) {
-        assert!(400 <= site.get(target, &[host]).await.status, "{target}");
+        assert!(site.get(target, &[host]).await.status >= 400, "{target}");
     }
     assert_eq!(site.get(&format!("/ipfs/{root}/"), &[]).await.status, 401);
 }

@@ -25,7 +25,7 @@ impl ClockJumpDetector {
     pub(crate) fn note(&mut self, now: Duration, wall: u64) {
         let passed = u64::try_from(now.saturating_sub(self.believed.0).as_millis()).unwrap_or(u64::MAX);
         let lead = wall.saturating_sub(self.believed.1.saturating_add(passed));
-        if JUMP_MIN < lead.saturating_sub(self.jump.map_or(0, |(_, lead)| lead)) {
+        if lead.saturating_sub(self.jump.map_or(0, |(_, lead)| lead)) > JUMP_MIN {
             self.jump = Some((now, lead));
         }
         if lead <= JUMP_MIN || self.jump.is_some_and(|(since, _)| self.lasts <= now.saturating_sub(since)) {
@@ -36,7 +36,7 @@ impl ClockJumpDetector {
     /// Whether the member may report its clock, if the first due pin has this expiry.
     pub(crate) fn allows(&mut self, now: Duration, expiry: u64) -> bool {
         // A jump before the start looks like a long outage, or like the restore of an old backup.
-        let overdue = (OVERDUE_MIN < self.start.1.saturating_sub(expiry)).then_some(self.start.0);
+        let overdue = (self.start.1.saturating_sub(expiry) > OVERDUE_MIN).then_some(self.start.0);
         let since = self.jump.map(|(since, _)| since).or(overdue);
         let left = since.map_or(Duration::ZERO, |since| self.lasts.saturating_sub(now.saturating_sub(since)));
         if !core::mem::replace(&mut self.has_warned, !left.is_zero()) && self.has_warned {

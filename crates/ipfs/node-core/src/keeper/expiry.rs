@@ -85,7 +85,7 @@ pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Du
     let (round, term) = (clocks.round(), host.rows().state().position.term);
     seen.take_if(|(seen, _)| *seen != round);
     let (_, since) = *seen.get_or_insert((round, host.now()));
-    if round.term < term || ROUND_TIME <= host.now().saturating_sub(since) {
+    if round.term < term || host.now().saturating_sub(since) >= ROUND_TIME {
         return host.commit(LifetimeCommand::ForgetClocks.into()).await.map(|_| false);
     }
     // Read after the round, which each later configuration ends.

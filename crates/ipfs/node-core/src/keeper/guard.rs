@@ -124,7 +124,7 @@ async fn spare_dag(
             continue;
         }
         reads += 1;
-        if READS_MAX < reads {
+        if reads > READS_MAX {
             return Ok(false);
         }
         let links = match read(replica, move |rows| rows.links(&dag_node)).await?.value {
@@ -132,7 +132,7 @@ async fn spare_dag(
             None => replica.read_links(dag_node).await?,
         };
         ahead.extend(links.as_slice().iter().filter(|link| met.insert(**link)));
-        if DAG_NODES_MAX < met.len() as u64 {
+        if met.len() as u64 > DAG_NODES_MAX {
             return Ok(false);
         }
     }
@@ -187,7 +187,7 @@ impl IncompletePins {
         if pin.is_some_and(|pin| pin.phase == PinPhase::Releasing) && self.releasing.len() < LIST_LIMIT_MAX {
             self.releasing.insert(id);
         }
-        if KNOWN_MAX < self.known.len() {
+        if self.known.len() > KNOWN_MAX {
             let pins = self.known.pop_first().into_iter().chain(self.forgotten);
             self.forgotten = pins.min_by_key(|(_, progress)| progress.standstill(now));
         }

@@ -18,7 +18,7 @@ pub(crate) struct PinQueue {
 
 impl PinQueue {
     pub(crate) fn add(&mut self, pin: PinId, due: Duration) {
-        if PINS_MAX <= self.pins.len() {
+        if self.pins.len() >= PINS_MAX {
             self.has_overflowed = true;
         } else if self.pins.insert(pin, true).is_none() {
             self.queue.insert((due, pin), PinTaskState::default());

@@ -34,7 +34,7 @@ pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bo
         return Ok(false);
     }
     let (mut left, mut after) = (frontier.lacking.min(limit) as usize, None);
-    while 0 < left {
+    while left > 0 {
         let count = left.min(LIST_LIMIT_MAX);
         let page = rows.lacking(&id, after, count)?.value;
         // The page omits the blocks that have come.

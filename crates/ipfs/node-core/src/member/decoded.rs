@@ -106,7 +106,7 @@ impl DecodedBody {
     /// Whether the body has any inlined blocks.
     #[must_use]
     pub(crate) const fn has_inlined(&self) -> bool {
-        0 < self.inlined_count
+        self.inlined_count > 0
     }
 
     /// Whether all inlined blocks have the right hash, as found here or by the leader that sent the body.
@@ -209,7 +209,7 @@ impl BodyCacheState {
         }
         self.order.push_back(digest);
         self.bytes += bytes;
-        while KEPT_BYTES_MAX < self.bytes
+        while self.bytes > KEPT_BYTES_MAX
             && let Some(oldest) = self.order.pop_front()
         {
             self.remove(&oldest);

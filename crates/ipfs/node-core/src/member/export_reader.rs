@@ -88,7 +88,7 @@ impl<'a> ExportReader<'a> {
             chunk.rows.push(marker(records_sent));
             chunk.rest = MoreRows::More;
         }
-        if 0 < self.records {
+        if self.records > 0 {
             self.ends.retain(|end| end.after != chunk.rows.last().map(|row| row.named.name));
             self.ends.push_back(ChunkBoundary {
                 after: chunk.rows.last().map(|row| row.named.name),

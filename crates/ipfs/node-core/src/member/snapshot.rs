@@ -111,7 +111,7 @@ fn seal<P>(
 ) -> Result<ExchangeInput<P>, SnapshotImportError> {
     let SnapshotManifest { position, chain, blocks, bytes, membership, membership_index } = manifest;
     let state = blockraft_catalog::CatalogState { position, chain, blocks, bytes };
-    let membership = (LogIndex::ZERO < membership_index).then_some((membership_index, membership));
+    let membership = (membership_index > LogIndex::ZERO).then_some((membership_index, membership));
     let outcome = match importer.seal(&CatalogManifest { state, membership }) {
         Ok(()) => SealOutcome::Whole,
         Err(error @ (SnapshotImportError::Totals { .. } | SnapshotImportError::PinTotals)) => {

@@ -289,7 +289,7 @@ impl WriteMachine {
         }
         let not_proposed_reason = match outcome {
             Some(Ok(())) => {
-                if self.deadline <= view.now {
+                if view.now >= self.deadline {
                     self.deadline = MonotonicTime(view.now.0.saturating_add(self.within));
                 }
                 return self.submit();

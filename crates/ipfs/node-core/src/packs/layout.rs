@@ -66,7 +66,7 @@ pub async fn read(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Resu
     if range.is_empty() {
         return Ok(Some(Bytes::new()));
     }
-    if OBJECT_BYTES_MAX < range.end {
+    if range.end > OBJECT_BYTES_MAX {
         return Ok(None);
     }
     match store.get(key, range.clone()).await {

@@ -172,7 +172,7 @@ impl BackupManifest {
         let mut lines = text.lines();
         let line =
             lines.next().filter(|line| lines.next() == Some(&digest(line.as_bytes()))).ok_or(FormatError::Damaged)?;
-        if serde_json::from_str(line).is_ok_and(|FormatHeader { format }| LAYERED_FORMAT < format) {
+        if serde_json::from_str(line).is_ok_and(|FormatHeader { format }| format > LAYERED_FORMAT) {
             return Err(FormatError::Newer);
         }
         serde_json::from_str(line).ok().filter(|backup: &Self| backup.id == id).ok_or(FormatError::Damaged)

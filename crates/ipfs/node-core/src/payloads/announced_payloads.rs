@@ -54,7 +54,7 @@ impl AnnouncedPayloads {
     pub(crate) fn refuse(&mut self, ticket: RemoteTicket, peer: NodeId, refused_max: usize) {
         let refused = self.refused.entry(peer).or_default();
         refused.insert(ticket);
-        if refused_max < refused.len() {
+        if refused.len() > refused_max {
             refused.pop_first();
         }
     }

@@ -343,7 +343,7 @@ impl<P: Payload> Dissemination<P> {
         for peer in queues.map(|(peer, _)| *peer).collect::<Vec<_>>() {
             self.fill(peer, round);
         }
-        let late = |put: &OpenPut| put.stage == PutStage::Waiting && put.deadline <= round.now;
+        let late = |put: &OpenPut| put.stage == PutStage::Waiting && round.now >= put.deadline;
         // As long as bytes of the block are on their way, the put may succeed. A receipt mustn't outlive the staged block.
         let last = round.config.grace_ticks - round.config.push_ticks_max - round.config.put_ticks_max;
         let goes_on =

@@ -321,7 +321,7 @@ impl Fetches {
                 (&mut self.snapshot, (round.config.snapshot_fetches_max, round.config.snapshot_fetch_bytes_max))
             }
         };
-        let is_wide = pool == FetchPool::Snapshot && SNAPSHOT_LEAST <= credit.count;
+        let is_wide = pool == FetchPool::Snapshot && credit.count >= SNAPSHOT_LEAST;
         let bytes_max = if is_wide { bytes_max.min(snapshot_bytes_max(want.length)) } else { bytes_max };
         let is_too_fast = pool == FetchPool::Snapshot && self.snapshot_tokens <= 0;
         if is_too_fast || !credit.has_capacity(want.length, round.now, (count_max.min(window), bytes_max)) {

@@ -44,8 +44,8 @@ impl FetchWindow {
         let (waited, timeout) = (now.saturating_sub(asked_at), config.fetch_ticks_max);
         let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(timeout) <= now);
         // Answers in a mostly empty window prove nothing about a wider one.
-        let is_used = self.fetches_max() < 2 * in_flight;
-        if timeout / 2 < waited {
+        let is_used = 2 * in_flight > self.fetches_max();
+        if waited > timeout / 2 {
             self.extra = self.extra.saturating_sub(1);
         } else if waited <= timeout / 4 && is_calm && is_used {
             self.extra += 1;

@@ -353,7 +353,7 @@ impl<P: Payload> BlockLedger<P> {
     pub(crate) fn compacted(&mut self, through: LogIndex) -> LogIndex {
         let mut settled = 0;
         while let Some(first) = self.held.first_entry().filter(|first| *first.key() <= through) {
-            if SETTLED_AT_ONCE <= settled {
+            if settled >= SETTLED_AT_ONCE {
                 return self.compacted;
             }
             let (index, names) = first.remove_entry();

@@ -26,7 +26,7 @@ impl LostBlocks {
 
     /// Begins another snapshot.
     pub(crate) fn begin(&mut self) {
-        if LOST_MAX < self.earlier.len() + self.present.len() {
+        if self.earlier.len() + self.present.len() > LOST_MAX {
             self.earlier.clear();
         }
         self.earlier.append(&mut self.present);

@@ -116,7 +116,7 @@ impl PendingProposals {
         if self.waiting_count == 0 {
             return Vec::new();
         }
-        let is_overdue = |proposal: &PendingProposal| !proposal.missing.is_empty() && proposal.deadline <= now;
+        let is_overdue = |proposal: &PendingProposal| !proposal.missing.is_empty() && now >= proposal.deadline;
         self.open.iter().filter(|(_, proposal)| is_overdue(proposal)).map(|(ticket, _)| *ticket).collect()
     }
 

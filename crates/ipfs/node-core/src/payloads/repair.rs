@@ -24,7 +24,7 @@ impl OpenRepairs {
     }
 
     pub(crate) fn overdue(&self, now: u64) -> Vec<Multihash> {
-        self.deadlines.iter().filter(|(_, deadline)| **deadline <= now).map(|(name, _)| *name).collect()
+        self.deadlines.iter().filter(|(_, deadline)| now >= **deadline).map(|(name, _)| *name).collect()
     }
 
     pub(crate) fn names(&self) -> Vec<Multihash> {

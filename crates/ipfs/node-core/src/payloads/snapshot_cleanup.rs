@@ -88,7 +88,7 @@ impl SnapshotCleanup {
                 Err(index) if index == chunk.rows.len() && chunk.rest == MoreRows::More => {
                     return CleanupStep::NextChunk;
                 }
-                _ if config.reclaims_max <= ledger.reclaiming() + reclamation.checking() => return CleanupStep::Store,
+                _ if ledger.reclaiming() + reclamation.checking() >= config.reclaims_max => return CleanupStep::Store,
                 _ => ledger.shed(name, out),
             }
             self.page.pop_front();

@@ -247,8 +247,8 @@ impl SnapshotExports {
             // Deletes alone take no further space.
             let bytes = kept.bytes.min(written(export.pinned));
             export.used_at.saturating_add(config.export_ticks_max) <= now
-                || config.pinned_entries_max < applied.since(export.pinned).max(kept.deleted_blocks)
-                || config.pinned_payload_bytes_max < bytes
+                || applied.since(export.pinned).max(kept.deleted_blocks) > config.pinned_entries_max
+                || bytes > config.pinned_payload_bytes_max
         };
         self.close_if(is_over, out);
         if self.open.is_empty() {

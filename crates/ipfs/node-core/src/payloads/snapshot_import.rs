@@ -208,7 +208,7 @@ impl SnapshotImport {
         let covers = match &self.stage {
             ImportStage::Idle => false,
             ImportStage::Asking { from: asked, .. } => *asked == from,
-            ImportStage::Pulling(pull) => least <= pull.source.manifest.position.index,
+            ImportStage::Pulling(pull) => pull.source.manifest.position.index >= least,
             // The snapshot is about to be installed, and meanwhile no other import may write beside the state. If the
             // snapshot is too old, the leader's next offer will tell.
             ImportStage::Resting { .. } | ImportStage::Sealing(_) | ImportStage::Complete(_) => true,
@@ -346,7 +346,7 @@ impl SnapshotImport {
         if found {
             pull.moved_at = round.now;
             let waited = round.now.saturating_sub(pull.told_at);
-            if round.config.export_ticks_max / 4 <= waited {
+            if waited >= round.config.export_ticks_max / 4 {
                 pull.told_at = round.now;
                 let needed = ExportNeeded { export: pull.source.export, after: pull.source.manifest.position.index };
                 round.out.push(ExchangeEffect::Send {
@@ -465,7 +465,7 @@ impl SnapshotImport {
                 if matches!(pull.names, ChunkRequestState::Asked { at } if at.saturating_add(timeout) <= round.now) {
                     // On a slow line, the chunk may wait behind a long block, which a new beginning would discard.
                     let awaits_blocks = pull.chunks.iter().any(|filling| !filling.missing.is_empty());
-                    if CHUNK_REQUESTS_MAX <= pull.requests && !awaits_blocks {
+                    if pull.requests >= CHUNK_REQUESTS_MAX && !awaits_blocks {
                         self.failures.silences = self.failures.silences.saturating_add(1);
                         return self.ask(round);
                     }

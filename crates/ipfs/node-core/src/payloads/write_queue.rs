@@ -38,7 +38,7 @@ impl WriteQueue {
     /// takes any block.
     pub(crate) fn pop(&mut self, backlog: u64, backlog_max: u64) -> Option<Multihash> {
         let (&position, &BlockDescriptor { name, length }) = self.blocks.first_key_value()?;
-        if 0 < backlog && backlog_max < backlog + u64::from(length) {
+        if backlog > 0 && backlog + u64::from(length) > backlog_max {
             return None;
         }
         self.remove(position);

@@ -41,7 +41,7 @@ impl AccessTimes {
         self.reads = self.reads.wrapping_add(1);
         let read =
             AccessRecord { applied, number: self.reads, evictions: self.evictions, is_repeated: self.is_recent(name) };
-        if GENERATION_MAX <= self.young.len() {
+        if self.young.len() >= GENERATION_MAX {
             self.old = core::mem::take(&mut self.young);
         }
         self.young.insert(fingerprint(name), read);

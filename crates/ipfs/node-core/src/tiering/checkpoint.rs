@@ -150,7 +150,7 @@ impl Checkpointer {
         }
         round.change(ColdChange::PublishCheckpoint(begun)).await?;
         info!(id = backup.id, blocks = backup.blocks, is_full = parent.is_none(), "stored_checkpoint");
-        if 0 < backup.lost_blocks {
+        if backup.lost_blocks > 0 {
             warn!(id = backup.id, lost = backup.lost_blocks, "checkpoint_lacks_lost_blocks");
         }
         Ok((begun, backup))
@@ -189,7 +189,7 @@ impl Checkpointer {
         let Some(newest) = tier.published().next_back() else {
             // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
             let is_short = tier.queued.bytes <= FIRST_PACKS_MAX * round.policy.full_pack_bytes();
-            return CommandPosition::ZERO < tier.checkpoint_wanted || is_short;
+            return tier.checkpoint_wanted > CommandPosition::ZERO || is_short;
         };
         let is_periodic = round.policy.checkpoint_interval.as_secs() <= age
             && self.survey.has_outdated(round)
@@ -208,7 +208,7 @@ fn is_dispensable(round: &TaskRound<'_>, checkpoint: &Checkpoint) -> bool {
     let successors = round.tier.published().filter(|other| checkpoint.begun < other.begun).count();
     match checkpoint.state {
         CheckpointState::Open | CheckpointState::Dropped => true,
-        CheckpointState::Complete => 0 < successors,
+        CheckpointState::Complete => successors > 0,
         CheckpointState::Published => round.policy.checkpoints_kept.clamp(1, KEPT_MAX) <= successors,
     }
 }

@@ -112,7 +112,7 @@ impl ComparedPrefixes {
 
     async fn check_checkpoints(&self, tier: &BucketTier) -> Result<(), ColdError> {
         let chunks = self.copy.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
-        let point = tier.history.map(|history| history.newest.time).filter(|time| 0 < *time);
+        let point = tier.history.map(|history| history.newest.time).filter(|time| *time > 0);
         let point = point.map(|time| (POINTS, manifest::id(time, tier.epoch.0)));
         for (prefix, id) in tier.published().map(|it| (MANIFESTS, checkpoint_id(it))).chain(point).collect::<Vec<_>>() {
             let length = self.copy.list(prefix, manifest::parse_id).await?.remove(&id).unwrap_or(0);

@@ -74,7 +74,7 @@ impl CheckpointDraft {
         let mut pages = core::mem::take(&mut self.pages);
         while let Some(CheckpointPart::Page(page)) = self.parts.try_next().await? {
             let page = chunk::frame(&page.encode());
-            if self.chunk_bytes_max < pages.len() + page.len() {
+            if pages.len() + page.len() > self.chunk_bytes_max {
                 self.pages = page;
                 break;
             }

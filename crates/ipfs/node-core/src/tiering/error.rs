@@ -116,7 +116,7 @@ impl DeferredErrors {
         &mut self,
         work: impl Future<Output = Result<T, ColdError>>,
     ) -> Result<(), ColdError> {
-        if REFUSALS_MAX <= self.count {
+        if self.count >= REFUSALS_MAX {
             return Ok(());
         }
         match work.await {

@@ -219,7 +219,7 @@ impl PackPresence {
             let asking = async { round.prefix().await?.has(pack).await }.boxed();
             match select(asking, round.member.sleep(round.policy.beat * RESPONSE_BEATS)).await {
                 Either::Left((Ok(is_there), _)) => {
-                    if RESPONSES_MAX <= self.is_there.len() {
+                    if self.is_there.len() >= RESPONSES_MAX {
                         self.is_there.pop_last();
                     }
                     self.is_there.insert(pack.id, is_there);
@@ -238,7 +238,7 @@ impl EvictableBytes {
     fn add(&mut self, rank: EvictionRank, bytes: u64, needed: LogIndex) {
         let sum = self.0.entry(rank).or_default();
         *sum = (sum.0 + bytes, sum.1.max(needed));
-        if RANKS_MAX < self.0.len() {
+        if self.0.len() > RANKS_MAX {
             let share = self.0.values().map(|(bytes, _)| bytes).sum::<u64>().div_ceil(RANKS_MAX as u64 / 2);
             let (mut carried, mut left) = ((0, LogIndex::ZERO), self.0.len());
             self.0.retain(|_, sum| {

@@ -38,7 +38,7 @@ impl BlockFetcher {
             let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             let Some(last) = packs.last() else { break };
             after = last.id;
-            for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
+            for pack in packs.iter().filter(|pack| pack.live.blocks > 0) {
                 round.tier_now()?;
                 lacking = lacking.or(fetch_pack(round, &mut prefix, pack.id).await?);
                 if lacking.is_none() {

@@ -63,7 +63,7 @@ async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut i
     }
     let lead = id.index().0.saturating_sub(rows.state().position.index.0);
     let Ok(length) = u32::try_from(index.pack_bytes) else { return Ok(()) };
-    if offsets.is_empty() || LEAD_MAX < lead {
+    if offsets.is_empty() || lead > LEAD_MAX {
         return Ok(());
     }
     // Ids are positions in the log, so the new log has to pass this one.

@@ -31,7 +31,7 @@ impl PackCompactor {
         let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         if after == CommandPosition::ZERO {
             self.heals =
-                0 < round.tier.damaged_packs && round.has_passed(self.healed_at, round.policy.beat * HEAL_BEATS);
+                round.tier.damaged_packs > 0 && round.has_passed(self.healed_at, round.policy.beat * HEAL_BEATS);
             self.healed_at = if self.heals { Some(round.host.now()) } else { self.healed_at };
         }
         // A page that fails mustn't keep the walk from the other pages.
@@ -46,9 +46,9 @@ impl PackCompactor {
         }
         let full = round.policy.full_pack_bytes();
         let is_small = |pack: &PackRecord| !pack.is_damaged && weight(pack.live) < full / SMALL_PART;
-        let in_use = packs.iter().filter(|pack| pack.state == PackState::Sealed && 0 < pack.live.blocks);
+        let in_use = packs.iter().filter(|pack| pack.state == PackState::Sealed && pack.live.blocks > 0);
         let in_use = in_use.filter(|pack| pack.is_damaged || !round.tier.borrows(pack));
-        let merges = MERGED_MIN <= in_use.clone().filter(|pack| is_small(pack)).count();
+        let merges = in_use.clone().filter(|pack| is_small(pack)).count() >= MERGED_MIN;
         let is_due = |pack: &&PackRecord| match pack.is_damaged {
             true => self.heals,
             false => {

@@ -114,7 +114,7 @@ impl ChunkChecker {
                 self.0.insert(key);
             }
             sampled += length;
-            if SAMPLE_BYTES <= sampled {
+            if sampled >= SAMPLE_BYTES {
                 break;
             }
         }
@@ -148,11 +148,11 @@ fn is_outgrown(round: &TaskRound<'_>, parent: &BackupManifest) -> bool {
     let Some((dump, increments)) = layers.split_first() else { return true };
     let bytes = |layer: &DumpLayer| layer.chunks.iter().map(|(length, _)| length).sum::<u64>();
     bytes(dump) <= increments.iter().map(bytes).sum::<u64>().max(round.policy.small_catalog_bytes)
-        || CHECKPOINT_LAYERS_MAX <= layers.len()
+        || layers.len() >= CHECKPOINT_LAYERS_MAX
         // The dump has the names of the purged blocks.
         || dump.position.index < round.tier.purge_wanted.index()
         // A purge drops the earlier checkpoints, so its own must be independent of each other.
-        || 1 < round.policy.checkpoints_kept && round.tier.purged < round.tier.purge_wanted
+        || round.policy.checkpoints_kept > 1 && round.tier.purged < round.tier.purge_wanted
 }
 
 /// `None` if the manifest is missing or damaged.

@@ -16,10 +16,10 @@ pub(crate) async fn store_promotions(work: &TieringContext) {
     loop {
         let blocks = work.tiering_state.promotion_queue.first(KEPT_AT_ONCE).await;
         let count = fitting(work, &blocks);
-        if 0 < count {
+        if count > 0 {
             beats_left = SPACE_BEATS;
             join_all(blocks.into_iter().take(count).map(|block| keep(work, block))).await;
-        } else if 0 < beats_left {
+        } else if beats_left > 0 {
             beats_left -= 1;
             work.member.sleep(work.member.policy().beat).await;
             continue;

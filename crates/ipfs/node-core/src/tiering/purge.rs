@@ -26,7 +26,7 @@ pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError
             if tier.purges(pack) && pack.needs_healing() {
                 return Err(ColdError::Damaged { key: pack_key(pack) });
             }
-            if pack.state == PackState::Open || tier.purges(pack) && 0 < pack.live.blocks {
+            if pack.state == PackState::Open || tier.purges(pack) && pack.live.blocks > 0 {
                 return Ok(IDLE);
             }
             changed = changed.max(tier.purges(pack).then_some(pack.changed));

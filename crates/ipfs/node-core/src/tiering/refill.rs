@@ -80,7 +80,7 @@ impl LocalStoreRefiller {
             let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             let Some(last) = packs.last() else { break };
             after = last.id;
-            for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
+            for pack in packs.iter().filter(|pack| pack.live.blocks > 0) {
                 let bytes = lacking(round, pack.id).await?;
                 all += bytes;
                 wanted += if is_wanted(round, pack) { bytes } else { 0 };

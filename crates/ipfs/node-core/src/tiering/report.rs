@@ -31,7 +31,7 @@ impl StatusReporter {
         let suspects = tiering_state.take_suspects();
         for &id in &suspects {
             if let Some(pack) =
-                round.host.rows().pack(id)?.value.filter(|pack| !pack.is_damaged && 0 < pack.live.blocks)
+                round.host.rows().pack(id)?.value.filter(|pack| !pack.is_damaged && pack.live.blocks > 0)
             {
                 warn!(key = pack_key(&pack), "pack_damaged");
                 round.change(ColdChange::MarkDamaged(id)).await?;

@@ -30,7 +30,7 @@ impl Scrubber {
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let Some(interval) = round.policy.scrub_interval else { return Ok(IDLE) };
         let is_old = |pack: &PackRecord| round.has_passed(Some(Duration::from_secs(pack.checked)), interval);
-        let is_in_use = |pack: &PackRecord| 0 < pack.live.blocks && !pack.is_damaged;
+        let is_in_use = |pack: &PackRecord| pack.live.blocks > 0 && !pack.is_damaged;
         let is_due = |pack: &PackRecord| is_in_use(pack) && is_old(pack);
         let after = self.after;
         if after != CommandPosition::ZERO || self.due.is_empty() {
@@ -39,7 +39,7 @@ impl Scrubber {
                 page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |pack| pack.id);
             self.due.extend(page.iter().filter(|pack| is_due(pack)).map(|pack| (pack.checked, pack.id)));
             self.oldest = page.iter().filter(|pack| is_in_use(pack)).map(|pack| pack.checked).chain(self.oldest).min();
-            while DUE_MAX < self.due.len() {
+            while self.due.len() > DUE_MAX {
                 self.due.pop_last();
             }
             if self.after != CommandPosition::ZERO {

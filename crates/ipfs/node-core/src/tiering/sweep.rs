@@ -45,9 +45,9 @@ pub(crate) enum SweepReason {
 
 impl BucketSweeper {
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
-        let beats = if 0 < round.tier.damaged_packs { DAMAGED_BEATS } else { SWEEP_BEATS };
+        let beats = if round.tier.damaged_packs > 0 { DAMAGED_BEATS } else { SWEEP_BEATS };
         let adopted = round.tier.adopted.len();
-        let saw = (adopted, 0 < adopted && has_checkpoint(&round.tier));
+        let saw = (adopted, adopted > 0 && has_checkpoint(&round.tier));
         let mut interval = round.policy.beat * beats;
         if !round.work.orphans.lock().is_empty() {
             interval = interval.min(round.policy.removal_delay);
@@ -92,18 +92,18 @@ pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(
                 unfinished.extend(indexes.get_key_value(&object_of(pack)).map(|(object, length)| (*object, *length)));
             }
             indexes.remove(&object_of(pack));
-            if packs.remove(&object_of(pack)) != Some(pack.length.into()) && 0 < pack.live.blocks && !pack.is_damaged {
+            if packs.remove(&object_of(pack)) != Some(pack.length.into()) && pack.live.blocks > 0 && !pack.is_damaged {
                 confirm_missing(round, &prefix, pack).await?;
             }
         }
     }
-    let is_recovering = !has_checkpoint(&round.tier) && 0 < round.tier.former.len() + round.tier.adopted.len();
+    let is_recovering = !has_checkpoint(&round.tier) && round.tier.former.len() + round.tier.adopted.len() > 0;
     if !is_recovering && round.tier.holder().is_some() {
         for (object, length) in indexes.iter().filter(|(it, _)| round.tier.adopted.contains(&origin_of(**it).0)) {
             check_chosen_copies(round, &prefix, *object, *length).await?;
         }
     }
-    if is_recovering || 0 < round.tier_now()?.0.damaged_packs {
+    if is_recovering || round.tier_now()?.0.damaged_packs > 0 {
         rescue(round, &prefix, &unfinished).await?;
         rescue(round, &prefix, &indexes).await?;
     }
@@ -139,7 +139,7 @@ async fn remove_orphans(
             prefix.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
         orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
     }
-    if cause == SweepReason::Time && 0 < round.tier_now()?.0.damaged_packs {
+    if cause == SweepReason::Time && round.tier_now()?.0.damaged_packs > 0 {
         if !orphans.iter().any(|key| is_manifest(key)) {
             round.work.orphans.lock().cleared_epochs = round.tier.adopted.len();
         }

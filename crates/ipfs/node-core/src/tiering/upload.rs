@@ -47,7 +47,7 @@ impl PackUploader {
     #[must_use]
     pub fn is_full(policy: &ColdPolicy, amount: BlockTotals, next: u32) -> bool {
         let full = policy.full_pack_bytes();
-        0 < amount.blocks && (full <= amount.bytes || full < next.into() || BLOCKS_MAX as u64 <= amount.blocks)
+        amount.blocks > 0 && (full <= amount.bytes || full < next.into() || amount.blocks >= BLOCKS_MAX as u64)
     }
 
     /// Stores visible blocks as one pack, and gives them their places. Close packs as [`is_full`](Self::is_full) says.

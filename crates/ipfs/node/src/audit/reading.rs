@@ -81,7 +81,7 @@ fn read(
 ) -> Result<AuditFinding, AuditError> {
     let export = rows.export()?;
     drop(viewing);
-    let goes_on = || 0 < finding_slot.strong_count();
+    let goes_on = || finding_slot.strong_count() > 0;
     let digest = export.digest(&goes_on)?;
     let recount = (scope == AuditScope::Holds).then(|| export.recount(&goes_on)).transpose()?;
     for fault in recount.iter().flat_map(|recount| &recount.examples) {

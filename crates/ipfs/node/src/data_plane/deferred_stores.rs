@@ -67,7 +67,7 @@ impl DeferredStores {
 
 impl DeferredBlocks {
     fn is_full(&self) -> bool {
-        FULL_BLOCKS <= self.blocks.len() || FULL_BYTES <= self.bytes
+        self.blocks.len() >= FULL_BLOCKS || self.bytes >= FULL_BYTES
     }
 }
 

@@ -361,7 +361,7 @@ impl EffectExecutor {
         for serve in serves {
             match lengths.next().flatten().map(|length| length as usize) {
                 Some(length) if length <= SMALL_BYTES_MAX => {
-                    if SERVED_BYTES_MAX < bytes + length {
+                    if bytes + length > SERVED_BYTES_MAX {
                         let full = core::mem::take(&mut group);
                         self.spawn(|executor| async move { executor.serve_together(to, full).await });
                         bytes = 0;

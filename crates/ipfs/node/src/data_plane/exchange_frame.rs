@@ -142,7 +142,7 @@ pub(crate) fn has_mark(frame: &[u8], mark: u8) -> bool {
 /// Reads a group; errors call its members `what`.
 fn decode_group<T: DeserializeOwned>(frame: Bytes, what: &'static str) -> Result<Vec<T>, DecodeError> {
     let FrameGroup { members, .. } = without_bodies(frame::decode::<FrameGroup<T>>(FrameKind::Exchange, frame)?)?;
-    if GROUP_MEMBERS_MAX < members.len() {
+    if members.len() > GROUP_MEMBERS_MAX {
         return Err(DecodeError::TooMany { what, found: members.len() as u64, max: GROUP_MEMBERS_MAX as u64 });
     }
     Ok(members)

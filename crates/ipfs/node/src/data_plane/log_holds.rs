@@ -18,7 +18,7 @@ impl LogHolds {
     /// Keeps the entries after `index` until the returned value is dropped.
     pub(crate) fn hold(&self, index: LogIndex) -> Arc<LogIndex> {
         let (hold, mut all) = (Arc::new(index), self.holds.lock());
-        all.retain(|hold| 0 < hold.strong_count());
+        all.retain(|hold| hold.strong_count() > 0);
         all.push(Arc::downgrade(&hold));
         hold
     }

@@ -71,7 +71,7 @@ impl LogRepair {
         }
         drop(referenced);
         let count = lost.len();
-        if 0 < count {
+        if count > 0 {
             warn!(blocks = count, "blocks_without_copy");
         }
         let mut asked: Vec<RequestedBlock> = Vec::new();

@@ -146,9 +146,9 @@ impl DumpWorker {
         let applied = self.rows.state().position.index;
         let status = self.status.borrow();
         status.store == StoreStatus::Full
-            || NAMES_MAX < status.names
-            || HOLD_TIME_MAX < self.since.elapsed()
-            || self.hold.as_ref().is_some_and(|hold| status.bounds.pinned_entries_max < applied.since(**hold))
+            || status.names > NAMES_MAX
+            || self.since.elapsed() > HOLD_TIME_MAX
+            || self.hold.as_ref().is_some_and(|hold| applied.since(**hold) > status.bounds.pinned_entries_max)
     }
 }
 

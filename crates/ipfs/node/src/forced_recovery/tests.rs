@@ -110,7 +110,7 @@ async fn one_of_two_continues_alone_in_a_term_of_its_own_and_takes_writes() {
     let disks = Disks::of_voters(2);
     disks.start().await.expect("it starts from nothing").shutdown().await;
     let succession = appended(disks.recover(&[2]).await.expect("half of two can't go on"));
-    assert!(Term(TERMS_AHEAD) <= succession.hard_state.term);
+    assert!(succession.hard_state.term >= Term(TERMS_AHEAD));
     assert_eq!(disks.recover(&[2]).await.expect("again"), RecoveryPlan::AlreadySo);
     let node = disks.start().await.expect("it goes on");
     node.put(block(1)).await.expect("put");

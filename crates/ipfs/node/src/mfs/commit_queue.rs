@@ -46,7 +46,7 @@ impl CommitPermit {
             }
             let nodes = if !queue.nodes.contains(&own) {
                 [queue.nodes.as_slice(), &[own]].concat()
-            } else if QUEUE_TIMEOUT <= since.elapsed() {
+            } else if since.elapsed() >= QUEUE_TIMEOUT {
                 // The first node may be dead.
                 queue.nodes.iter().skip(1).copied().collect()
             } else {

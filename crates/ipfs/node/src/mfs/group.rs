@@ -64,7 +64,7 @@ impl MfsCommitter {
             // After a panic, the callers of the group hear that the outcome is unknown.
             let callers = driven(group.run()).await.unwrap_or(0);
             // Steady writers would otherwise split into two groups that take turns, at twice the commits.
-            if WRITES_MIN <= callers {
+            if callers >= WRITES_MIN {
                 let _late = timeout(begun.elapsed().min(LINGER_MAX), inbox.gather(callers.min(JOBS_MAX))).await;
             }
         }
@@ -168,7 +168,7 @@ impl CommitGroup<'_> {
         let root = draft.store().await.map_err(|_| CommitFailure::Deferred)?.root;
         let StagedDag { blocks, mut links } = stage.below(&root).ok_or(CommitFailure::Deferred)?;
         links.extend(self.jobs.iter().flat_map(|(job, _)| job.links.iter().cloned()));
-        if PUTS_MAX < blocks.len() || LINKS_MAX < links.iter().map(|(_, links)| 1 + links.len()).sum::<usize>() {
+        if blocks.len() > PUTS_MAX || links.iter().map(|(_, links)| 1 + links.len()).sum::<usize>() > LINKS_MAX {
             return Err(CommitFailure::Deferred);
         }
         Ok(Some((MfsCommit::new(before.map(ReferenceTarget), ReferenceTarget(root), links), blocks)))

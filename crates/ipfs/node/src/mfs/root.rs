@@ -209,7 +209,7 @@ impl Mfs {
             // A trial meets lost and cold blocks while other changes go on. A write has read its path already.
             self.draft(blocks).await?.apply(change).await?;
         }
-        let large = change.content().filter(|it| it.kind == EntryKind::Directory || EARLY_PIN_BYTES < it.total_size);
+        let large = change.content().filter(|it| it.kind == EntryKind::Directory || it.total_size > EARLY_PIN_BYTES);
         self.move_root(blocks, RootSource::Change(change), large.map(|content| &content.cid)).await
     }
 

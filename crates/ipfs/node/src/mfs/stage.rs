@@ -45,7 +45,7 @@ impl<'a> StagingAccess<'a> {
     /// Whether the commit should take no further change.
     pub(crate) fn is_full(&self) -> bool {
         let new = self.new.lock();
-        BLOCKS_MAX <= new.len() || BYTES_MAX <= new.values().map(|block| block.bytes().len()).sum::<usize>()
+        new.len() >= BLOCKS_MAX || new.values().map(|block| block.bytes().len()).sum::<usize>() >= BYTES_MAX
     }
 
     /// The new blocks that `root` leads to; `None` if links can't be read.
@@ -97,7 +97,7 @@ impl<'a> StagingAccess<'a> {
     fn spend(&self, length: usize) -> Result<(), AccessError> {
         let (blocks, bytes) = &mut *self.spent.lock();
         (*blocks, *bytes) = (*blocks + 1, *bytes + length);
-        if BLOCKS_MAX < *blocks || BYTES_MAX < *bytes {
+        if *blocks > BLOCKS_MAX || *bytes > BYTES_MAX {
             return Err(AccessError::new("staging blocks", OverBudget));
         }
         Ok(())

@@ -280,7 +280,7 @@ impl Node {
     pub(crate) async fn waste_level(&self, owner: &Owner, shared_bytes: u64) -> Result<WasteLevel, ReadError> {
         let (quota, waste) = self.quota_and_waste(owner).await?;
         // Unpinning resets a block's age only after the cluster's first GC command, so that command comes early.
-        let needs_ages = quota < waste.garbage_bytes && self.shared.reader.rows.collects_since().is_none();
+        let needs_ages = waste.garbage_bytes > quota && self.shared.reader.rows.collects_since().is_none();
         Ok(match level(quota, waste) {
             WasteLevel::Tolerated if needs_ages => WasteLevel::High,
             WasteLevel::GarbageOverLimit => {
@@ -389,7 +389,7 @@ impl Node {
                 *kept.entry(row.created.index).or_default() += u64::from(row.length);
                 kept_bytes += u64::from(row.length);
             }
-            while (budget < kept_bytes || AGES_MAX < kept.len())
+            while (kept_bytes > budget || kept.len() > AGES_MAX)
                 && let Some((age, bytes)) = kept.pop_first()
             {
                 (through, kept_bytes) = (Some(age), kept_bytes - bytes);
@@ -447,12 +447,12 @@ pub(crate) enum WasteLevel {
 
 const fn level(quota: u64, waste: UnchargedBytes) -> WasteLevel {
     let waste_max = quota.saturating_mul(WASTE_QUOTAS_MAX);
-    if waste_max < waste.requested_bytes {
+    if waste.requested_bytes > waste_max {
         WasteLevel::RequestsOverLimit
     } else if quota.saturating_mul(DELAYED_QUOTAS_MAX) < waste.garbage_bytes {
         WasteLevel::GarbageOverLimit
     } else if quota.saturating_mul(GARBAGE_QUOTAS_MAX) < waste.garbage_bytes
-        || waste_max < waste.garbage_bytes.saturating_add(waste.requested_bytes)
+        || waste.garbage_bytes.saturating_add(waste.requested_bytes) > waste_max
     {
         WasteLevel::High
     } else {

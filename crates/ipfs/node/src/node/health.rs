@@ -88,7 +88,7 @@ impl Node {
     async fn awaits_copies(&self) -> bool {
         let (reader, repairs) = (&self.shared.reader, self.shared.exchange.borrow().repairs);
         if repairs == 0 || !reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
-            return 0 < repairs;
+            return repairs > 0;
         }
         let (reply_sender, reply_receiver) = oneshot::channel();
         // A stopped driver drops the call, which ends the wait.
@@ -339,7 +339,7 @@ impl Node {
 /// Responds to the other members' requests. Requests that arrive together share a report.
 pub(crate) async fn serve_reports(shared: Weak<NodeState>, mut requests: mpsc::Receiver<ReportRequest>) {
     let mut waiting = Vec::new();
-    while 0 < requests.recv_many(&mut waiting, REQUESTS_MAX).await {
+    while requests.recv_many(&mut waiting, REQUESTS_MAX).await > 0 {
         let Some(node) = shared.upgrade().map(|shared| Node { shared }) else { return };
         let report = node.report().await;
         for (peer, round) in waiting.drain(..) {

@@ -60,7 +60,7 @@ impl Node {
         owner: Owner,
         update: OwnerUpdate,
     ) -> Result<Position, OwnerError> {
-        if GRANTS_MAX < update.grant.len().max(update.revoke.len()) {
+        if update.grant.len().max(update.revoke.len()) > GRANTS_MAX {
             return Err(OwnerError::Rights);
         }
         // A token may have been made during the removal of an earlier owner, or by a call that has just made this one.

@@ -122,7 +122,7 @@ impl Node {
                     DagOutcome::OverQuota => return Err(PinError::OverQuota),
                     _ => return Err(foreign_outcome().into()),
                 };
-                if deadline <= Instant::now() {
+                if Instant::now() >= deadline {
                     return Ok(PinProgress::GoesOn { wanted, position });
                 }
             }
@@ -143,7 +143,7 @@ impl Node {
             let unread = unread(&page.items);
             has_read |= !unread.is_empty();
             self.record_below(unread, deadline).await?;
-            if has_read && deadline <= Instant::now() {
+            if has_read && Instant::now() >= deadline {
                 return Ok(());
             }
             after = page.next;
@@ -173,7 +173,7 @@ impl Node {
                 DagOutcome::PinReleasing | DagOutcome::PinGoesOn { .. } => {}
                 _ => return Err(foreign_outcome()),
             }
-            if deadline <= Instant::now() {
+            if Instant::now() >= deadline {
                 return Ok(ReleaseProgress::GoesOn { position });
             }
             command = DagCommand::AdvancePin { pin };
@@ -412,7 +412,7 @@ struct LinkWalk<'a> {
 
 impl LinkWalk<'_> {
     fn is_over(&self) -> bool {
-        self.has_failed || (self.has_read && self.deadline <= Instant::now())
+        self.has_failed || (self.has_read && Instant::now() >= self.deadline)
     }
 
     /// Fills `batch`. No read outlasts the call, since it would keep other pins from reading during the commit.
@@ -433,7 +433,7 @@ impl LinkWalk<'_> {
                 if node.shared.writer.recent_leaves.contains(&dag_node) {
                     self.has_read = true;
                     leaves.push(dag_node);
-                    if LOOKED_UP_HERE_MAX <= leaves.len() {
+                    if leaves.len() >= LOOKED_UP_HERE_MAX {
                         self.add_leaves(mem::take(&mut leaves), batch)?;
                     }
                 } else if !self.unlinked(vec![dag_node])?.is_empty() {
@@ -494,7 +494,7 @@ impl LinkWalk<'_> {
 
     /// Remembers `dag_node`, and returns whether it is new to the walk.
     fn meet(&mut self, dag_node: DagNodeId) -> bool {
-        if DAG_NODES_MAX <= self.met.len() {
+        if self.met.len() >= DAG_NODES_MAX {
             // At worst, a few blocks are read twice.
             self.met.clear();
         }

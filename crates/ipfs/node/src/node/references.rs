@@ -139,7 +139,7 @@ impl Node {
         name: Label,
         versions: u8,
     ) -> Result<Position, PinError> {
-        if name.version_pin().is_none() || VERSIONS_MAX < versions {
+        if name.version_pin().is_none() || versions > VERSIONS_MAX {
             let reason = format!(
                 "a reference keeps at most {VERSIONS_MAX} versions, and none if its name has more than 241 bytes or \
                  begins with blockraft/"

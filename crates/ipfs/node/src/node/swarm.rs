@@ -50,14 +50,14 @@ impl Node {
     /// Whether pins that are ordered through this node fetch their blocks.
     #[must_use]
     pub fn fetches(&self) -> bool {
-        self.shared.swarm.swarm.lock().as_ref().is_some_and(|(swarm, config)| config.fetch && 0 < swarm.strong_count())
+        self.shared.swarm.swarm.lock().as_ref().is_some_and(|(swarm, config)| config.fetch && swarm.strong_count() > 0)
     }
 
     /// The blocks served to peers; none without a swarm.
     #[must_use]
     pub fn sharing(&self) -> SharingPolicy {
         let attached = self.shared.swarm.swarm.lock();
-        let attached = attached.as_ref().filter(|(swarm, _)| 0 < swarm.strong_count());
+        let attached = attached.as_ref().filter(|(swarm, _)| swarm.strong_count() > 0);
         attached.map_or(SharingPolicy::Off, |(_, config)| self.cluster_sharing().unwrap_or(config.share))
     }
 

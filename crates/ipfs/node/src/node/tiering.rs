@@ -302,7 +302,7 @@ impl Node {
             let silent = self.memberships().borrow().membership.members().find(|(node, _)| !tier.is_ready(*node));
             match silent {
                 None => return Ok(()),
-                Some((node, _)) if deadline <= Instant::now() => return Err(BucketError::Silent { node }),
+                Some((node, _)) if Instant::now() >= deadline => return Err(BucketError::Silent { node }),
                 Some(_) => sleep(REPORTS_PAUSE).await,
             }
         }
@@ -404,7 +404,7 @@ impl Node {
             return false;
         }
         let (status, membership) = (self.bucket_status(), self.memberships().borrow().membership.clone());
-        let needs_it = 0 < status.cold_blocks && (status.local_bytes_max.is_some() || 0 < status.traffic.failed_reads);
+        let needs_it = status.cold_blocks > 0 && (status.local_bytes_max.is_some() || status.traffic.failed_reads > 0);
         // Without its own report, every member could take itself for the only one.
         let has_reported = status.members.iter().any(|it| it.node == self.shared.identity.node && it.trouble.is_some());
         let voters = status.members.iter().filter(|member| membership.is_voter(member.node));
@@ -500,7 +500,7 @@ fn some_live_packs(rows: &TieringCatalog) -> Result<Vec<PackRecord>, RowError> {
     let mut after = CommandPosition::ZERO;
     loop {
         let page = rows.packs(after, usize::MAX)?;
-        let live: Vec<PackRecord> = page.iter().rev().filter(|pack| 0 < pack.live.blocks).take(8).copied().collect();
+        let live: Vec<PackRecord> = page.iter().rev().filter(|pack| pack.live.blocks > 0).take(8).copied().collect();
         match page.last() {
             Some(last) if live.is_empty() => after = last.id,
             _ => return Ok(live),
@@ -518,7 +518,7 @@ fn describe_packs(status: &mut BucketStatus, tier: &BucketTier) {
     let newest = tier.published().next_back();
     status.checkpoints = tier.published().count() as u64;
     status.last_checkpoint = newest.map(|checkpoint| checkpoint.time);
-    status.last_point = tier.history.map(|history| history.newest.time).filter(|time| 0 < *time);
+    status.last_point = tier.history.map(|history| history.newest.time).filter(|time| *time > 0);
     status.has_changed = newest.is_none_or(|checkpoint| checkpoint.begun < tier.changed);
     (status.checkpoint_wanted, status.checkpoint_done) = (tier.checkpoint_wanted.0, newest.map_or(0, |it| it.begun.0));
     (status.purge_wanted, status.purge_done) = (tier.purge_wanted.0, tier.purged.0);

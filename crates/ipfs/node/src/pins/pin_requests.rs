@@ -108,7 +108,7 @@ impl PinSet {
         {
             usage = format!("it needs at least {}, and {usage}", human(needed));
         }
-        Some(match record.pins_max().filter(|pins_max| *pins_max <= record.usage.pins) {
+        Some(match record.pins_max().filter(|pins_max| record.usage.pins >= *pins_max) {
             Some(pins_max) => {
                 format!("{usage}; the owner has {} pins, and its quota allows {pins_max}", record.usage.pins)
             }

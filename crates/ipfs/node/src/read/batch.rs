@@ -102,7 +102,7 @@ impl ReadBatch {
                 self.any_gone.store(true, Ordering::Relaxed);
                 return Ok(None);
             }
-            if deadline <= Instant::now() {
+            if Instant::now() >= deadline {
                 return Err(ReadError::NoCopy { multihash });
             }
             pace_repairs(&mut was_repaired, deadline).await;

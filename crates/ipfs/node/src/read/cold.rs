@@ -93,7 +93,7 @@ impl BlockReader {
             Some(Ok(None)) => return self.copy(name, deadline).await,
             Some(Err(error)) => error.to_string(),
             None => {
-                if self.limits.request_timeout / 2 <= begun.elapsed() {
+                if begun.elapsed() >= self.limits.request_timeout / 2 {
                     self.cache.note_silence(read_bytes);
                 }
                 self.bucket.failure().map_or_else(|| "no answer in time".to_owned(), |error| error.to_string())

@@ -32,12 +32,12 @@ impl DiskStall {
             sleep(CHECK_INTERVAL).await;
             let status = self.driver.status();
             let before = core::mem::replace(&mut applied, self.driver.applied_index());
-            let has_work = 0 < status.persists_inflight || applied < status.commit_index();
+            let has_work = status.persists_inflight > 0 || applied < status.commit_index();
             let is_stalled = exchange.borrow().store == StoreStatus::Stalled || (has_work && applied == before);
             stalled_checks = if is_stalled { stalled_checks.saturating_add(1) } else { 0 };
             // A stalled leader hands over if it can. Without another leader, no member is known to do better.
             let has_other_leader = status.role().leader.is_some_and(|leader| leader != status.node());
-            let refuses = STALLED_CHECKS_MIN <= stalled_checks && has_other_leader;
+            let refuses = stalled_checks >= STALLED_CHECKS_MIN && has_other_leader;
             match (self.refuses_reads.swap(refuses, Ordering::Relaxed), refuses) {
                 (false, true) => warn!("stalled_disk_refuses_reads"),
                 (true, false) => info!("stalled_disk_refusals_ended"),

@@ -46,7 +46,7 @@ impl BlockReader {
                 None => stored.push(name),
             }
         }
-        if 1 < stored.len()
+        if stored.len() > 1
             && let Ok(Some(Ok(lookups))) = self.disk_stall.wait(deadline, self.blocks.get_many(&stored)).await
         {
             for lookup in lookups {

@@ -340,7 +340,7 @@ impl BlockReader {
 
     /// As [`sees`](Self::sees), for each of the blocks.
     pub(crate) fn sees_each(&self, multihashes: &[Multihash]) -> Vec<bool> {
-        if LOOKED_UP_TOGETHER_MIN <= multihashes.len()
+        if multihashes.len() >= LOOKED_UP_TOGETHER_MIN
             && let Ok(rows) = self.rows.visible_many(multihashes)
         {
             return rows.value.iter().map(Option::is_some).collect();
@@ -401,7 +401,7 @@ impl BlockReader {
                         if copy.is_some() {
                             // A slow bucket may have taken all the time.
                             deadline = self.deadline();
-                        } else if deadline <= Instant::now() {
+                        } else if Instant::now() >= deadline {
                             return Err(ReadError::NoCopy { multihash });
                         }
                         let step = machine.copied(copy, self.replica_view()).map_err(storage)?;
@@ -456,7 +456,7 @@ impl BlockReader {
                     Err(_) => return Err(self.not_confirmed("no quorum confirmed it")),
                 };
                 let next_try = Instant::now() + READ_INDEX_PAUSE;
-                if deadline <= next_try {
+                if next_try >= deadline {
                     return Err(self.not_confirmed(match failure {
                         ReadIndexFailure::NoLeader => "no leader is known",
                         ReadIndexFailure::NotConfirmed | ReadIndexFailure::Stopped => "no quorum confirmed it",

@@ -105,7 +105,7 @@ impl CopyChecker {
     }
 
     pub(crate) fn has_peers(&self) -> bool {
-        1 < self.reader.driver.memberships().borrow().membership.members().count()
+        self.reader.driver.memberships().borrow().membership.members().count() > 1
     }
 
     /// Checks one copy, which may be deleted meanwhile, or be on its way from the log into the store.

@@ -81,7 +81,7 @@ async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: Pac
     }
     // The blocks may have moved, and their old pack may be gone by right.
     reader.catch_up().await?;
-    if reader.rows.pack(pack.id)?.value.is_some_and(|now| 0 < now.live.blocks && !now.is_damaged) {
+    if reader.rows.pack(pack.id)?.value.is_some_and(|now| now.live.blocks > 0 && !now.is_damaged) {
         warn!(key = format!("{}/{}", reader.bucket.prefix_name(&tier), pack_key(&pack)), "pack_missing");
         commit(writer, reader, ColdCommand { tier: tier.id, change: ColdChange::MarkDamaged(pack.id) }).await?;
     }

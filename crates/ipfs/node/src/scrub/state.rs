@@ -246,7 +246,7 @@ impl ScrubState {
 
     pub(crate) fn note_full_pass(&mut self, times: (u64, u64), blocks: u64) {
         self.kept.last = Some(times);
-        if 0 < blocks {
+        if blocks > 0 {
             info!(blocks, unrepairable = self.kept.unrepairable.len(), "scrubbed_blocks");
         }
     }
@@ -300,7 +300,7 @@ impl ScrubState {
                 if let Some(unlisted) = &mut self.unlisted {
                     unlisted.insert(name);
                 }
-                self.unlisted.take_if(|unlisted| COMPARED_MAX < LISTED_MAX + unlisted.len());
+                self.unlisted.take_if(|unlisted| LISTED_MAX + unlisted.len() > COMPARED_MAX);
             }
         }
     }

@@ -96,7 +96,7 @@ async fn blocks_that_are_deleted_during_their_repair_stay_deleted() {
     assert!(names.iter().all(|name| stores[0].damage(name)));
     assert!(names.iter().step_by(2).all(|name| stores[1].damage(name)));
     node.set_scrub_policy(ScrubPolicy::default());
-    until(async || 0 < node.status().exchange.repairs).await;
+    until(async || node.status().exchange.repairs > 0).await;
     assert!(join_all(names.iter().map(|name| node.delete_once(*name))).await.iter().all(Result::is_ok));
     until(async || {
         let kept = node.scrub_checkpoint();
@@ -114,7 +114,7 @@ async fn a_pass_keeps_to_its_rate() {
     let bytes_per_second = (1_u64 << 20).try_into().expect("not zero");
     node.set_scrub_policy(ScrubPolicy { bytes_per_second, ..ScrubPolicy::default() });
     until(async || node.scrub_status().last_pass.is_some()).await;
-    assert!(Duration::from_secs(1) <= begun.elapsed(), "1 MiB precedes the last batch");
+    assert!(begun.elapsed() >= Duration::from_secs(1), "1 MiB precedes the last batch");
     assert_eq!((node.scrub_status().checked, node.scrub_status().damaged), (48, 0));
     node.shutdown().await;
 }

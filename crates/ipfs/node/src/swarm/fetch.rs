@@ -127,7 +127,7 @@ impl<'a> RunningFetch<'a> {
 
     /// Who was asked, and for which of several missing blocks.
     pub(super) fn asked(&self) -> Vec<String> {
-        let sought = self.source.sought().filter(|_| 1 < self.progress.lock().missing.len());
+        let sought = self.source.sought().filter(|_| self.progress.lock().missing.len() > 1);
         sought.map(|cid| format!("for {}", usual(&cid))).into_iter().chain(self.source.asked()).collect()
     }
 

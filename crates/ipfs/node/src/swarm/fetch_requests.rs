@@ -78,7 +78,7 @@ impl FetchRequest {
         let swarm = node.swarm().filter(|_| node.fetches()).ok_or(FetchError::Off)?;
         for origin in origins {
             let usable = swarm.usable_origin(origin).map_err(|error| FetchError::Origin { reason: error.message })?;
-            if ORIGIN_BYTES_MAX < usable.len() {
+            if usable.len() > ORIGIN_BYTES_MAX {
                 return Err(FetchError::Origin { reason: format!("an origin has at most {ORIGIN_BYTES_MAX} bytes") });
             }
             if !self.origins.contains(&usable) && !self.surplus.contains(&usable) {

@@ -97,7 +97,7 @@ pub(crate) async fn beat(node: &Node) {
     let name = beat_label(node.shared.identity.node);
     loop {
         sleep(BEAT_PERIOD).await;
-        if 0 < node.fetch_counts().running
+        if node.fetch_counts().running > 0
             && let Ok(known) = node.reference(name.clone(), Consistency::Local).await
         {
             let expected = known.value.map(|reference| reference.target);

@@ -155,7 +155,7 @@ impl Publishing {
     /// # Errors
     /// The lifetime is below a minute, a time is over ten years, or the sequence has no room to grow.
     pub fn check(&self) -> Result<(), SwarmError> {
-        if self.sequence.is_some_and(|sequence| 1 << 62 < sequence) {
+        if self.sequence.is_some_and(|sequence| sequence > 1 << 62) {
             return Err(SwarmErrorKind::Invalid.because("the sequence number of a record is 2^62 at most"));
         }
         let (least, most) = (Duration::from_secs(60), Duration::from_secs(10 * 366 * 86_400));

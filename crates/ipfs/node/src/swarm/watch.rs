@@ -27,7 +27,7 @@ impl RunningFetch<'_> {
                 return end;
             }
             let (still, obstacle) = self.standstill();
-            if self.config.fetch_timeout <= still {
+            if still >= self.config.fetch_timeout {
                 let first = || self.progress.lock().missing.first().map(|dag_node| PinRoot::any(*dag_node).cid());
                 let absent =
                     self.source.sought().or_else(first).map(|cid| format!("nobody sent block {}", usual(&cid)));
@@ -37,7 +37,7 @@ impl RunningFetch<'_> {
                     self.config.fetch_timeout.as_secs()
                 ));
             }
-            if let Some(account) = self.account.as_ref().filter(|_| STUCK_AFTER <= still) {
+            if let Some(account) = self.account.as_ref().filter(|_| still >= STUCK_AFTER) {
                 account.give_back_unused().await;
             }
             let lines = match obstacle {
@@ -82,7 +82,7 @@ impl RunningFetch<'_> {
     async fn report(&self, lines: &[String], reported: &mut Option<Instant>) {
         let Ok(notes) = FetchNotes::read(self.node, self.pin, Consistency::Local).await else { return };
         self.source.add_origins(&notes.origins());
-        if !notes.has_lines(TextNoteKind::Asked, lines) && reported.is_none_or(|then| REPORT_PAUSE <= then.elapsed()) {
+        if !notes.has_lines(TextNoteKind::Asked, lines) && reported.is_none_or(|then| then.elapsed() >= REPORT_PAUSE) {
             *reported = Some(Instant::now());
             let _next_report_follows = notes.set_lines(self.node, TextNoteKind::Asked, lines).await;
         }
@@ -92,7 +92,7 @@ impl RunningFetch<'_> {
     fn standstill(&self) -> (Duration, Option<String>) {
         let mut progress = self.progress.lock();
         let still = progress.at.elapsed();
-        self.set_stuck(&mut progress, STUCK_AFTER <= still);
+        self.set_stuck(&mut progress, still >= STUCK_AFTER);
         let recent = progress.obstacle.clone().filter(|(at, _)| at.elapsed() < 2 * self.node.shared.request_timeout);
         (still, recent.map(|(_, obstacle)| obstacle))
     }

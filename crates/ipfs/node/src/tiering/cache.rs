@@ -248,7 +248,7 @@ impl CacheState {
             return (claim, None);
         }
         if 2 * self.swept < self.claims.len() {
-            self.claims.retain(|_, claim| 0 < claim.strong_count());
+            self.claims.retain(|_, claim| claim.strong_count() > 0);
             self.swept = self.claims.len();
         }
         let (response, arrival) = oneshot::channel();
@@ -260,7 +260,7 @@ impl CacheState {
     fn remember(&mut self, claim: CacheClaim, cost: u64) {
         self.recent.push_back((claim, cost));
         self.recent_bytes += cost;
-        while RECENT_BYTES_MAX < self.recent_bytes
+        while self.recent_bytes > RECENT_BYTES_MAX
             && let Some((_, cost)) = self.recent.pop_front()
         {
             self.recent_bytes -= cost;

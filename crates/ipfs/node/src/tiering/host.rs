@@ -212,7 +212,7 @@ impl TieringMember for ColdHost {
 
     async fn ask_peers(&self, name: Multihash, length: u32) -> bool {
         let deadline = Instant::now() + self.policy().beat * PEERS_BEATS;
-        1 < self.members().len() && self.reader.repair(name, length, deadline).await.is_ok()
+        self.members().len() > 1 && self.reader.repair(name, length, deadline).await.is_ok()
     }
 
     async fn is_lost(&self, name: Multihash, length: u32) -> bool {

@@ -31,7 +31,7 @@ impl BlockReader {
                 // The gauge hears of the last pack a moment after the catalog.
                 let is_fresh = begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_crowded(&policy);
                 let expects_space = is_fresh || gauge.is_tight(&policy, self.clock.now());
-                if !expects_space || self.limits.request_timeout / 2 <= paced_at.elapsed() {
+                if !expects_space || paced_at.elapsed() >= self.limits.request_timeout / 2 {
                     return;
                 }
             }

@@ -111,9 +111,9 @@ async fn trace_minutes(timer: &PutTimer) -> Infallible {
         let since = |(now, before): (&StageTimes, &StageTimes)| (now.stage.clone(), now.times.since(&before.times));
         let minute: Vec<(String, Histogram)> = now.stages.iter().zip(&before.stages).map(since).collect();
         if let Some((_, puts)) = minute.first()
-            && 0 < puts.count()
+            && puts.count() > 0
         {
-            let counted = minute.iter().filter(|(_, times)| 0 < times.count());
+            let counted = minute.iter().filter(|(_, times)| times.count() > 0);
             let stages: Vec<String> = counted.clone().map(in_words).collect();
             info!(puts = puts.count(), "put_times {}", stages.join(", "));
             for (stage, times) in counted {

@@ -55,7 +55,7 @@ impl RoundPacer {
             let writes = gathered.iter().map(|item| writes_of(item) * self.load_factor);
             let until = self.decide(|schedule, now| schedule.wait(now, writes));
             if !gathered.is_empty()
-                && (until.is_none() || ITEMS_MAX <= gathered.len() || !self.peer_round_trip.is_short())
+                && (until.is_none() || gathered.len() >= ITEMS_MAX || !self.peer_round_trip.is_short())
             {
                 break;
             }

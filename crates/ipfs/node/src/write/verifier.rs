@@ -148,7 +148,7 @@ impl VerifierState {
 impl VerifyQueue {
     /// Notes a request, and tells whether it is short and would find no company in a group.
     fn is_isolated(&mut self, claimed: &[ClaimedBlock], now: Instant) -> bool {
-        let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| ISOLATED_PAUSE <= now - asked_at);
+        let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| now - asked_at >= ISOLATED_PAUSE);
         is_quiet && self.threads == 0 && bytes_of(claimed) <= ISOLATED_BYTES_MAX
     }
 }

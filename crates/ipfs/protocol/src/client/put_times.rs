@@ -74,7 +74,7 @@ impl Histogram {
     /// The upper bound and the count of each step that isn't empty, the shortest first.
     pub fn buckets(&self) -> impl Iterator<Item = (Duration, u64)> + '_ {
         let steps = self.counts.iter().take(Self::STEPS).enumerate();
-        steps.filter(|(_, count)| 0 < **count).map(|(step, count)| (end_of(step), *count))
+        steps.filter(|(_, count)| **count > 0).map(|(step, count)| (end_of(step), *count))
     }
 
     /// The durations counted since `earlier`, an older histogram of the same process.

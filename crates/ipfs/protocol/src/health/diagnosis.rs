@@ -103,14 +103,14 @@ pub fn catch_up(seen: &ClusterObservations, node: NodeId) -> Option<(u64, u64)> 
     let entries = ahead.last_applied.index.0.saturating_sub(own.last_applied.index.0);
     let bytes = ahead.block_bytes.saturating_sub(own.block_bytes);
     let blocks = ahead.blocks.saturating_sub(own.blocks);
-    let is_far = FAR_ENTRIES < entries || (0 < entries && (FAR_BYTES < bytes || FAR_BLOCKS < blocks));
+    let is_far = entries > FAR_ENTRIES || (entries > 0 && (bytes > FAR_BYTES || blocks > FAR_BLOCKS));
     let done = report.health.and_then(|health| health.snapshot_blocks).or(is_far.then_some(own.blocks))?;
     Some((done.min(ahead.blocks), ahead.blocks))
 }
 
 /// Members that run but aren't connected to each other. Each pair is reported once, at the member with more such pairs.
 fn cut_off(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
-    let settled = members(seen, view).filter(|report| CONNECTED_WITHIN_MS <= report.status.uptime_ms);
+    let settled = members(seen, view).filter(|report| report.status.uptime_ms >= CONNECTED_WITHIN_MS);
     let unreached = |report: &MemberReport| -> Vec<NodeId> {
         let is_down = |own: &GroupStatus, node| is_member(own, node) && !reaches(own, node);
         let others = settled.clone().map(|other| other.status.node);
@@ -136,7 +136,7 @@ fn cut_off(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem>
 /// Compares the members' clocks with the one that most of them agree with. The observer's clock only breaks ties.
 fn wrong_clocks(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
     let clocks = seen.members.iter().filter(|it| is_member(view, it.node)).filter_map(|it| Some((it.node, it.clock?)));
-    let differs = |one: ClockOffset, other| CLOCK_SECONDS_MAX < one.ahead_of(other).unsigned_abs();
+    let differs = |one: ClockOffset, other| one.ahead_of(other).unsigned_abs() > CLOCK_SECONDS_MAX;
     let dissent = |clock: &ClockOffset| {
         let others = clocks.clone().filter(|(_, other)| differs(*other, *clock)).count();
         (others, clock.ahead_of(ClockOffset::ZERO).unsigned_abs())
@@ -175,7 +175,7 @@ fn alarm(seen: &ClusterObservations) -> Option<&CatalogAlarm> {
 pub(crate) fn misses_packed_blocks(seen: &ClusterObservations, node: NodeId) -> bool {
     let fails = |kind: &ProblemKind| matches!(kind, ProblemKind::BucketFailing(nodes) if nodes.contains(&node));
     let lacking_bytes = seen.report(node).and_then(|report| report.bucket.as_ref()?.lacking_bytes);
-    seen.bucket().is_some_and(|bucket| 0 < bucket.cold_blocks)
+    seen.bucket().is_some_and(|bucket| bucket.cold_blocks > 0)
         && lacking_bytes != Some(0)
         && bucket_problems(seen).iter().any(fails)
 }
@@ -189,7 +189,7 @@ fn bucket_problems(seen: &ClusterObservations) -> Vec<ProblemKind> {
     let failing: Vec<_> = bucket.members.iter().filter(|it| it.trouble.is_some()).map(|it| it.node).collect();
     let found = [
         (!failing.is_empty()).then_some(ProblemKind::BucketFailing(failing)),
-        (0 < bucket.damaged_packs).then_some(ProblemKind::DamagedPacks(bucket.damaged_packs)),
+        (bucket.damaged_packs > 0).then_some(ProblemKind::DamagedPacks(bucket.damaged_packs)),
         bucket.awaits_adoption.then_some(ProblemKind::AwaitsAdoption),
     ];
     found.into_iter().flatten().collect()

@@ -47,7 +47,7 @@ fn lacked_by_all(seen: &ClusterObservations, view: &GroupStatus, except: Option<
 
 /// A full list may leave out further keys that the member lacks.
 fn may_lack(list: &[MissingKey], id: &str) -> bool {
-    KeyReport::LACKING_MAX <= list.len() || list.iter().any(|key| key.id == id)
+    list.len() >= KeyReport::LACKING_MAX || list.iter().any(|key| key.id == id)
 }
 
 /// "the IPNS name k51…", or "the IPNS name k51… and 2 more".

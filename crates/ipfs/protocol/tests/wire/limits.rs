@@ -39,7 +39,7 @@ fn a_frame_holds_so_many_heads_and_no_more() {
 #[test]
 fn a_control_frame_has_capacity_for_4_mib_of_entries() {
     let frame = raft::encode(&[append(64, 64 * 1024)]).unwrap();
-    assert!(4 << 20 < frame.len() && frame.len() <= CONTROL_FRAME_BYTES_MAX as usize);
+    assert!(frame.len() > 4 << 20 && frame.len() <= CONTROL_FRAME_BYTES_MAX as usize);
     let refusal = raft::encode(&[append(65, 65 * 1024)]).unwrap_err();
     assert!(matches!(refusal, EncodeError::TooLarge { kind: FrameKind::Raft, .. }), "{refusal}");
 }

@@ -516,7 +516,7 @@ impl Cluster {
         for index in range.prev.index.0 + 1..=range.last.0 {
             let head = view.head(LogIndex(index)).expect("a range names entries that were handed out");
             bytes += u64::from(head.body_bytes);
-            if range.bytes_max < bytes && !heads.is_empty() {
+            if bytes > range.bytes_max && !heads.is_empty() {
                 break;
             }
             heads.push(head.clone());

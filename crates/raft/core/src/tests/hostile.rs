@@ -177,7 +177,7 @@ fn nothing_that_arrives_makes_a_member_panic_or_go_back() {
             assert!(status.durable_index <= status.last.index);
             assert_eq!(solo.log.last().position, status.last, "the driver's log is the member's");
             solo.alarms.clear();
-            if 50 < solo.said.len() {
+            if solo.said.len() > 50 {
                 solo.said.drain(..25);
             }
         }

@@ -44,7 +44,7 @@ fn check(size: u64, up: &BTreeSet<(NodeId, NodeId)>, seed: u64) {
             assert!(leader.is_some(), "somebody leads with the links {up:?}");
             ticket = leader.map(|leader| cluster.propose(leader, &[10]));
         }
-        if TEST_TIMEOUT * 2 < now {
+        if now > TEST_TIMEOUT * 2 {
             late_terms.extend(cluster.leader().map(|leader| cluster.raft(leader).term()));
         }
     }

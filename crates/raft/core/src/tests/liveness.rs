@@ -14,7 +14,7 @@ pub(super) fn an_acknowledgement_counts_however_often_the_leader_has_sent_again(
     let mut leader = Solo::new(0, &[]);
     leader.lead();
     let sends_again = |leader: &Solo| {
-        leader.said.iter().any(|said| matches!(said, (PEER, Message::AppendEntries(append)) if 1 < append.stream.0))
+        leader.said.iter().any(|said| matches!(said, (PEER, Message::AppendEntries(append)) if append.stream.0 > 1))
     };
     for round in 1..10 {
         leader.tick(5);

@@ -415,7 +415,7 @@ fn a_leader_that_starts_anew_tells_whom_its_log_shows_to_be_removed_until_they_k
         _ => None,
     });
     let (round, commit) = told.expect("it is told");
-    assert!(LogIndex(3) <= commit, "so far it holds the log");
+    assert!(commit >= LogIndex(3), "so far it holds the log");
     heir.hear(OTHER, heartbeat_reply(2, round.0, 4));
     heir.hear(PEER, heartbeat_reply(2, round.0, 4));
     heir.said.clear();
@@ -518,5 +518,5 @@ fn the_stream_to_a_newcomer_begins_like_any_other() {
     leader.said.clear();
     leader.tick(5);
     assert!(leader.said.iter().any(|(to, message)| *to == NEW
-        && matches!(message, Message::Heartbeat(heartbeat_round) if ReadRound(0) < heartbeat_round.round)));
+        && matches!(message, Message::Heartbeat(heartbeat_round) if heartbeat_round.round > ReadRound(0))));
 }

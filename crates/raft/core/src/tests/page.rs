@@ -49,5 +49,5 @@ fn what_the_walks_name_is_there() {
         assert!(source.contains(&format!("fn {name}(")), "the crate page names `{code}`, which isn't there");
         found += 1;
     }
-    assert!(20 < found, "the walks name what they pass, not only {found} things");
+    assert!(found > 20, "the walks name what they pass, not only {found} things");
 }

@@ -511,7 +511,7 @@ fn the_same_seed_tells_the_same_story() {
     };
     for seed in 1..20 {
         let told = story(seed);
-        assert!(told.as_ref().is_some_and(|story| 10 < story.len()));
+        assert!(told.as_ref().is_some_and(|story| story.len() > 10));
         assert_eq!(told, story(seed), "seed {seed}");
     }
 }
@@ -533,6 +533,6 @@ fn a_cluster_under_random_faults_keeps_every_invariant_and_recovers() {
     std::println!("{demotions} demotions were begun");
     assert!(seeds <= committed, "the faults left room for work");
     let few = seeds < 100;
-    assert!(few || (0 < installed && 0 < unneeded), "snapshots are installed, and come too late");
-    assert!(few || 0 < demotions, "voters are demoted");
+    assert!(few || (installed > 0 && unneeded > 0), "snapshots are installed, and come too late");
+    assert!(few || demotions > 0, "voters are demoted");
 }

@@ -56,7 +56,7 @@ impl Slow {
 
     /// How many entries were sent, and how many of them more than once.
     fn repeated(&self) -> (usize, usize) {
-        (self.sent.len(), self.sent.values().filter(|times| 1 < **times).count())
+        (self.sent.len(), self.sent.values().filter(|times| **times > 1).count())
     }
 }
 
@@ -81,7 +81,7 @@ fn a_follower_whose_disk_is_slow_now_and_then_gets_each_entry_once() {
     for &ticks in sized(&[25][..], &[12, 15, 20, 25]) {
         for seed in 1..sized(2, 4) {
             let (sent, repeated) = run(seed, |at| if at % 5 == 0 { ticks } else { 2 });
-            assert!(1_700 < sent && repeated <= sent / 200, "{repeated} of {sent} twice with syncs of {ticks} ticks");
+            assert!(sent > 1_700 && repeated <= sent / 200, "{repeated} of {sent} twice with syncs of {ticks} ticks");
         }
     }
 }
@@ -91,7 +91,7 @@ fn a_follower_whose_disk_is_always_slow_gets_each_entry_once() {
     for &ticks in sized(&[2, 25][..], &[2, 8, 12, 15, 20, 25]) {
         for seed in 1..sized(2, 4) {
             let (sent, repeated) = run(seed, |_| ticks);
-            assert!(1_700 < sent && repeated == 0, "{repeated} of {sent} twice with syncs of {ticks} ticks");
+            assert!(sent > 1_700 && repeated == 0, "{repeated} of {sent} twice with syncs of {ticks} ticks");
         }
     }
 }

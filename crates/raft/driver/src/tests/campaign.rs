@@ -183,9 +183,9 @@ fn whatever_is_late_lost_or_repeated_members_apply_the_same_and_leases_end() {
         unneeded += nodes().map(|node| node.replica.gate().unneeded).sum::<u64>();
     }
     assert!(seeds as usize * 20 < applied, "the schedules commit something: {applied}");
-    assert!(0 < held, "the schedules give up held appends");
-    assert!(0 < compactions, "the schedules compact");
-    assert!(0 < installed && 0 < unneeded, "snapshots are installed, and come too late: {installed}, {unneeded}");
+    assert!(held > 0, "the schedules give up held appends");
+    assert!(compactions > 0, "the schedules compact");
+    assert!(installed > 0 && unneeded > 0, "snapshots are installed, and come too late: {installed}, {unneeded}");
 }
 
 #[test]

@@ -31,7 +31,7 @@ use crate::tests::trio::new_disk;
 pub(super) fn a_body_beyond_a_frame_is_refused_and_the_largest_one_is_committed() {
     let mut group = Group::of(2, Stores::State);
     let largest = TransportOutbox::new(Arc::clone(&group.members[&1].transport)).body_bytes_max() as usize;
-    assert!(4 << 20 <= largest);
+    assert!(largest >= 4 << 20);
     let refused = group.leader().unwrap().try_propose(vec![0; largest + 1].into()).err();
     assert!(matches!(refused, Some(ProposeError::NotProposed { reason: NotProposed::TooLarge { .. }, .. })));
     group.write(largest);
@@ -53,7 +53,7 @@ pub(super) fn a_restart_after_a_compaction_keeps_the_members() {
             group.boot(1, 1);
             let Status { membership, membership_index, anchor, .. } = group.status(1);
             assert_eq!(membership.learners.len(), 1);
-            assert!(LogIndex::ZERO < anchor.index);
+            assert!(anchor.index > LogIndex::ZERO);
             assert_eq!(membership_index <= anchor.index, stores == Stores::StateAndMembers);
         }
     }
@@ -84,7 +84,7 @@ pub(super) fn the_log_is_kept_until_an_absent_member_has_caught_up() {
     group.boot(3, 3);
     group.run(200);
     assert_eq!(group.status(3).applied_index, group.status(1).last.index);
-    assert!(LogIndex(10) < group.status(1).anchor.index);
+    assert!(group.status(1).anchor.index > LogIndex(10));
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_state_machine_that_confirms_nothing_is_rebuilt_from_the_log() {
     group.disks[&1].1.state.lock().0 = birth(&group.first);
     group.boot(1, 1);
     group.run(100);
-    assert!(LogIndex(20) < group.status(1).applied_index);
+    assert!(group.status(1).applied_index > LogIndex(20));
 }
 
 /// An append waits for one step of a compaction at most, since the log writes all waiting batches before the next.

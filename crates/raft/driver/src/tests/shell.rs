@@ -298,7 +298,7 @@ async fn a_leader_that_shuts_down_passes_over_a_dead_voter_with_the_whole_log() 
         |node, status: &DriverStatus| status.core.progress.get(&node).is_some_and(|of| index <= of.match_index);
     within(status.wait_for(|status| holds_all(live, status) && holds_all(dead, status))).await.unwrap();
     trio.isolate(dead);
-    within(status.wait_for(|status| 2 * ELECTION_TICKS <= status.core.progress[&dead].silent_ticks)).await.unwrap();
+    within(status.wait_for(|status| status.core.progress[&dead].silent_ticks >= 2 * ELECTION_TICKS)).await.unwrap();
     within(handle.shutdown()).await;
     assert_ne!(handle.roles().borrow().role, Role::Leader, "the live voter has campaigned");
 }

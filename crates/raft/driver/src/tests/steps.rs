@@ -265,7 +265,7 @@ fn a_snapshot_at_the_compacted_end_of_the_log_changes_nothing() {
     node.tick(200);
     node.settle();
     let end = node.replica.status().core.anchor;
-    assert!(LogIndex::ZERO < end.index, "it was compacted");
+    assert!(end.index > LogIndex::ZERO, "it was compacted");
     // More batches than may be on their way to the disk: the last entry waits in the core.
     let bodies = [b"one", b"two", b"six"].map(|body| Bytes::from_static(body));
     for (ticket, body) in (90..).zip(&bodies) {
@@ -384,7 +384,7 @@ fn the_log_is_compacted_as_far_as_everyone_and_the_gate_allow() {
     }
     cluster.run(30);
     for node in cluster.nodes.values() {
-        assert!(0 < node.compactions);
+        assert!(node.compactions > 0);
         assert!(node.replica.status().log_entries <= 16, "{}", node.replica.status().log_entries);
     }
 }
@@ -402,7 +402,7 @@ fn a_gate_that_needs_the_log_keeps_it() {
         node.tick(3);
     }
     assert!(node.replica.status().core.anchor.index <= floor);
-    assert!(0 < node.compactions, "up to the floor it is compacted");
+    assert!(node.compactions > 0, "up to the floor it is compacted");
 }
 
 /// The space of deleted blocks is freed only after a compaction. A short log would never be compacted, and the disk

@@ -102,7 +102,7 @@ impl Cluster {
         let stored = Vec::from_iter(responses.iter().map(|writes| BTreeSet::from_iter(writes.split(' '))));
         let is_lost = |write: &&String| stored.iter().any(|writes| !writes.contains(write.as_str()));
         let lost = acknowledged.iter().filter(is_lost).count();
-        ensure!(0 < lost, "the check doesn't notice a missing write");
+        ensure!(lost > 0, "the check doesn't notice a missing write");
         Ok((count, lost - 1))
     }
 }

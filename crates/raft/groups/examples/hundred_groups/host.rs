@@ -88,7 +88,7 @@ impl Process {
             Self { id, host, addresses, nodes: Vec::new(), overload: JoinSet::new(), outcomes: Arc::default() };
         for group in 0..groups {
             let member = stored.iter().find(|(name, _)| *name == group.to_string()).map_or(NodeId(id), |(_, id)| *id);
-            process.nodes.push(process.start_member(group, member, 1 < groups).await?);
+            process.nodes.push(process.start_member(group, member, groups > 1).await?);
         }
         Ok(process)
     }
@@ -145,7 +145,7 @@ impl Process {
     /// Waits until every group has a leader, and of several groups, this host leads its third.
     async fn settle(&self) {
         for (group, node) in (0..).zip(&self.nodes) {
-            let should_lead = 1 < self.nodes.len() && group % 3 + 1 == self.id;
+            let should_lead = self.nodes.len() > 1 && group % 3 + 1 == self.id;
             while node.current_leader().is_none() || should_lead && !node.is_leader() {
                 sleep(Duration::from_millis(20)).await;
             }

@@ -129,7 +129,7 @@ async fn a_group_returns_only_with_a_higher_id_and_keeps_one_tombstone() {
         drop(group);
         assert!(matches!(host.group("x-member-1", NodeId(id + 1)).await, Err(Error::OtherMember { .. })));
         assert!(matches!(host.delete("x-member-1", NodeId(id + 1)).await, Err(Error::OtherMember { .. })));
-        if 3 < id {
+        if id > 3 {
             host.delete("x-member-1", NodeId(3)).await.unwrap();
             assert_eq!(host.groups(), [("x-member-1".to_owned(), NodeId(id))], "a late repetition deletes nothing");
         }

@@ -81,7 +81,7 @@ async fn reports_write_the_fence_until_it_is_stored_and_a_restart_restores_it() 
     });
     for (by, count) in [(4, 0), (1, 1), (2, 2), (1, 2)] {
         fence.report(NodeId(by));
-        assert_eq!((attempts.lock().len(), fence.is_up()), (count, 0 < count));
+        assert_eq!((attempts.lock().len(), fence.is_up()), (count, count > 0));
     }
 
     let (restarted, _driver) = fence_of(3);

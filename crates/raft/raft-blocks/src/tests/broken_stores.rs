@@ -164,7 +164,7 @@ impl Store {
             Quirk::MergesVersions => cid.into_v1().unwrap().to_bytes(),
             Quirk::ByDigest => cid.hash().digest().to_vec(),
             Quirk::CutsKeys => cid.to_bytes().into_iter().take(48).collect(),
-            Quirk::CutsCodecs if u64::from(u32::MAX) < cid.codec() => {
+            Quirk::CutsCodecs if cid.codec() > u64::from(u32::MAX) => {
                 Cid::new_v1(cid.codec() & 0xffff_ffff, *cid.hash()).to_bytes()
             }
             _ => cid.to_bytes(),
@@ -186,14 +186,14 @@ impl Store {
 
     fn put(&self, state: &mut State, cid: &Cid, bytes: &Bytes) -> StoreResult<()> {
         self.fail_if(Quirk::RefusesVersion0, cid.version() == cid::Version::V0)?;
-        self.fail_if(Quirk::RefusesLongDigests, 32 < cid.hash().size())?;
+        self.fail_if(Quirk::RefusesLongDigests, cid.hash().size() > 32)?;
         self.fail_if(Quirk::StatesItsLimit, bytes.len() > 1 << 20)?;
         self.fail_if(Quirk::OverstatesItsLimit, bytes.len() >= 1 << 20)?;
         if self.quirk == Quirk::VerifiesPuts && cid.hash().code() != 0 {
             Block::verify(Multihash::from_bytes(&cid.hash().to_bytes())?, bytes.clone())?;
         }
         let used: usize = state.blocks.values().map(Bytes::len).sum();
-        if self.capacity < used + bytes.len() || (self.quirk == Quirk::StaysFull && state.was_full) {
+        if used + bytes.len() > self.capacity || (self.quirk == Quirk::StaysFull && state.was_full) {
             state.was_full = true;
             return self.full();
         }
@@ -236,7 +236,7 @@ impl CidStore for Store {
     }
 
     async fn has(&self, cid: &Cid) -> StoreResult<bool> {
-        self.fail_if(Quirk::RefusesUnknownCodecs, 0xffff < cid.codec())?;
+        self.fail_if(Quirk::RefusesUnknownCodecs, cid.codec() > 0xffff)?;
         let state = self.state.lock();
         Ok(match self.quirk {
             Quirk::HasEverything => true,

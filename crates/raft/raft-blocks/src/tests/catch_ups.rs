@@ -48,7 +48,7 @@ async fn a_new_member_fetches_from_all_members() {
     group.start_new(4).await;
     group.add(1, 4).await.unwrap();
     let gets = [1, 2, 3].map(|id| group.store(id).take_calls().gets);
-    assert!(gets.iter().sum::<usize>() == 2_000 && gets.iter().all(|gets| 400 <= *gets), "{gets:?}");
+    assert!(gets.iter().sum::<usize>() == 2_000 && gets.iter().all(|gets| *gets >= 400), "{gets:?}");
     group.store(4).assert_holds(0..2_000);
 }
 
@@ -81,7 +81,7 @@ pub(super) async fn a_catch_up_resumes_after_a_power_cut_and_trusts_no_torn_copy
         store.replace((0..3_000).step_by(100).map(|number| (cid(number), "torn".into())).collect());
         group.traffic.lock().transfer_time = 100;
         group.start(3).await;
-        until(async || 1_000 < store.blocks().len()).await;
+        until(async || store.blocks().len() > 1_000).await;
         group.cut_power(3, WriteOutcome::Torn).await;
         let (kept, _) = (store.blocks().len(), store.take_calls());
         assert!(kept < 2_000, "{kept}");

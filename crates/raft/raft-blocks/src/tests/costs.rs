@@ -29,14 +29,14 @@ async fn puts_per_write(callers: u32, each: u32, member_of: impl Fn(u32) -> u64)
 #[tokio::test(start_paused = true)]
 async fn sixty_four_callers_on_one_member_share_a_store_write_among_16_puts() {
     for id in 1..=3 {
-        assert!(16 <= puts_per_write(64, sized(8, 40), |_| id).await);
+        assert!(puts_per_write(64, sized(8, 40), |_| id).await >= 16);
     }
     assert_eq!(puts_per_write(1, 8, |_| 1).await, 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn sixty_four_callers_on_three_members_share_a_store_write_among_16_puts() {
-    assert!(16 <= puts_per_write(64, sized(8, 40), |caller| u64::from(caller % 3 + 1)).await);
+    assert!(puts_per_write(64, sized(8, 40), |caller| u64::from(caller % 3 + 1)).await >= 16);
 }
 
 #[test]

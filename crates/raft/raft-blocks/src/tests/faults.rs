@@ -47,7 +47,7 @@ fn the_simulation_of_the_testkit_finds_no_difference_between_members() {
     let content =
         |blocks: &Cids| Vec::from_iter(blocks.list(None).map(|cid| (cid, block_on(blocks.get(&cid)).unwrap())));
     let simulation = Simulation::with_fingerprint(|| Cids::volatile(Store::default()), command, content);
-    assert!(0 < simulation.seeds(0..rounds(1, 5)).check().unwrap().acknowledged_commands);
+    assert!(simulation.seeds(0..rounds(1, 5)).check().unwrap().acknowledged_commands > 0);
 }
 
 #[test]

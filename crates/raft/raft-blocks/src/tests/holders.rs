@@ -149,7 +149,7 @@ pub(super) async fn concurrent_removals_leave_a_copy() {
     group.start(5).await;
     let removals = futures::future::join_all((1..=4).map(|id| soon(group[5].remove_member(NodeId(id))))).await;
     let voters = group[5].members().await.unwrap().voters.len();
-    assert!(3 <= voters && removals.iter().any(Result::is_ok), "{voters} voters after {removals:?}");
+    assert!(voters >= 3 && removals.iter().any(Result::is_ok), "{voters} voters after {removals:?}");
 }
 
 #[tokio::test(start_paused = true)]

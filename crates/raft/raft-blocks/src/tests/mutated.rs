@@ -91,6 +91,6 @@ fn mutated_repair_responses_store_only_intact_blocks() {
             replica.store_response(&keys, &response.to_vec().into()).unwrap();
         assert!(repaired <= covered && covered <= 2 && replica.count() == 2);
         assert!(repaired <= b"12".iter().filter(|byte| response.contains(byte)).count());
-        0 < repaired
+        repaired > 0
     });
 }

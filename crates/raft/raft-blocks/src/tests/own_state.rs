@@ -354,5 +354,5 @@ fn the_simulation_of_the_testkit_runs_an_application_with_a_state() {
     };
     let content = |app: &Named| (entries(app), Vec::from_iter(app.blocks().list(None)));
     let simulation = Simulation::with_fingerprint(|| Cids::volatile(Store::default()).with_state(), command, content);
-    assert!(0 < simulation.seeds(0..1).check().unwrap().acknowledged_commands);
+    assert!(simulation.seeds(0..1).check().unwrap().acknowledged_commands > 0);
 }

@@ -224,7 +224,7 @@ impl CidStore for Store {
                     content.has_got_wrong_bytes |= verify::<Self>(cid, bytes).is_err();
                     let key = content.key(cid);
                     if content.replaces_copies || !content.blocks.contains_key(&key) {
-                        if content.capacity.is_some_and(|capacity| capacity <= content.blocks.len()) {
+                        if content.capacity.is_some_and(|capacity| content.blocks.len() >= capacity) {
                             return Err(io::Error::from(io::ErrorKind::StorageFull).into());
                         }
                         let earlier = content.blocks.insert(key, bytes.clone());

@@ -70,9 +70,9 @@ impl<B: Backend> BlockTracker<B> {
 
     fn is_due(&self, job: StoreJob) -> bool {
         match job {
-            StoreJob::Store => 0 < self.pending_writes.count() && self.may_store(),
+            StoreJob::Store => self.pending_writes.count() > 0 && self.may_store(),
             StoreJob::Remove => self.is_removal_due(),
-            StoreJob::Flush => self.is_flush_due() || 0 < self.unflushed.repairs && self.queue.batches() == 0,
+            StoreJob::Flush => self.is_flush_due() || self.unflushed.repairs > 0 && self.queue.batches() == 0,
             StoreJob::Save => self.is_save_due(),
             StoreJob::Identify => self.is_identification_due(),
             StoreJob::CatchUp => !self.has_caught_up(),
@@ -87,7 +87,7 @@ impl<B: Backend> BlockTracker<B> {
     /// Whether every missing block has had its turn.
     fn has_unsupplied_blocks(&self) -> bool {
         let is_idle = self.queue.is_idle() && self.queue.batches() == 0 && self.install == RestorePhase::Finished;
-        is_idle && 0 < self.list.rows.count(KeySet::Missing)
+        is_idle && self.list.rows.count(KeySet::Missing) > 0
     }
 
     /// The pause before a retry begins when the last attempt has ended.

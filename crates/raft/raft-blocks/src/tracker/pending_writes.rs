@@ -36,13 +36,13 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Whether the caller of `apply` has to store or delete anything. It does if no task will, or if the store is volatile.
     pub(crate) fn writes_at_once(&self) -> bool {
-        (!self.has_saved_lists || self.schedule.is_none()) && (0 < self.pending_writes.count() || self.is_removal_due())
+        (!self.has_saved_lists || self.schedule.is_none()) && (self.pending_writes.count() > 0 || self.is_removal_due())
     }
 
     /// Whether commands must wait for the store. They don't if it refuses blocks, since they may be the deletes that make space.
     pub(crate) fn has_backlog(&self) -> bool {
         let is_long =
-            BACKLOG_BYTES_MAX < self.pending_writes.bytes || BACKLOG_BLOCKS_MAX < self.pending_writes.blocks.len();
+            self.pending_writes.bytes > BACKLOG_BYTES_MAX || self.pending_writes.blocks.len() > BACKLOG_BLOCKS_MAX;
         is_long && self.may_store() && !self.pending_writes.is_refused()
     }
 
@@ -62,7 +62,7 @@ impl<B: Backend> BlockTracker<B> {
         let is_also_elsewhere = self.ownership.is_unrecognised() && self.ownership.has_recognised_peer;
         self.ownership.is_recognised()
             || is_also_elsewhere
-            || self.pending_writes.bytes_max / 2 < self.pending_writes.bytes
+            || self.pending_writes.bytes > self.pending_writes.bytes_max / 2
     }
 
     /// The oldest blocks from before `mark`, for the store.
@@ -70,7 +70,7 @@ impl<B: Backend> BlockTracker<B> {
         let mut batch = StoreBatch { keys: Vec::new(), blocks: Vec::new() };
         let mut bytes = 0;
         for (key, block) in self.pending_writes.before(mark).take(self.pending_writes.batch_blocks) {
-            if BATCH_BYTES <= bytes {
+            if bytes >= BATCH_BYTES {
                 break;
             }
             bytes += B::bytes(block).len();

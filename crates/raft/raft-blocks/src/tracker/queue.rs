@@ -100,7 +100,7 @@ impl RepairQueue {
                     RepairPass::Idle => return Ok(keys),
                 };
                 let mut page = rows.page(KeySet::Missing, after.as_ref(), REPAIR_KEYS_MAX)?;
-                if REPAIR_KEYS_MAX < page.keys.len() {
+                if page.keys.len() > REPAIR_KEYS_MAX {
                     page.keys.truncate(REPAIR_KEYS_MAX);
                     page.next = page.keys.last().cloned();
                 }

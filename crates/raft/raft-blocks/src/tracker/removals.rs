@@ -57,7 +57,7 @@ impl<B: Backend> BlockTracker<B> {
             RestorePhase::Finished => self.has_caught_up() || !self.has_saved_lists,
         };
         let has_candidates = !self.removals.saved.is_empty() || self.removals.scan.is_some();
-        may_remove && has_candidates && 0 < self.list.rows.count(KeySet::Deleted)
+        may_remove && has_candidates && self.list.rows.count(KeySet::Deleted) > 0
     }
 
     /// Some of the keys whose files are to be deleted now. The caller must write nothing else until it has called

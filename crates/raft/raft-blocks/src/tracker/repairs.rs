@@ -93,7 +93,7 @@ impl<B: Backend> BlockTracker<B> {
         self.progress += 1;
         self.stage = match next {
             Some(next) => StartupPhase::Checking { after: Some(next) },
-            None if 0 < self.list.rows.count(KeySet::Missing) || self.ownership.is_joining() => StartupPhase::Saving,
+            None if self.list.rows.count(KeySet::Missing) > 0 || self.ownership.is_joining() => StartupPhase::Saving,
             None => StartupPhase::Ready,
         };
     }
@@ -175,7 +175,7 @@ impl<B: Backend> BlockTracker<B> {
     pub(crate) fn begin_inquiry(&mut self) {
         let rows = &mut self.list.rows;
         let lost = KeySet::Lost(self.inquiry);
-        if 0 < rows.count(KeySet::Missing) && self.queue.is_idle() || 0 < rows.count(lost) {
+        if rows.count(KeySet::Missing) > 0 && self.queue.is_idle() || rows.count(lost) > 0 {
             self.queue.request_pass();
         }
         rows.drop_set(lost);

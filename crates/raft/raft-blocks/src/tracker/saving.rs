@@ -55,13 +55,13 @@ impl<B: Backend> BlockTracker<B> {
     /// Flushes are frequent, because a large one would hold up the syncs of the log, and so cause elections.
     pub(crate) fn is_flush_due(&self) -> bool {
         let UnflushedWrites { bytes, blocks, repairs, .. } = self.unflushed;
-        let is_large = UNFLUSHED_BYTES_MAX <= bytes || UNFLUSHED_BLOCKS_MAX <= blocks.max(repairs as usize);
-        self.is_durable && is_large || 0 < self.list.rows.sealed_layers()
+        let is_large = bytes >= UNFLUSHED_BYTES_MAX || blocks.max(repairs as usize) >= UNFLUSHED_BLOCKS_MAX;
+        self.is_durable && is_large || self.list.rows.sealed_layers() > 0
     }
 
     /// Whether the caller must flush before it continues, since no task will, or to limit the rows in memory.
     pub(crate) fn must_flush(&self) -> bool {
-        self.is_flush_due() && (self.schedule.is_none() || SEALED_LAYERS_MAX < self.list.rows.sealed_layers())
+        self.is_flush_due() && (self.schedule.is_none() || self.list.rows.sealed_layers() > SEALED_LAYERS_MAX)
     }
 
     /// How long `commands` wait for a running flush.

@@ -84,7 +84,7 @@ impl Backlog {
         self.own_cost = cost;
         while self.unapplied.pop_front_if(|(index, _)| *index <= applied).is_some() {}
         if self.unapplied.back().map_or(applied, |(index, _)| *index) < committed {
-            let is_full = SAMPLES_MAX <= self.unapplied.len();
+            let is_full = self.unapplied.len() >= SAMPLES_MAX;
             let since = self.unapplied.pop_back_if(|_| is_full).map_or(now, |(_, since)| since);
             self.unapplied.push_back((committed, since));
         }

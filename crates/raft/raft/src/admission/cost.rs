@@ -166,14 +166,14 @@ pub(crate) mod tests {
     pub(crate) fn one_slow_apply_counts_little_and_a_second_in_full() {
         let per_command = |applies| estimator(applies).0.cost().unwrap().per_command.as_millis();
         assert!(per_command(&[(1, 10), (1, 10), (1, 5_000)]) <= 20);
-        assert!(2_000 < per_command(&[(1, 10), (1, 10), (1, 5_000), (1, 5_000)]));
+        assert!(per_command(&[(1, 10), (1, 10), (1, 5_000), (1, 5_000)]) > 2_000);
     }
 
     #[test]
     pub(crate) fn measurements_expire() {
         let (estimator, now) = estimator(&[(100, 1_000); 9]);
         let (cost, later) = (Duration::from_millis(10), now + Duration::from_secs(60));
-        assert!(0.9 < estimator.own_share(0.2, cost, now) && 100.0 < estimator.recent_commands(now));
+        assert!(estimator.own_share(0.2, cost, now) > 0.9 && estimator.recent_commands(now) > 100.0);
         assert!(estimator.own_share(0.2, cost, later) < 0.21 && estimator.recent_commands(later) < 1.0);
     }
 }

@@ -77,7 +77,7 @@ pub(crate) fn one_slow_batch_of_a_single_writer_refuses_nothing() {
 
 #[test]
 fn the_larger_of_two_writers_expects_a_slow_batch_again() {
-    assert!(Duration::from_millis(500) < time_needed_after_slow_batch(540));
+    assert!(time_needed_after_slow_batch(540) > Duration::from_millis(500));
 }
 
 /// Two batches took 200 ms and the last 400 ms, at a member that sent `own_commands` of 900.

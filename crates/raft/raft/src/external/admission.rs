@@ -20,7 +20,7 @@ impl<A: App> RunningMember<A> {
     /// Right after a start, no member knows yet whether the blocks that its store lacks are anywhere else.
     pub(crate) async fn until_a_store_is_recognised(&self, deadline: Instant) -> Result<(), Error> {
         while self.admit_blocks()? {
-            if deadline <= Instant::now() {
+            if Instant::now() >= deadline {
                 return Err(unrecognised(self.driver.node(), "no connected voter has a recognised store either"));
             }
             sleep(RETRY_PAUSE).await;
@@ -65,7 +65,7 @@ fn check_store(id: NodeId, report: &StoreReport) -> Result<(), Error> {
             report.error_suffix()
         )));
     }
-    if !report.is_recognised && 0 < report.unconfirmed_losses {
+    if !report.is_recognised && report.unconfirmed_losses > 0 {
         return Err(unrecognised(id, &format!("lacks {} blocks that no member has", report.unconfirmed_losses)));
     }
     Ok(())

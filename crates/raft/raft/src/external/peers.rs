@@ -115,7 +115,7 @@ impl Peers {
     pub async fn ask(&self, peer: NodeId, request: Vec<u8>) -> Option<Bytes> {
         let peer_lock = {
             let mut peer_locks = self.peer_locks.lock();
-            peer_locks.retain(|_, peer_lock| 1 < Arc::strong_count(peer_lock));
+            peer_locks.retain(|_, peer_lock| Arc::strong_count(peer_lock) > 1);
             Arc::clone(peer_locks.entry(peer).or_default())
         };
         let _peer_guard = peer_lock.lock().await;

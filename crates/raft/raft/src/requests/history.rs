@@ -102,7 +102,7 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
             self.first = self.first.saturating_add(1);
             self.without_reply = self.without_reply.saturating_sub(1);
         }
-        while ALL_REPLIES_BYTES_MAX < self.reply_bytes
+        while self.reply_bytes > ALL_REPLIES_BYTES_MAX
             && let Some(record) = self.records.get_mut(self.without_reply)
         {
             if let Some(reply) = Arc::make_mut(record).reply.take() {

@@ -123,7 +123,7 @@ impl Shape {
     fn unfold<'a>(&'a self, ancestors: &mut Vec<&'a Self>, parts_left: &mut usize) -> Self {
         let own = Self { kind: self.kind, names: self.names.clone(), is_retired: self.is_retired, ..Self::default() };
         let repeated = self.ancestor.and_then(|ancestor| ancestors.iter().rev().nth(ancestor));
-        if let Some(repeated) = repeated.filter(|_| 0 < *parts_left) {
+        if let Some(repeated) = repeated.filter(|_| *parts_left > 0) {
             *parts_left = parts_left.saturating_sub(repeated.size());
             return Self { kind: repeated.kind, parts: repeated.parts.clone(), ..own };
         }

@@ -272,7 +272,7 @@ async fn restoring_member() -> (Group, Hangs, [u64; 3]) {
 #[tokio::test(start_paused = true)]
 pub(super) async fn a_large_state_catches_up_although_more_than_the_limit_is_written_meanwhile() {
     let (mut group, hangs, [leader, absent, _]) = restoring_member().await;
-    assert!(128 <= fill(&group, leader, 128).await.unwrap());
+    assert!(fill(&group, leader, 128).await.unwrap() >= 128);
     hangs.end();
     group.check().await;
     assert_eq!(group.host(absent).lock().restores, 1);

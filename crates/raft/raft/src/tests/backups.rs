@@ -57,7 +57,7 @@ async fn a_restore_survives_a_power_cut_at_every_change() {
         for changes in 0.. {
             group.storages.entry(1).or_default().cut_power_after(Some(changes));
             if group.start_with(1, |builder| builder.bootstrap_from(&path)).await.is_ok() {
-                assert!(20 <= changes, "only {changes} changes");
+                assert!(changes >= 20, "only {changes} changes");
                 break;
             }
             group.start_with(1, |builder| builder.bootstrap_from(&path)).await.unwrap();

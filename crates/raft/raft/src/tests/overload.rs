@@ -55,11 +55,11 @@ pub(super) async fn the_excess_is_refused_early_and_the_rest_succeeds() {
         let mut counts = HashMap::<_, u32>::new();
         calls.iter().for_each(|(outcome, _)| *counts.entry(outcome.unwrap()).or_default() += 1);
         let (succeeded, refused) = (counts[&Ok(())], counts[&Err(ErrorKind::Unavailable)]);
-        assert!(CAPACITY <= succeeded && succeeded + refused == 2 * CAPACITY, "{pick:?}: {counts:?}");
+        assert!(succeeded >= CAPACITY && succeeded + refused == 2 * CAPACITY, "{pick:?}: {counts:?}");
         let within = |limit| calls.iter().filter(|(outcome, time)| *outcome != Some(Ok(())) && *time <= limit).count();
         assert!(refused as usize * 9 / 10 < within(Duration::from_secs(6)), "{pick:?}: refusals came late");
         let at_once = within(Duration::ZERO);
-        assert!(1 < pick.len() || refused as usize / 2 < at_once, "{pick:?}: {at_once} of {refused} came at once");
+        assert!(pick.len() > 1 || refused as usize / 2 < at_once, "{pick:?}: {at_once} of {refused} came at once");
         assert_eq!(group[1].read(|list| list.numbers.len()).await.unwrap(), 1 + succeeded as usize);
         assert_eq!(group[1].current_term(), term, "all members are equally slow");
     }

@@ -82,7 +82,7 @@ async fn a_recovery_survives_a_power_cut_at_every_change() {
             group.nodes.remove(&1).unwrap().shutdown().await;
         }
         if group.storages[&1].awaits_power_cut() {
-            return assert!(6 <= changes, "only {changes} changes");
+            return assert!(changes >= 6, "only {changes} changes");
         }
         recover(&mut group, 1, &[2, 3]).await.unwrap();
         group.check().await;

@@ -98,7 +98,7 @@ async fn a_snapshot_on_demand_empties_the_log_and_survives_a_crash() {
         let mut group = group.started().await;
         group.write(1, 5).await;
         pass(2_000).await;
-        assert!(5 < group[1].stats().log_size);
+        assert!(group[1].stats().log_size > 5);
         assert_eq!(group[1].snapshot().await.unwrap(), group[1].stats().last_applied);
         pass(2_000).await;
         assert_eq!(group[1].stats().log_size, 0);

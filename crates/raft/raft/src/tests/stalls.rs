@@ -80,7 +80,7 @@ async fn a_failed_snapshot_keeps_the_log_and_is_retried_with_backoff() {
 
         let node = start().await;
         pass(2_000).await;
-        assert!(MANY < node.stats().log_size);
+        assert!(node.stats().log_size > MANY);
         snapshots.lock().broken = None;
         until(|| node.stats().log_size == 0).await;
         node.shutdown().await;

@@ -98,7 +98,7 @@ async fn a_receiver_that_has_gone_holds_the_log_only_for_a_while() {
     group.crash(lagging).await;
     group.write(leader, MANY).await;
     pass(COMPACTION).await;
-    assert!(MANY <= group[leader].stats().log_size);
+    assert!(group[leader].stats().log_size >= MANY);
     pass(32_000).await;
     assert!(group[leader].stats().log_size <= 16);
 }

@@ -191,14 +191,14 @@ async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &
         let (bytes, log_bytes) = (progress.bytes.load(Ordering::Relaxed), running.driver.status().log_bytes);
         transfers.log_limit.set_exported(peer, Some(bytes), log_bytes);
         let limit = transfers.log_limit.bytes();
-        let is_long = limit / 4 * 3 <= log_bytes || running.driver.condition().borrow().is_log_full;
+        let is_long = log_bytes >= limit / 4 * 3 || running.driver.condition().borrow().is_log_full;
         if is_long && first + limit / 2 <= applied_bytes() {
             progress.is_outrun.store(true, Ordering::Relaxed);
             transfers.holds.lock().remove(&peer);
         }
         if grown.0 < bytes {
             grown = (bytes, Instant::now());
-        } else if !progress.is_written.load(Ordering::Relaxed) && SILENCE_MAX <= grown.1.elapsed() {
+        } else if !progress.is_written.load(Ordering::Relaxed) && grown.1.elapsed() >= SILENCE_MAX {
             *transfers.export_failure.lock() = Some(Instant::now());
         }
     }

@@ -102,7 +102,7 @@ async fn keep_writing(run_state: &RunState, victim: NodeId, others: &[(NodeId, S
         let node = &others[run_state.draw(0..others.len() as u64) as usize].1;
         match write_padded(run_state, node, PADDING_BYTES).await {
             Ok(()) => (served, count) = (Instant::now(), count + 1),
-            Err(error) if OUTAGE_MAX < served.elapsed() => return Err(format!("writes keep failing: {error:?}")),
+            Err(error) if served.elapsed() > OUTAGE_MAX => return Err(format!("writes keep failing: {error:?}")),
             Err(_) => {}
         }
         if count == WRITES * 2 / 3 {
@@ -111,7 +111,7 @@ async fn keep_writing(run_state: &RunState, victim: NodeId, others: &[(NodeId, S
         for (id, node) in run_state.running.lock().iter() {
             let padded = node.last_entry().map_or(0, |last| last.index.since(first)).min(node.stats().log_size);
             // The rest is for entries without commands, those on their way, and the allowance for the snapshot.
-            if 2 * run_state.config.max_log_bytes < padded * PADDING_BYTES as u64 {
+            if padded * PADDING_BYTES as u64 > 2 * run_state.config.max_log_bytes {
                 return Err(format!("the log of member {id} has {padded} entries of {PADDING_BYTES} bytes"));
             }
         }

@@ -62,7 +62,9 @@ impl CommandLedger {
             Some(first) if *first == index => {}
             None if self.indexes.last() <= Some(&index) => self.indexes.push(index),
             _ => {
-                return Err(Invariant::SameOrder.broken(format_args!("command {count} has the wrong log index {index}")));
+                return Err(
+                    Invariant::SameOrder.broken(format_args!("command {count} has the wrong log index {index}"))
+                );
             }
         }
         Ok(())

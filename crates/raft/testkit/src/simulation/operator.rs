@@ -35,7 +35,7 @@ impl<'a> Operator<'a> {
                 return Ok(());
             }
             let size = operator.voters.len() as u64;
-            if 1 < size && run_state.one_in(3) {
+            if size > 1 && run_state.one_in(3) {
                 operator.change_roles().await?;
             } else if size <= run_state.draw(1..5) {
                 operator.add().await?;
@@ -79,7 +79,7 @@ impl<'a> Operator<'a> {
         let run_state = self.run_state;
         run_state.members.lock().remove(&id);
         run_state.report().removed_leaders += u64::from(run_state.leads(id));
-        if 3 <= self.voters.len() && run_state.one_in(2) {
+        if self.voters.len() >= 3 && run_state.one_in(2) {
             run_state.report().wiped_members += 1;
             self.voters.remove(&id);
             Process::spawn(run_state, id);
@@ -115,7 +115,7 @@ impl<'a> Operator<'a> {
         self.insist(&format!("setting the voters {new:?}"), async |node| node.set_voters(new.clone()).await).await?;
         let mut report = self.run_state.report();
         report.demoted_members += old.difference(new).count() as u64;
-        report.multi_voter_changes += u64::from(1 < old.symmetric_difference(new).count());
+        report.multi_voter_changes += u64::from(old.symmetric_difference(new).count() > 1);
         Ok(())
     }
 

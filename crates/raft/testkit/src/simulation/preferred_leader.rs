@@ -17,7 +17,7 @@ pub(crate) async fn check_preferred_leader(run_state: &RunState) -> Result<(), V
     };
     let began = Instant::now();
     while !leader(run_state).as_ref().is_some_and(may_lead) {
-        if MOVE_TIME_MAX < began.elapsed() {
+        if began.elapsed() > MOVE_TIME_MAX {
             let found = leader(run_state);
             return Err(Invariant::Prefers.broken(format_args!("the leader {found:?} doesn't have priority {highest}")));
         }

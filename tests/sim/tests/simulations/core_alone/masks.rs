@@ -137,7 +137,7 @@ fn sampled_masks_of_five_members_have_a_stable_leader_wherever_three_hear_each_o
         // Links are open with a probability of three quarters: with even odds, few masks have a quorum.
         let mask = Mask { size: 5, open: rng.next_u64() | rng.next_u64() };
         let first = rng.next_u64() % 6;
-        check(mask, (0 < first).then_some(first), rng.next_u64());
+        check(mask, (first > 0).then_some(first), rng.next_u64());
         sampled += 1;
         with_quorum += u64::from(mask.has_quorum(None));
     }

@@ -137,7 +137,7 @@ impl BlockStore {
     /// The lines of the method that depend on the options.
     fn words(&self, older: Option<&Path>) -> String {
         let mut text = String::new();
-        if self.store_fill_blocks.iter().any(|blocks| 0 < *blocks) {
+        if self.store_fill_blocks.iter().any(|blocks| *blocks > 0) {
             text += &format!(
                 "\nA filled system first gets the stated number of blocks of {FILL_BYTES} bytes. It then runs the loads of \
                  all block sizes, and no catch-up."

@@ -105,7 +105,7 @@ mod tests {
         for systems in 2..=4 {
             let plan = plan(systems, 60);
             let seconds = plan.seconds(9, limit).unwrap();
-            assert!(plan.time(9, seconds) <= limit && limit < plan.time(9, seconds + 1));
+            assert!(plan.time(9, seconds) <= limit && plan.time(9, seconds + 1) > limit);
         }
         assert_eq!(plan(2, 5).seconds(9, limit), Some(5));
     }

@@ -60,7 +60,7 @@ impl Counters {
         let disk = disk_file(dir).and_then(|file| fs::read_to_string(file).ok()).unwrap_or_default();
         let mut counters = Self {
             device_bytes: column(&disk, SECTORS_COLUMN).map(|sectors| sectors * SECTOR_BYTES),
-            flushes: column(&disk, FLUSHES_COLUMN).filter(|flushes| 0 < *flushes),
+            flushes: column(&disk, FLUSHES_COLUMN).filter(|flushes| *flushes > 0),
             network_bytes: fs::read_to_string("/proc/net/dev").ok().and_then(|text| network_bytes(&text)),
             ..Self::default()
         };

@@ -113,7 +113,7 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
     for score in scores {
         let (throughput, latency) = (spread(&samples(&score.throughput), 0), spread(&samples(&score.latency_ms), 1));
         write!(text, "{:<width$}  {throughput:<30}{latency}", score.name).expect("a string takes any text");
-        if 0.0 < score.failed {
+        if score.failed > 0.0 {
             write!(text, "  {} FAILED", score.failed).expect("a string takes any text");
         }
         text.push('\n');

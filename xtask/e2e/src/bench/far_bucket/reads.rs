@@ -48,7 +48,7 @@ pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
         Row::new(format!("{title}: requests to the bucket"), traffic.requests as f64, "requests"),
         Row::new(format!("{title}: fetched / distinct"), ratio, "times").within(1.2),
     ]);
-    ensure!(1.0 <= ratio, "a part of the site wasn't cold");
+    ensure!(ratio >= 1.0, "a part of the site wasn't cold");
     Ok(())
 }
 
@@ -85,7 +85,7 @@ pub(crate) fn memory(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
     let node = rig.attached()?;
     work(&rig.single_node)?;
     checkpoint(&rig.single_node)?;
-    ensure!(0 < rig.single_node.tenant.status(0)?.traffic.cold_reads, "no download needed the bucket");
+    ensure!(rig.single_node.tenant.status(0)?.traffic.cold_reads > 0, "no download needed the bucket");
     let with = resident_mib_max(node.id())?;
     drop(node);
     let plain = rig.second()?;

@@ -114,7 +114,7 @@ fn timed(stage: &Stage, name: &str, command: &mut Command) -> Result<(f64, f64)>
 }
 
 fn print_speed(name: &str, ratio: f64) {
-    let verdict = if SPEED_MIN <= ratio { "at least" } else { "UNDER" };
+    let verdict = if ratio >= SPEED_MIN { "at least" } else { "UNDER" };
     Row::new(format!("speed: {name}"), ratio, &format!("times      {verdict} {SPEED_MIN}")).print();
 }
 

@@ -69,7 +69,7 @@ fn catch_up(members: &mut Members, index: usize, blocks: u64, full: f64, seconds
     let snapshots: usize = logs.map(|log| log.matches("gives_snapshot").count()).sum();
     println!("  snapshots given: {snapshots}");
     promoted?;
-    ensure!(0 < snapshots, "the new node needed no snapshot: raise --small-blocks");
+    ensure!(snapshots > 0, "the new node needed no snapshot: raise --small-blocks");
     Ok(())
 }
 

@@ -58,7 +58,7 @@ pub(crate) fn measure(plan: &Plan<'_>, size: Size, pairs: u32, steps: &mut Steps
         let [node, kubo] = [0, 1].map(|side| spread(times.iter().map(|pair| pair[side].as_secs_f64()))[1]);
         let [least, median, most] = spread(times.iter().map(|[node, kubo]| kubo.div_duration_f64(*node)));
         println!("medians: node {node:.1} s, Kubo {kubo:.1} s; Kubo / node {median:.2} ({least:.2} to {most:.2})");
-        ensure!(1.0 <= median, "the node is slower");
+        ensure!(median >= 1.0, "the node is slower");
         Ok(())
     });
     Ok(())
@@ -87,7 +87,7 @@ fn one_run(plan: &Plan<'_>, dir: &Path, size: Size, side: Side, delay: Duration)
             // Until the sweep has measured the network, it only schedules keys.
             let stat = || kubo.rpc.json("provide/stat?lan=true", &[]).ok();
             wait::until(TIMEOUT, || {
-                stat()?["Sweep"]["schedule"]["avg_prefix_length"].as_f64().filter(|bits| 0.0 <= *bits)
+                stat()?["Sweep"]["schedule"]["avg_prefix_length"].as_f64().filter(|bits| *bits >= 0.0)
             })
             .context("the sweep stays offline")?;
             dht.time(kubo.rpc, side, size.keys, Duration::ZERO)
@@ -143,7 +143,7 @@ impl Dht<'_> {
             let flush = || server.rpc.ask(&format!("routing/findprovs?arg={ABSENT}&timeout=50ms"), &[]).map(drop);
             let mut lacking = records.lacking()?;
             while 0 < lacking && last.elapsed() < TIMEOUT {
-                if lacking <= UNWRITTEN_MAX || 8 * POLL < last.elapsed() {
+                if lacking <= UNWRITTEN_MAX || last.elapsed() > 8 * POLL {
                     flush()?;
                 }
                 let before = std::mem::replace(&mut lacking, records.lacking()?);

@@ -60,7 +60,7 @@ impl BadPeers {
     /// Fails unless the nodes have met the slow and the silent peer.
     pub(crate) fn close(self) -> Result<()> {
         wait::until(TIMEOUT, || self.silent.accept().ok()).context("no node has dialled the silent peer")?;
-        wait::until(TIMEOUT, || (0 < self.link.counts().down).then_some(())).context("no node has met the slow peer")
+        wait::until(TIMEOUT, || (self.link.counts().down > 0).then_some(())).context("no node has met the slow peer")
     }
 }
 

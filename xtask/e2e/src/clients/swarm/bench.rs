@@ -43,7 +43,7 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
             println!(
                 "medians: node {node:.0} MiB/s, Kubo {kubo:.0} MiB/s; node / Kubo {median:.2} ({least:.2} to {most:.2})"
             );
-            ensure!(1.0 <= median, "the node is slower");
+            ensure!(median >= 1.0, "the node is slower");
             Ok(())
         });
     }

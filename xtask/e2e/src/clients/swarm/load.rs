@@ -88,7 +88,7 @@ fn under_load(plan: &Plan<'_>, mut command: Command, fixture: &mut SwarmFixture,
     command.arg(fixture.members.api(leader)?).arg(&fixture.addresses[leader]).arg(&list);
     println!("{}", output(command)?);
     for name in [DROPPED_BLOCKS, BAD_MESSAGES] {
-        ensure!(0.0 < fixture.metric(leader, name)?, "{name} is 0: the node didn't see that load");
+        ensure!(fixture.metric(leader, name)? > 0.0, "{name} is 0: the node didn't see that load");
     }
     if plan.injects(Control::Election) {
         fixture.members.cast_with_follower(leader)?;

@@ -59,7 +59,7 @@ fn among_bad_origins(plan: &Plan<'_>, node: &SingleNode, good: &Peer, bad_peers:
         for block in fs::read_dir(shard?.path()).into_iter().flatten() {
             let path = block?.path();
             // The root stays sound, so that the liar becomes a source.
-            if 100_000 < fs::metadata(&path)?.len() {
+            if fs::metadata(&path)?.len() > 100_000 {
                 fs::write(path, content::random(100_000)?)?;
             }
         }

@@ -41,7 +41,7 @@ pub(crate) fn until_pinned(node: Rpc, cid: &str, limit: Duration) -> Result<()> 
         match told.as_ref().ok().and_then(|told| told["status"].as_str()) {
             Some("pinned") => return Ok(()),
             Some("failed") => bail!("the pin failed: {}", told?),
-            _ if limit < begun.elapsed() => bail!("not pinned after {} s: {}", limit.as_secs(), told?),
+            _ if begun.elapsed() > limit => bail!("not pinned after {} s: {}", limit.as_secs(), told?),
             // Short times are measured with this.
             _ => wait::pause((begun.elapsed() / 20).clamp(Duration::from_millis(10), Duration::from_millis(500))),
         }

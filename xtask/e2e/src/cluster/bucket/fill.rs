@@ -50,7 +50,7 @@ pub(crate) fn beside_laggard(fixture: &mut BucketFixture<'_>, blocks: u64) -> Re
     fixture.members.level(LEVEL_TIME_MAX)?;
     let snapshots = snapshots()? - before;
     fixture.passed(&format!("{pace}; node {} missed 7/8, and installed snapshots: {snapshots}", laggard + 1))?;
-    ensure!(0 < snapshots, "the stopped member needed no snapshot");
+    ensure!(snapshots > 0, "the stopped member needed no snapshot");
     Ok(())
 }
 
@@ -106,7 +106,7 @@ fn read_without_bucket(known: &Data, end: Instant) -> Result<u64> {
             break;
         }
     }
-    ensure!(0 < failed, "no get needed the bucket");
+    ensure!(failed > 0, "no get needed the bucket");
     Ok(failed)
 }
 

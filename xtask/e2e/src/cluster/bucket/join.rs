@@ -26,7 +26,7 @@ pub(crate) fn check(fixture: &mut BucketFixture<'_>) -> Result<()> {
         number_format::bytes(written),
         number_format::bytes(read),
     ))?;
-    if PERCENT_MAX <= percent {
+    if percent >= PERCENT_MAX {
         return Err(anyhow!("{percent:.2} % of the data, and the limit is {PERCENT_MAX} %").context(Check::Join));
     }
     fixture.data.read_through(index, READ_BLOCKS).context(Check::Reads).map(drop)

@@ -36,7 +36,7 @@ pub(crate) fn check(fixture: &mut BucketFixture<'_>) -> Result<()> {
     copy.read_through(0, usize::MAX).context("in the restored cluster, after the purge")?;
     let left = fixture.objects.list(&own)?;
     let removed = restored.keys().filter(|key| key.ends_with(".car") && !left.contains_key(*key)).count();
-    ensure!(0 < removed, "the purge of the restored cluster removed no pack");
+    ensure!(removed > 0, "the purge of the restored cluster removed no pack");
     if fixture.control == Some(BucketControl::TouchedOriginal) {
         fixture.objects.delete(before.keys().next_back().context("the folder is empty")?)?;
     }

@@ -35,7 +35,7 @@ pub(crate) fn check(fixture: &mut BucketFixture<'_>) -> Result<()> {
         mib(fixture.data.bytes()),
         retained.len(),
     ))?;
-    if RATIO_MAX < ratio {
+    if ratio > RATIO_MAX {
         return Err(anyhow!("{ratio:.2} times the needed bytes, and the limit is {RATIO_MAX}").context(Check::Space));
     }
     fixture.data.read_through(1, usize::MAX).context(Check::Reads).map(drop)

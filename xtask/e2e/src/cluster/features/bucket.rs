@@ -40,7 +40,7 @@ fn request(case: &mut Case<'_>, line: &str) -> Result<()> {
     case.ask(line, |at| at.cli(line))?;
     let status = first(case.ask("bucket status", |at| at.cli("bucket status"))?);
     ensure!(status["damaged_packs"] == 0, "packs are damaged: {status}");
-    if Some(0) < status["cold_blocks"].as_u64() {
+    if status["cold_blocks"].as_u64() > Some(0) {
         case.took_effect();
     }
     Ok(())

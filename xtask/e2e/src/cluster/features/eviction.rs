@@ -34,7 +34,7 @@ fn prepare(case: &mut Case<'_>) -> Result<()> {
     for at in case.run_state.endpoints() {
         let evicted = wait::until(EVICTION_TIME_MAX, || {
             wait::pause(Duration::from_millis(300));
-            traffic(&at, "evicted_bytes").ok().filter(|bytes| 0 < *bytes)
+            traffic(&at, "evicted_bytes").ok().filter(|bytes| *bytes > 0)
         });
         evicted.with_context(|| format!("node {} evicts nothing", at.node))?;
     }

@@ -60,7 +60,7 @@ fn expiring(case: &mut Case<'_>) -> Result<()> {
     let (begun, expire) = (Instant::now(), format!("pin expire {}s {} --owner {}", LIFE.as_secs(), dag.root, bob.name));
     case.ask(&expire, |at| at.cli(&expire))?;
     poll("an expired pin stays", || Ok(!bob.has_pins(case)?))?;
-    ensure!(LIFE <= begun.elapsed(), "a pin expired early");
+    ensure!(begun.elapsed() >= LIFE, "a pin expired early");
     case.reach(&[&lasting])
 }
 

@@ -77,7 +77,7 @@ pub(crate) mod tests {
         let (mut rng, mut verdicts) = (SeededRng::new(1), [0; 2]);
         for _ in 0..20_000 {
             let history = [1, 2, 3, 4, 5].map(|number| {
-                let (invoked, found) = (2 * (number + rng.below(4)), (0 < rng.below(3)).then(|| rng.below(4)));
+                let (invoked, found) = (2 * (number + rng.below(4)), (rng.below(3) > 0).then(|| rng.below(4)));
                 let returned = found.map_or(u64::MAX, |_| invoked + 1 + 2 * rng.below(3));
                 Operation { invoked, returned, written: (rng.below(5) + 2 > number).then_some(number), found }
             });
@@ -85,6 +85,6 @@ pub(crate) mod tests {
             assert_eq!(check(&history).is_ok(), is_linearizable, "{history:#?}");
             verdicts[usize::from(is_linearizable)] += 1;
         }
-        assert!(verdicts.iter().all(|count| 1_000 < *count), "{verdicts:?}");
+        assert!(verdicts.iter().all(|count| *count > 1_000), "{verdicts:?}");
     }
 }

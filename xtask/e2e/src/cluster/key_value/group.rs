@@ -195,7 +195,7 @@ impl Group {
         let worked = work();
         let heal = |&way| if is_paired { self.pairs.heal(way) } else { self.links.heal(way) };
         let stopped: u64 = directions.iter().map(heal).sum();
-        ensure!(worked.is_err() || 0 < stopped, "the cut stopped no traffic: the members bypass the relays");
+        ensure!(worked.is_err() || stopped > 0, "the cut stopped no traffic: the members bypass the relays");
         worked
     }
 

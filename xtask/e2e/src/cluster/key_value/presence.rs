@@ -67,14 +67,14 @@ mod tests {
         let (mut rng, mut verdicts) = (SeededRng::new(1), [0; 2]);
         for _ in 0..4_000 {
             let history = [1, 2, 3, 4, 5, 6].map(|number| {
-                let (invoked, found) = (2 * (number + rng.below(4)), (0 < rng.below(4)).then(|| rng.below(2)));
+                let (invoked, found) = (2 * (number + rng.below(4)), (rng.below(4) > 0).then(|| rng.below(2)));
                 let returned = found.map_or(u64::MAX, |_| invoked + 1 + 2 * rng.below(3));
-                Operation { invoked, returned, written: (0 < rng.below(3)).then(|| rng.below(2)), found }
+                Operation { invoked, returned, written: (rng.below(3) > 0).then(|| rng.below(2)), found }
             });
             let is_linearizable = has_order(0, &history);
             assert_eq!(check(&history).is_ok(), is_linearizable, "{history:#?}");
             verdicts[usize::from(is_linearizable)] += 1;
         }
-        assert!(verdicts.iter().all(|count| 400 < *count), "{verdicts:?}");
+        assert!(verdicts.iter().all(|count| *count > 400), "{verdicts:?}");
     }
 }

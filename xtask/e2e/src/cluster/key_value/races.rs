@@ -179,7 +179,7 @@ fn change_members(member: &Member, line: &str, expected: &str) -> Result<()> {
 pub(crate) fn control(mut group: Group) -> Result<String> {
     (1..=2).try_for_each(|id| group.start(&[id], &[id], Route::Direct))?;
     let (clients, mut rng, mut history) = (Clients::of(&group), SeededRng::new(0), Vec::new());
-    let leak = || wait::until(TIMEOUT, || (0 < clients.leaks.load(SeqCst)).then_some(())).context("no response");
+    let leak = || wait::until(TIMEOUT, || (clients.leaks.load(SeqCst) > 0).then_some(())).context("no response");
     let strike = || {
         let is_noticed = clients.while_isolated(1, &|| leak().or(Ok(()))).is_err();
         ensure!(is_noticed, "an isolated member's responses went unnoticed: the check has no teeth");

@@ -73,7 +73,7 @@ impl Relay {
         let (listener, [there, back]) = (TcpListener::bind(address)?, gates.each_ref().map(Arc::downgrade));
         nat::start(UdpSocket::bind(address)?, target, there.clone(), back.clone())?;
         thread::spawn(move || {
-            for caller in listener.incoming().take_while(|_| 0 < there.strong_count()).flatten() {
+            for caller in listener.incoming().take_while(|_| there.strong_count() > 0).flatten() {
                 // If the target is down, the caller sees a closed connection.
                 let Ok(callee) = TcpStream::connect(target) else { continue };
                 let (caller, callee) = (Arc::new(caller), Arc::new(callee));
@@ -132,7 +132,7 @@ impl nat::Medium for Weak<Gate> {
     const IDLE_TIME_MAX: Duration = IDLE_TIME_MAX;
 
     fn is_open(&self) -> bool {
-        0 < self.strong_count()
+        self.strong_count() > 0
     }
 
     fn carry(&self, direction: [SocketAddr; 2], payload: &[u8], socket: &Arc<UdpSocket>) {
@@ -153,7 +153,7 @@ mod tests {
     use crate::cluster::links::tests::WATCHDOG;
 
     fn wait_until_stopped(pairs: &Pairs, direction: [usize; 2]) {
-        let has_stopped = || pairs.gates(direction).any(|gate| Some(0) < *lock(&gate.stopped));
+        let has_stopped = || pairs.gates(direction).any(|gate| *lock(&gate.stopped) > Some(0));
         wait::until(WATCHDOG, || has_stopped().then_some(())).unwrap();
     }
 
@@ -171,7 +171,7 @@ mod tests {
         assert_eq!(one.read(&mut byte).unwrap_err().kind(), io::ErrorKind::WouldBlock);
         one.set_nonblocking(false).unwrap();
         drop(two);
-        assert!(0 < pairs.heal([2, 1]));
+        assert!(pairs.heal([2, 1]) > 0);
         assert_eq!([io::read_to_string(one).unwrap(), pairs.protocols()], ["2", "TCP"]);
     }
 

@@ -105,7 +105,7 @@ impl Workload for Clients {
         });
         outcome.violations.extend(self.idle().iter().map(|name| format!("the feature `{name}` never took effect")));
         let records = run_state.records();
-        let effects = records.effects.iter().filter(|(_, count)| 0 < **count);
+        let effects = records.effects.iter().filter(|(_, count)| **count > 0);
         let effects: Vec<String> = effects.map(|(name, count)| format!("{name} {count}")).collect();
         outcome.model.push(("effects", effects.join(", ")));
         outcome.model.push(("cases", format!("{}, {} ended by a fault", records.histories.len(), records.unknown)));

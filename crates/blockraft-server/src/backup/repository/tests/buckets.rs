@@ -112,7 +112,7 @@ async fn objects_that_the_cluster_removes_at_any_moment_are_no_damage() {
                 repository.restore_blocks(&newer, &blocks, OnMissingBlocks::Fail).await.unwrap();
                 assert_eq!(blocks.0.count().await.unwrap(), 3);
             }
-            if 0 <= *living.reads_left.lock() {
+            if *living.reads_left.lock() >= 0 {
                 break;
             }
         }

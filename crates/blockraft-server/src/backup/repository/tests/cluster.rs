@@ -123,7 +123,7 @@ impl BackupSource for Cluster {
             self.pages.pop_if(|_| self.omits_records);
             let doomed = self.doomed.pop();
             self.delete(doomed);
-        } else if 0 < self.dumps_to_lose {
+        } else if self.dumps_to_lose > 0 {
             self.dumps_to_lose -= 1;
             return Ok(SourcePage::Lost);
         } else if let Some(meanwhile) = self.meanwhile.get_mut().take() {

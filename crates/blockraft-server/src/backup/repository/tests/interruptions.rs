@@ -26,7 +26,7 @@ async fn after_each_cut(before: &MemoryObjects, mut run: impl AsyncFnMut(Reposit
             break;
         }
     }
-    assert!(40 < stores.len());
+    assert!(stores.len() > 40);
     stores
 }
 
@@ -52,7 +52,7 @@ async fn a_killed_backup_leaves_earlier_ones_whole_and_the_next_copies_nothing_t
 async fn a_killed_prune_leaves_kept_backups_whole_and_the_next_frees_all_space() {
     let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..40));
     repository(&store).create(&mut cluster).await.unwrap();
-    cluster.delete((0..40).filter(|number| number % 4 != 0 || 30 < *number));
+    cluster.delete((0..40).filter(|number| number % 4 != 0 || *number > 30));
     let kept = repository(&store).create(&mut cluster).await.unwrap().backup;
     let rule = RetentionPolicy::default().keep_last(1);
     for store in after_each_cut(&store, async |cut| drop(cut.prune(&rule).await)).await {

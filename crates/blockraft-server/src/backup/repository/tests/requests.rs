@@ -35,7 +35,7 @@ async fn jobs_and_their_locks_outlast_an_outage_at_any_request_and_say_so() {
         assert_eq!(restored(&store, &backup).await.unwrap(), cluster.names());
         assert!(objects(&store, "locks").await.is_empty() && *reports.lock() <= 11);
         if *reports.lock() == 0 {
-            return assert!(20 < first);
+            return assert!(first > 20);
         }
     }
 }
@@ -81,7 +81,7 @@ async fn a_long_backup_needs_no_right_to_delete() {
     *cluster.meanwhile.lock() = Some(advance(2 * MINUTE).then(|()| advance(2 * MINUTE)).boxed());
     let line = line(&store, |verb, _| (verb == "delete").then(|| ObjectError::new(ErrorKind::Refused, "denied")));
     Repository::new(line).create(&mut cluster).await.unwrap();
-    assert!(1 < objects(&store, "locks").await.len());
+    assert!(objects(&store, "locks").await.len() > 1);
 }
 
 #[tokio::test]

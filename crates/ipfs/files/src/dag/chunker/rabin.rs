@@ -17,7 +17,7 @@ impl RabinParameters {
     /// As in Kubo, `average` is rounded down to a power of two, and is the mean distance of the cuts behind `min`.
     #[must_use]
     pub const fn new(min: usize, average: usize, max: usize) -> Option<Self> {
-        if WINDOW_BYTES <= min && min < average && average < max {
+        if min >= WINDOW_BYTES && average > min && average < max {
             Some(Self { min, mask: (1 << average.ilog2()) - 1, max })
         } else {
             None

@@ -135,7 +135,7 @@ impl DirectoryEdit {
                 Step::Ready(Some(entry)) => {
                     *measure += measure_of(&entry);
                     entries.push(entry);
-                    if self.unixfs_options.profile.directory_bytes_max < *measure {
+                    if *measure > self.unixfs_options.profile.directory_bytes_max {
                         self.rest = None;
                     }
                 }

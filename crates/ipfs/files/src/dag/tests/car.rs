@@ -134,7 +134,7 @@ proptest! {
         }
         // Version 2 says where the data ends, and nothing is missing behind.
         let cut = read(&V2[..length], &[], CarOptions::default());
-        prop_assert_eq!(cut.is_ok(), 0x1c0 + 51 <= length, "{:?}", cut);
+        prop_assert_eq!(cut.is_ok(), length >= 0x1c0 + 51, "{:?}", cut);
     }
 
     #[test]

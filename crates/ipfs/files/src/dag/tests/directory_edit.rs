@@ -63,7 +63,7 @@ proptest! {
 fn a_change_of_a_large_directory_reads_and_makes_only_the_shards_on_its_way() {
     let (unixfs_options, all) = (UnixFsOptions::default(), || (0..60_000).map(|name| entry(name, 1)));
     let large = build(unixfs_options, all());
-    assert!(10_000 < large.blocks.len());
+    assert!(large.blocks.len() > 10_000);
     let mut store = Store::of(large.blocks);
     let added = run(&mut store, DirectoryEdit::set(large.cid.clone(), unixfs_options, entry(60_000, 1))).unwrap();
     let removed = run(&mut store, remove(&added.cid, unixfs_options, 60_000)).unwrap();

@@ -157,7 +157,7 @@ fn mutated_chunker_names_give_chunks_that_fit_a_block() {
             return false;
         }
         let lengths = unixfs_options.chunker.lengths(unixfs_options.profile.chunk_bytes);
-        assert!(0 < *lengths.start() && !lengths.is_empty() && *lengths.end() < 1 << 20);
+        assert!(*lengths.start() > 0 && !lengths.is_empty() && *lengths.end() < 1 << 20);
         true
     });
 }

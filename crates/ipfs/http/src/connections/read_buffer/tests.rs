@@ -47,6 +47,6 @@ async fn an_upload_is_read_in_large_pieces_only_within_the_budget() {
     assert_eq!(upload(&budget).await.1, idle.bytes());
 
     let (pieces, reserved) = upload(&MemoryBudget::new(READ_BUFFER_BYTES_MAX)).await;
-    assert!(4 * 64 <= pieces, "{pieces} pieces");
+    assert!(pieces >= 4 * 64, "{pieces} pieces");
     assert_eq!(reserved, 0);
 }

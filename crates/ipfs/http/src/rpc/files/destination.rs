@@ -44,7 +44,7 @@ impl MfsDestination {
     /// Takes all entries of the upload, once their blocks are stored.
     pub(crate) async fn take(self, entries: &[AddedEntry]) -> Result<(), RpcError> {
         let roots: Vec<&AddedEntry> = entries.iter().filter(|entry| !entry.path.contains(&b'/')).collect();
-        if 1 < roots.len() && !self.path.has_slash() {
+        if roots.len() > 1 && !self.path.has_slash() {
             return Err(RpcError::bad_request("to-files: several entries need a directory; end the path with a slash"));
         }
         for AddedEntry { path: name, cid, .. } in roots {

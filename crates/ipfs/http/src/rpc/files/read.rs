@@ -28,7 +28,7 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let (path, text) = (path_at(&call.query, 0)?, call.cid_text()?);
     let is_formatted = call.query.text("format").is_some_and(|format| !format.starts_with(DEFAULT_FORMAT_START));
     let forms = [call.query.flag("hash", false)?, call.query.flag("size", false)?, is_formatted];
-    if 1 < forms.into_iter().filter(|is_chosen| *is_chosen).count() {
+    if forms.into_iter().filter(|is_chosen| *is_chosen).count() > 1 {
         return Err(RpcError::bad_request("choose one of the options format, hash and size"));
     }
     let elsewhere = stored_content(&call).await?;
@@ -131,7 +131,7 @@ async fn listed(
     let mut text = String::new();
     while let Some(line) = lines.try_next().await? {
         text += &format!("{}{line}", if text.is_empty() { "" } else { "," });
-        if LISTING_BYTES_MAX < text.len() {
+        if text.len() > LISTING_BYTES_MAX {
             return Ok(None);
         }
     }

@@ -168,7 +168,7 @@ async fn a_small_change_takes_at_most_four_entries_and_leaves_one_pin() {
     mfs.close().await;
     // The control: a write beyond the short cut.
     let long = vec![7; 300 << 10];
-    assert!(4 < entries(&served, write(&served, "/long&create", &long)).await);
+    assert!(entries(&served, write(&served, "/long&create", &long)).await > 4);
     assert_eq!(served.post("files/read?arg=/long").await.body, long);
 }
 

@@ -37,7 +37,7 @@ fn bodies_that_nobody_applies_take_no_more_than_their_space() {
         bodies.decode(&body(number));
     }
     let kept = bodies.kept();
-    assert!(kept.bytes <= KEPT_BYTES_MAX && KEPT_BYTES_MAX - 70_000 < kept.bytes, "{} bytes", kept.bytes);
+    assert!(kept.bytes <= KEPT_BYTES_MAX && kept.bytes > KEPT_BYTES_MAX - 70_000, "{} bytes", kept.bytes);
     assert_eq!(kept.bodies.len(), kept.order.len());
 }
 

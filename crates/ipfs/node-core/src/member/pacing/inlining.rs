@@ -34,10 +34,10 @@ impl InliningPolicy {
     /// The longest block to inline, while `writes` with `bytes` are under way through this node.
     pub fn bytes_max(&self, MonotonicTime(now): MonotonicTime, writes: usize, bytes: usize) -> u32 {
         let mut until = self.until.lock();
-        if FEW <= writes {
+        if writes >= FEW {
             until.short_only = now + LIMIT_TIME;
         }
-        if MANY <= writes && MANY_BYTES <= bytes {
+        if writes >= MANY && bytes >= MANY_BYTES {
             until.tiny_only = now + LIMIT_TIME;
         }
         if now < until.tiny_only && !self.keeps_short.load(Ordering::Relaxed) {

@@ -42,7 +42,7 @@ impl RoundSchedule {
     ) -> Option<MonotonicTime> {
         let (writes, is_urgent) =
             waiting.fold((0, false), |(sum, is_urgent), writes| (sum + writes, is_urgent || writes == 0));
-        if 0 < self.open && self.begun + WAIT_MAX <= now {
+        if self.open > 0 && self.begun + WAIT_MAX <= now {
             (self.open, self.writes, self.epoch) = (0, 0, self.epoch + 1);
         }
         let (load, whole, until) = if self.open == 0 {
@@ -53,7 +53,7 @@ impl RoundSchedule {
         } else {
             (self.open + writes, WRITES_MAX, self.begun + WAIT_MAX)
         };
-        (!is_urgent && WRITES_MIN <= load && writes < whole && now < until).then_some(MonotonicTime(until))
+        (!is_urgent && load >= WRITES_MIN && writes < whole && now < until).then_some(MonotonicTime(until))
     }
 
     /// Begins a round with so many writes.

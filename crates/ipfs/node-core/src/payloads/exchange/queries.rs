@@ -55,17 +55,17 @@ impl<P: Payload> Exchange<P> {
     #[must_use]
     pub(crate) fn compaction_suggested(&self) -> Option<LogIndex> {
         let (_, blocks) = self.ledger.held_back()?;
-        self.ledger.last_delete().filter(|_| MANY_BLOCKS < blocks)
+        self.ledger.last_delete().filter(|_| blocks > MANY_BLOCKS)
     }
 
     fn compaction_for_deletes(&self) -> Option<LogIndex> {
         let Some((first, blocks)) = self.ledger.held_back() else {
             // Deletes from before a restart are unknown, but the replayed puts still protect their blocks.
             let through = self.replayed.min(self.compaction_floor());
-            let may_free = MANY_BLOCKS < self.log.len() && self.ledger.compacted_through() < through;
+            let may_free = self.log.len() > MANY_BLOCKS && self.ledger.compacted_through() < through;
             return (self.ledger.is_short() && may_free).then_some(through);
         };
-        (self.ledger.is_short() || self.config.deleted_blocks_max < blocks).then_some(first)
+        (self.ledger.is_short() || blocks > self.config.deleted_blocks_max).then_some(first)
     }
 
     /// Whether a recent write to the store failed for lack of space.
@@ -89,7 +89,7 @@ impl<P: Payload> Exchange<P> {
     /// Whether a held entry or a proposal waits for the block.
     #[must_use]
     pub(crate) fn is_awaited(&self, name: Multihash) -> bool {
-        self.gate.lacks(name) || 0 < self.proposals.waiting_for(name)
+        self.gate.lacks(name) || self.proposals.waiting_for(name) > 0
     }
 
     /// At the leader, the lag of every member according to the last [measurement](crate::payloads::ExchangeInput::Measured); empty

@@ -164,7 +164,7 @@ fn a_full_store_gets_single_fetches_with_pauses_until_a_write_succeeds() {
         let full = fetched(10 * config().retry_ticks, FULL);
         assert!((1..=10).contains(&full.iter().sum::<usize>()), "{full:?}");
         let freed = fetched(20, Ok(()));
-        assert!(freed.iter().sum::<usize>() == 50 && freed.iter().any(|count| 1 < *count), "{freed:?}");
+        assert!(freed.iter().sum::<usize>() == 50 && freed.iter().any(|count| *count > 1), "{freed:?}");
     }
 }
 

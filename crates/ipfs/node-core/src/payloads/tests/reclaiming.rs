@@ -543,7 +543,7 @@ fn a_gc_of_50_000_blocks_demands_a_compaction_only_when_space_is_short() {
     let mut fixture = Fixture::with(B, ExchangeConfig { deleted_blocks_max, ..config() });
     for index in 1..=50 {
         fixture.applied(index, &[], &Vec::from_iter((0..1_000).map(|n| block(1_000 * index + n))));
-        assert_eq!(fixture.exchange.compaction_suggested(), (4 < index).then_some(LogIndex(index)));
+        assert_eq!(fixture.exchange.compaction_suggested(), (index > 4).then_some(LogIndex(index)));
         assert_eq!(fixture.exchange.compaction_wanted(), None);
     }
     fixture.pushed(B, block(0), 1);

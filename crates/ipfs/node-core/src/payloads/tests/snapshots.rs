@@ -234,7 +234,7 @@ fn all_peers_are_asked_for_payloads_within_bounds_of_number_bytes_and_rate() {
         ticks += 1;
     }
     assert_eq!(peers.keys().copied().collect::<Vec<_>>(), [B, C]);
-    assert!(peers.values().all(|count| 10 <= *count), "{peers:?}");
+    assert!(peers.values().all(|count| *count >= 10), "{peers:?}");
 }
 
 #[test]

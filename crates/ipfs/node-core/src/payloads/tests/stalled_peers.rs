@@ -72,7 +72,7 @@ fn a_lane_widens_again_as_the_peer_keeps_blocks() {
     put(&mut fixture, 100..200);
     fixture.ticks(8 * config().retry_ticks);
     let widths: Vec<usize> =
-        (0..116).map(|_| deliver(&mut fixture, B, Some(PushVerdict::Durable))).take_while(|sent| 0 < *sent).collect();
+        (0..116).map(|_| deliver(&mut fixture, B, Some(PushVerdict::Durable))).take_while(|sent| *sent > 0).collect();
     assert_eq!(widths.iter().sum::<usize>(), 116, "no pause follows a receipt: {widths:?}");
     assert_eq!((widths[0], widths.iter().max()), (1, Some(&LANE)), "{widths:?}");
 }

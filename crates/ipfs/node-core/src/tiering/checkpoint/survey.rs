@@ -85,7 +85,7 @@ impl CheckpointSurvey {
                     self.damage = Some(lost.clone());
                 }
             }
-            let has_gaps = manifest.as_ref().is_some_and(|it| 0 < it.lost_blocks);
+            let has_gaps = manifest.as_ref().is_some_and(|it| it.lost_blocks > 0);
             let base = manifest.filter(|_| lost.is_none()).map(|it| it.base());
             self.found.extend(checkpoint.map(|checkpoint| SurveyedCheckpoint { checkpoint, base, has_gaps }));
         }
@@ -141,7 +141,7 @@ impl CheckpointSurvey {
 }
 
 const fn wants_spare(round: &TaskRound<'_>) -> bool {
-    1 < round.policy.checkpoints_kept
+    round.policy.checkpoints_kept > 1
 }
 
 /// A checkpoint, or else a restore point, with the key of its manifest.

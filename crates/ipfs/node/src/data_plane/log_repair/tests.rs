@@ -48,6 +48,6 @@ async fn the_check_of_a_long_log_lets_other_tasks_run() {
         check.as_mut().poll(context)
     })
     .await;
-    assert!(5 <= polls, "{polls} polls");
+    assert!(polls >= 5, "{polls} polls");
     node.shutdown().await;
 }

@@ -73,7 +73,7 @@ async fn a_leader_collects_old_blocks_once_it_is_told_to() {
 
     node.set_gc_policy(GcPolicy { mode: GcMode::Off, ..CONTINUOUS });
     let survey = async || node.survey(None, 1_000).await.expect("listed");
-    until(async || 4 <= survey().await.old_blocks).await;
+    until(async || survey().await.old_blocks >= 4).await;
     assert_eq!(survey().await.old_bytes, 1_200);
 
     node.set_gc_policy(CONTINUOUS);
@@ -169,7 +169,7 @@ async fn old_blocks_stay_while_a_pin_takes_hold_of_them() {
         assert!(!is_there(&node, leaf(200)).await);
         calls += 1;
     }
-    assert!(0 < calls);
+    assert!(calls > 0);
     steps.go_on().await;
     assert!(!is_there(&node, leaf(200)).await);
     assert_eq!(node.count(Consistency::default()).await.expect("counted").value.blocks, blocks.len() as u64);

@@ -178,7 +178,7 @@ async fn a_large_dag_is_pinned_and_released_in_steps() {
     let root = DagNodeId::of(&built.cid).expect("a file of many chunks is no inline CID");
     let blocks: Vec<Block> = blocks.into_iter().map(|named| named.block).collect();
     let (leaf, count) = (*blocks.first().expect("a leaf").multihash(), blocks.len() as u64);
-    assert!(70_000 < count);
+    assert!(count > 70_000);
     for written in node.put_many(blocks).await {
         written.expect("put");
     }
@@ -190,7 +190,7 @@ async fn a_large_dag_is_pinned_and_released_in_steps() {
             Pinning::GoesOn { .. } => calls += 1,
         }
     };
-    assert_eq!((written.outcome, 0 < calls), (Outcome::Pinned, true));
+    assert_eq!((written.outcome, calls > 0), (Outcome::Pinned, true));
     match attempt(&node, root, HOUR).await {
         Ok(Pinning::Done(again)) => assert_eq!(again.outcome, Outcome::AlreadyPinned),
         other => panic!("{other:?}"),

@@ -147,7 +147,7 @@ async fn the_neighbour_of_an_earlier_read_is_fetched_alone_and_once() {
 #[tokio::test(start_paused = true)]
 async fn reads_outlast_a_slow_line_and_their_wait_for_a_permit_but_not_a_standstill() {
     let (bench, begun) = (Bench::new(1_000).await, Instant::now());
-    assert!(bench.read((0..400).step_by(4)).await && 10 * TEST_TIMEOUT < begun.elapsed());
+    assert!(bench.read((0..400).step_by(4)).await && begun.elapsed() > 10 * TEST_TIMEOUT);
     assert!(bench.read_ahead(500..516).is_none(), "awaited blocks get the whole of a slow line");
 
     let begun = Instant::now();

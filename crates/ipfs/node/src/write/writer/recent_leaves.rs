@@ -26,7 +26,7 @@ impl RecentLeaves {
     pub(crate) fn note(&self, blocks: &[Block]) {
         for leaf in blocks.iter().filter(|block| is_leaf(block)) {
             let LeafGenerations { newer, older } = &mut *self.0.lock();
-            if GENERATION_MAX <= newer.len() {
+            if newer.len() >= GENERATION_MAX {
                 mem::swap(newer, older);
                 newer.clear();
             }

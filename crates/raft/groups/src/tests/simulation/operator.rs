@@ -175,7 +175,7 @@ impl Operator {
             if let Some((_, node)) = nodes.iter().find(|(priority, node)| Some(*priority) == best && node.is_leader()) {
                 break node;
             }
-            if PREFERENCE_TIME_MAX < began.elapsed() {
+            if began.elapsed() > PREFERENCE_TIME_MAX {
                 return Err("no preferred leader takes over".to_owned());
             }
             sleep(Duration::from_millis(100)).await;

@@ -82,7 +82,7 @@ impl<const COUNTS_USES: bool> StateLogic for Names<COUNTS_USES> {
             transaction.remove(key);
             for cid in cids {
                 let left = uses(transaction, &cid).saturating_sub(1);
-                if COUNTS_USES && 0 < left {
+                if COUNTS_USES && left > 0 {
                     transaction.insert(uses_key(&cid), [left]);
                 } else {
                     transaction.remove(uses_key(&cid));

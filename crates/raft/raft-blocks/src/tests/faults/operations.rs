@@ -115,7 +115,7 @@ impl<A: TestApp> Nemesis<'_, A> {
             };
             let tidy = async {
                 // The adoption has begun once it has looked beyond its first CID.
-                if happens(async || 1 < taken.load(Ordering::Relaxed)).await {
+                if happens(async || taken.load(Ordering::Relaxed) > 1).await {
                     let _refused_or_harmless = self.delete_untracked(id).await;
                 }
             };
@@ -141,7 +141,7 @@ impl<A: TestApp> Nemesis<'_, A> {
     /// A tidy store has only the files of listed and of deleted blocks, so adopting them all lists no further block.
     async fn adopt_again(&mut self, id: u64) {
         for attempt in 0..ATTEMPTS_MAX {
-            if 0 < attempt && self.rng.random() {
+            if attempt > 0 && self.rng.random() {
                 self.interrupt(Fault::Crash, id).await;
             }
             self.prepare_attempt(attempt).await;

@@ -148,7 +148,7 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     /// The first attempt meets the faults as they are. After a refusal, the operator fixes its possible causes.
     pub(super) async fn prepare_attempt(&mut self, attempt: u32) {
-        if 0 < attempt {
+        if attempt > 0 {
             self.heal();
             pass(500).await;
             // The member that is down may have the last copy of a block.

@@ -41,7 +41,7 @@ impl BoundedMultihashSet {
     }
 
     pub(crate) fn insert(&mut self, multihash: Key) {
-        self.has_overflowed |= MULTIHASHES_MAX <= self.known.len();
+        self.has_overflowed |= self.known.len() >= MULTIHASHES_MAX;
         if !self.has_overflowed {
             self.known.insert(multihash);
         }

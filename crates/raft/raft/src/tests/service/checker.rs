@@ -112,7 +112,7 @@ impl Verdict {
         self.require(period.elections == 0 || may_hand_over, Violation::Election, period.elections.to_string());
         let mut failed = Vec::from_iter(period.calls.iter().filter(|call| call.result.is_err()));
         if !(0..workload.members.len()).all(keeps_up) {
-            let is_needed = failed.iter().any(|call| !keeps_up(call.member)) || may_hand_over && 0 < period.elections;
+            let is_needed = failed.iter().any(|call| !keeps_up(call.member)) || may_hand_over && period.elections > 0;
             self.exempt(Exemption::SlowMember, is_needed);
             failed.retain(|call| keeps_up(call.member));
         }
@@ -127,12 +127,12 @@ impl Verdict {
         let before = self.violations.len();
         self.check_overload_row(workload, period);
         let round = workload.round() + workload.leader_task;
-        if workload.timeout / 2.0 < round {
+        if round > workload.timeout / 2.0 {
             let is_excused = |(violation, _): &mut (Violation, String)| {
-                *violation != Violation::Starvation || workload.timeout < round
+                *violation != Violation::Starvation || round > workload.timeout
             };
             let excused = self.violations.extract_if(before.., is_excused).count();
-            self.exempt(Exemption::LongRound, 0 < excused);
+            self.exempt(Exemption::LongRound, excused > 0);
         }
     }
 
@@ -146,7 +146,7 @@ impl Verdict {
             let fair = offered.min(capacity / workload.writers());
             let text = format!("member {index} completed {completed}, and its fair share is {fair:.0}");
             let is_served = fair / 4.0 <= completed;
-            if index == period.leader && 0.0 < offered && workload.is_outpaced_as_leader(member) {
+            if index == period.leader && offered > 0.0 && workload.is_outpaced_as_leader(member) {
                 self.exempt(Exemption::OutpacedLeader, !is_served);
             } else {
                 self.require(is_served, Violation::Starvation, text);
@@ -160,14 +160,14 @@ impl Verdict {
         let possible = capacity.min(at_quorum);
         let text = format!("{completed} of {possible:.0} commands");
         let mut share_min = 0.8;
-        if workload.writers() < 2.0 && workload.burst_period.is_some_and(|gap| workload.timeout / 4.0 < gap) {
+        if workload.writers() < 2.0 && workload.burst_period.is_some_and(|gap| gap > workload.timeout / 4.0) {
             self.exempt(Exemption::LongGap, (completed as f64) < share_min * possible);
             share_min = 0.65;
         }
         self.require(share_min * possible <= completed as f64, Violation::LowThroughput, text);
         let unknown = Vec::from_iter(period.calls.iter().filter(|call| call.result == Err(ErrorKind::Unknown)));
         let leader = &workload.members[period.leader];
-        let mut active = workload.members.iter().filter(|member| 0.0 < member.share).chain([leader]);
+        let mut active = workload.members.iter().filter(|member| member.share > 0.0).chain([leader]);
         let mut percent_max = 1;
         if workload.is_outpaced_as_leader(leader) || active.any(|member| !workload.is_in_fastest_quorum(member)) {
             self.exempt(Exemption::LaggingMember, period.calls.len() <= 100 * unknown.len());

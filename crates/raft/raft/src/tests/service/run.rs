@@ -62,7 +62,7 @@ pub(super) async fn run(workload: &Workload, rng: &mut StdRng) -> Record {
     }
     // The calls of the measured period end before the stop, and these keep up the load until then.
     offer(&group, workload, workload.loads[1], 1.2, rng).await.detach_all();
-    let outage = if 3 <= workload.members.len() { Some(stop_leader(&mut group, workload).await) } else { None };
+    let outage = if workload.members.len() >= 3 { Some(stop_leader(&mut group, workload).await) } else { None };
     let mut record = Record { periods: Vec::new(), outage };
     for (load, calls, leader, elections) in periods {
         let seconds = MEASURED_TIMEOUTS * workload.timeout;

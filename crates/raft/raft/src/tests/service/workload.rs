@@ -94,7 +94,7 @@ impl Workload {
     /// Whether the leader's task would put this member outside the fastest quorum, as the slowest among equals.
     pub(super) fn is_outpaced_as_leader(&self, member: &Member) -> bool {
         let as_fast = self.members.iter().filter(|other| other.per_command <= member.per_command).count();
-        0.0 < self.leader_task && self.members.len().div_ceil(2) < as_fast
+        self.leader_task > 0.0 && self.members.len().div_ceil(2) < as_fast
     }
 
     /// Commands a second. To answer in time, each writer needs two batches per timeout, and each has the fixed cost.
@@ -113,7 +113,7 @@ impl Workload {
     }
 
     pub(super) fn writers(&self) -> f64 {
-        self.members.iter().filter(|member| 0.0 < member.share).count() as f64
+        self.members.iter().filter(|member| member.share > 0.0).count() as f64
     }
 
     pub(super) fn mean_call_size(&self) -> f64 {

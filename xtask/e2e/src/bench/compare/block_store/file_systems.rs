@@ -86,7 +86,7 @@ impl FileSystems {
 impl Image {
     /// Creates the file, and tries to mount it: the root of a user namespace or of a container often can't.
     fn create(&self, gib: u64, directory: &Path) -> Result<()> {
-        ensure!(0 < gib, "--store-disk-gib is 0");
+        ensure!(gib > 0, "--store-disk-gib is 0");
         if let Some(lacking) = disk::lacking() {
             bail!(lacking);
         }

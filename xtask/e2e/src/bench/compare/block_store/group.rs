@@ -171,7 +171,7 @@ impl Drop for Group {
             for (line, count) in warnings.iter().take(WARNINGS_MAX) {
                 eprintln!("  member {} logged {count} × {line}", index + 1);
             }
-            if WARNINGS_MAX < warnings.len() {
+            if warnings.len() > WARNINGS_MAX {
                 eprintln!("  member {} logged {} other lines", index + 1, warnings.len() - WARNINGS_MAX);
             }
         }

@@ -66,7 +66,7 @@ impl Load<'_> {
     /// Runs all cells on the same servers. A single failed operation is an error.
     fn run(self, stage: &mut Stage, servers: &mut dyn Servers, directory: &Path, round: usize) -> Result<SystemRun> {
         servers.seat_client(round)?;
-        if 0 < self.fill_blocks {
+        if self.fill_blocks > 0 {
             rounds::fill(stage, servers, directory, self.fill_blocks)?;
         }
         let measure = |cell: Cell| {
@@ -92,7 +92,7 @@ impl Load<'_> {
 impl fmt::Display for Load<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} KiB", Vec::from_iter(self.sizes_kib.iter().map(u64::to_string)).join(" and "))?;
-        if 0 < self.fill_blocks {
+        if self.fill_blocks > 0 {
             write!(f, ", filled with {} blocks", self.fill_blocks)?;
         }
         Ok(())

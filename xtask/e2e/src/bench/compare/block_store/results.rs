@@ -73,11 +73,11 @@ impl Results {
     pub(super) fn add(&mut self, entrant: Entrant, system_run: &SystemRun) -> Result<()> {
         for (cell, Round { events, before, after, .. }) in &system_run.rounds {
             let count = value_of(events, "acknowledged blocks")?;
-            ensure!(0.0 < count, "no {} was acknowledged", cell.kind.name());
+            ensure!(count > 0.0, "no {} was acknowledged", cell.kind.name());
             let spent = before.until(after, count);
             let table = self.tables.entry((system_run.fill_blocks, Section::of(*cell), cell.block_bytes)).or_default();
             table.work = format!("{}, {}", cell.kind.name(), cell.load());
-            if 0 < system_run.fill_blocks {
+            if system_run.fill_blocks > 0 {
                 table.work += &format!(", filled with {} blocks", system_run.fill_blocks);
             }
             table.add(entrant, RATE, "blocks/s", value_of(events, "throughput")?);

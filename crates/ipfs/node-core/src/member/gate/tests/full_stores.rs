@@ -151,14 +151,14 @@ fn a_full_member_gives_way_only_to_a_quorum_with_space() {
         members[0].put(1_000);
         let early = run(&mut members, 5, is_obstructed);
         members[1..full].iter_mut().for_each(|member| member.put(1_000));
-        assert_eq!(0 < early + run(&mut members, 1_000, is_obstructed), full == 1, "{full} are full");
+        assert_eq!(early + run(&mut members, 1_000, is_obstructed) > 0, full == 1, "{full} are full");
         members[0].put(1_001);
-        assert_eq!(0 < run(&mut members, 200, is_obstructed), full == 1, "{full} are still full");
+        assert_eq!(run(&mut members, 200, is_obstructed) > 0, full == 1, "{full} are still full");
 
         members[1..].iter_mut().for_each(|member| member.space = usize::MAX);
         run(&mut members, 500, is_obstructed);
         members[0].put(1_002);
-        assert!(0 < run(&mut members, 5, is_obstructed), "the peers have room again");
+        assert!(run(&mut members, 5, is_obstructed) > 0, "the peers have room again");
     }
 }
 

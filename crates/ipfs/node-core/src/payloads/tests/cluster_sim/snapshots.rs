@@ -77,7 +77,7 @@ impl SimulatedCluster {
                 block_refs: Bytes::new(),
             };
             let mut rows: Vec<ManifestRow> = behind.map(row).take(rows_max + 1).collect();
-            let rest = if rows_max < rows.len() { MoreRows::More } else { MoreRows::Nothing };
+            let rest = if rows.len() > rows_max { MoreRows::More } else { MoreRows::Nothing };
             rows.truncate(rows_max);
             let chunk = SnapshotChunk { after, rows, rest, clients: Bytes::new() };
             self.send(node, to, |from, link| What::Chunk { from, link, export: remote, chunk });
