@@ -17,7 +17,8 @@ use crate::bucket_space::checkpoint;
 
 /// Waits until the node's verdict has this step. Without a step, the cluster must be healthy.
 async fn advises(node: &Node, step: Option<NextStep>) {
-    let (mut polls, mut said) = (interval(Duration::from_millis(200)), String::new());
+    let mut polls = interval(Duration::from_millis(200));
+    let mut said = String::new();
     let waiting = async {
         loop {
             polls.tick().await;
@@ -50,7 +51,8 @@ const fn start(node: NodeId) -> NextStep {
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_a_leader_or_a_learner_that_is_down_is_started() {
     let mut cluster = Cluster::start(3).await;
-    let (follower, leader) = (cluster.follower().await, cluster.leader().await);
+    let follower = cluster.follower().await;
+    let leader = cluster.leader().await;
     let learner = cluster.join().await;
     cluster.node(leader).add_member(cluster.newcomer(learner)).await.expect("all members are up");
     for id in [follower, leader, learner] {
@@ -65,7 +67,8 @@ async fn a_follower_a_leader_or_a_learner_that_is_down_is_started() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_member_that_is_permanently_lost_is_removed() {
     let mut cluster = Cluster::start(3).await;
-    let (leader, lost) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let lost = cluster.follower().await;
     cluster.crash(lost).await;
     all_advise(&cluster, Some(start(lost))).await;
     cluster.node(leader).remove_member(lost).await.expect("a majority is up");
@@ -74,7 +77,8 @@ async fn a_member_that_is_permanently_lost_is_removed() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_majority_that_is_down_is_started_one_voter_after_the_other() {
-    let (mut cluster, down) = (Cluster::start_tuned(3, impatient).await, [2, 3].map(NodeId));
+    let mut cluster = Cluster::start_tuned(3, impatient).await;
+    let down = [2, 3].map(NodeId);
     for id in down {
         cluster.crash(id).await;
     }
@@ -89,7 +93,8 @@ async fn a_majority_that_is_down_is_started_one_voter_after_the_other() {
 async fn a_full_disk_gets_space_and_a_stalled_one_is_checked() {
     for fault in [StoreFault::Full, StoreFault::Stalled] {
         let cluster = Cluster::start_tuned(3, calm).await;
-        let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
+        let leader = cluster.node(cluster.leader().await);
+        let follower = cluster.follower().await;
         all_advise(&cluster, None).await;
         cluster.member(follower).store.set(fault);
         put_all(leader, [0]).await;
@@ -103,7 +108,8 @@ async fn a_full_disk_gets_space_and_a_stalled_one_is_checked() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_lost_block_is_added_again() {
     let cluster = Cluster::start(3).await;
-    let (node, name) = (cluster.node(cluster.leader().await), *block(0).multihash());
+    let node = cluster.node(cluster.leader().await);
+    let name = *block(0).multihash();
     put_all(node, [0]).await;
     cluster.level().await;
     assert!(cluster.ids().all(|id| cluster.member(id).blocks.damage(&name)));
@@ -116,7 +122,8 @@ async fn a_lost_block_is_added_again() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_wrong_clock_is_corrected() {
     let cluster = Cluster::start(3).await;
-    let (leader, wrong) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let leader = cluster.node(cluster.leader().await);
+    let wrong = cluster.follower().await;
     let true_time = || SimulatedProcess::current().expect("time is virtual").wall_clock();
     cluster.member(wrong).set_wall_clock(true_time() + Duration::from_hours(1));
     advises(leader, Some(NextStep::SetClock(wrong))).await;
@@ -141,7 +148,8 @@ async fn a_failing_bucket_is_fixed_and_a_replaced_cluster_is_given_up() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_lost_majority_is_recovered_and_the_bucket_adopted() {
-    let (mut cluster, survivor) = (cold(Cluster::start(3).await, 8).await, NodeId(1));
+    let mut cluster = cold(Cluster::start(3).await, 8).await;
+    let survivor = NodeId(1);
     let lost = [2, 3].map(NodeId);
     for id in lost {
         cluster.crash(id).await;

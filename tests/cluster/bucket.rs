@@ -55,7 +55,8 @@ async fn each_node_keeps_a_bounded_part_and_serves_all_blocks_also_after_a_resta
 async fn no_bucket_is_attached_unless_every_member_can_use_the_same_one() {
     let cluster = Cluster::start_tuned(3, hasty).await;
     cluster.bucket.tune(cluster.running(), brisk);
-    let (node, other) = (cluster.node(NodeId(1)), NodeId(2));
+    let node = cluster.node(NodeId(1));
+    let other = NodeId(2);
     let attach_to = |address: &str| node.bucket(BucketOperation::Attach(address.into()));
     for (fault, cause) in [(Fault::ExpiredKey, "the key has expired"), (Fault::OtherServer, "the same server")] {
         cluster.bucket.set([other], Some(fault));
@@ -93,7 +94,8 @@ async fn a_second_attachment_marks_the_prefix_again_but_never_another_server() {
 #[tokio::test(crate = "virtual_time")]
 async fn an_outage_fails_only_cold_reads_and_evicts_no_unpacked_block() {
     let cluster = cold(Cluster::start_tuned(3, hasty).await, 100).await;
-    let (id, name) = (cluster.follower().await, *block(0).multihash());
+    let id = cluster.follower().await;
+    let name = *block(0).multihash();
     let node = cluster.node(id);
     for (fault, cause, puts) in [(Fault::ExpiredKey, "expired", 100..200), (Fault::Silence, "", 200..300)] {
         cluster.bucket.set(cluster.ids(), Some(fault));
@@ -219,7 +221,8 @@ async fn the_bucket_repairs_a_copy_that_is_damaged_on_every_member() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_detachment_waits_for_space_and_leaves_every_block_on_every_member() {
     let cluster = cold(Cluster::start_tuned(3, hasty).await, 200).await;
-    let (node, full) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let node = cluster.node(cluster.leader().await);
+    let full = cluster.follower().await;
     assert!(matches!(node.bucket(BucketOperation::Detach).await, Err(BucketError::NoSpace { .. })));
     cluster.bucket.tune(cluster.running(), |policy| policy.local_bytes = None);
     assert!(cluster.member(full).blocks.damage(block(199).multihash()));

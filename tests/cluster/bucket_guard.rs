@@ -108,7 +108,8 @@ async fn a_replaced_cluster_refuses_writes_after_restarts_without_the_bucket_unt
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_forced_recovery_does_not_inherit_the_record_of_a_replacement() {
-    let (mut cluster, id) = (cold(Cluster::start(3).await, 8).await, NodeId(1));
+    let mut cluster = cold(Cluster::start(3).await, 8).await;
+    let id = NodeId(1);
     inject(&cluster, "holders/other").await;
     cluster.bucket.objects.delete(&key(&cluster, "cluster")).await.unwrap();
     until_recorded(cluster.node(id), true).await;
@@ -124,9 +125,11 @@ async fn a_forced_recovery_does_not_inherit_the_record_of_a_replacement() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_state_is_gone() {
-    let (mut cluster, id) = (cold(Cluster::start(1).await, 8).await, NodeId(1));
+    let mut cluster = cold(Cluster::start(1).await, 8).await;
+    let id = NodeId(1);
     cluster.crash(id).await;
-    let (point, pack) = (inject(&cluster, "points/29990101T000000Z-00000000").await, inject(&cluster, ORPHAN).await);
+    let point = inject(&cluster, "points/29990101T000000Z-00000000").await;
+    let pack = inject(&cluster, ORPHAN).await;
     let manifests = cluster.bucket.objects_in("/manifests/");
     cluster.restart(id).await;
     let node = cluster.node(id);
@@ -148,7 +151,8 @@ async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_stat
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_first_write_waits_for_the_bucket_check_if_only_the_log_has_the_attachment() {
-    let (mut cluster, id) = (Cluster::start(1).await, NodeId(1));
+    let mut cluster = Cluster::start(1).await;
+    let id = NodeId(1);
     attach(cluster.node(cluster.leader().await)).await;
     cluster.crash(id).await;
     let catalog = Catalog::open(cluster.member(id).table.copy(), GroupId(0), ChainDigest::from_bytes([0; 16])).unwrap();
@@ -228,7 +232,8 @@ async fn the_bucket_gets_its_time_to_respond_after_a_late_quorum() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_second_marker_stops_deletes_and_a_takeover_stops_writes_at_every_member() {
     let cluster = cold(Cluster::start(3).await, 8).await;
-    let (node, objects) = (cluster.node(cluster.leader().await), &cluster.bucket.objects);
+    let node = cluster.node(cluster.leader().await);
+    let objects = &cluster.bucket.objects;
     let rival = inject(&cluster, "holders/other").await;
     // A failure makes the members check the prefix before the usual interval is over.
     cluster.bucket.set([cluster.follower().await], Some(Fault::OtherServer));
@@ -312,9 +317,11 @@ async fn a_majority_that_returns_after_a_forced_recovery_deletes_nothing_and_the
 
 #[tokio::test(crate = "virtual_time")]
 async fn an_unknown_object_is_deleted_only_after_the_removal_delay() {
-    let (mut cluster, id) = (cold(Cluster::start(1).await, 8).await, NodeId(1));
+    let mut cluster = cold(Cluster::start(1).await, 8).await;
+    let id = NodeId(1);
     cluster.crash(id).await;
-    let (pack, delay) = (inject(&cluster, ORPHAN).await, Duration::from_secs(2));
+    let pack = inject(&cluster, ORPHAN).await;
+    let delay = Duration::from_secs(2);
     cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = delay);
     let start = tokio::time::Instant::now();
     cluster.restart(id).await;

@@ -54,7 +54,8 @@ async fn a_member_without_a_bound_fetches_all_packs_that_it_can_read() {
 async fn a_member_does_not_report_a_count_of_its_missing_copies_from_before_a_snapshot() {
     let cluster = cold(Cluster::start_tuned(3, forgetful).await, 0).await;
     cluster.bucket.tune(cluster.running(), |policy| policy.local_bytes = None);
-    let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let leader = cluster.node(cluster.leader().await);
+    let follower = cluster.follower().await;
     let node = cluster.node(follower);
     until(node, "the first count", |status| status.lacking_bytes == Some(0)).await;
     cluster.isolate(follower);

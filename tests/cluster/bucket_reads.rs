@@ -12,7 +12,8 @@ use crate::bucket::cold;
 #[tokio::test(crate = "virtual_time")]
 async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_blocks() {
     let cluster = cold(Cluster::start(1).await, 70).await;
-    let (node, store) = (cluster.node(NodeId(1)), cluster.member(NodeId(1)).blocks.as_ref());
+    let node = cluster.node(NodeId(1));
+    let store = cluster.member(NodeId(1)).blocks.as_ref();
     let has_copy = |number| store.has(*block(number).multihash()).now_or_never().unwrap().unwrap();
     let has_settled = |status: &blockraft_node::BucketStatus| {
         status.backlog_blocks == 0 && status.local_bytes <= status.local_bytes_max.map(|bytes| bytes / 8 * 5)

@@ -74,11 +74,13 @@ async fn a_checkpoint_keeps_deleted_blocks_until_a_purge_erases_them() {
 #[tokio::test(crate = "virtual_time")]
 async fn the_sweep_removes_only_packs_whose_reservation_is_over() {
     let cluster = cold(Cluster::start(1).await, 8).await;
-    let (node, objects) = (cluster.node(NodeId(1)), &cluster.bucket.objects);
+    let node = cluster.node(NodeId(1));
+    let objects = &cluster.bucket.objects;
     let packs = cluster.bucket.objects_in("/packs/");
     let prefix = packs.keys().next().unwrap().split("/packs/").next().unwrap();
     let key = |epoch: u32, id: u64| format!("{prefix}/packs/{epoch:08x}{id:016x}00000000.car");
-    let (orphan, kept) = (key(0, 1), [key(0, 1 << 40), key(7, 1), format!("{prefix}/packs/notes.txt")]);
+    let orphan = key(0, 1);
+    let kept = [key(0, 1 << 40), key(7, 1), format!("{prefix}/packs/notes.txt")];
     for key in kept.iter().chain([&orphan]) {
         objects.put(key, "bytes".into()).await.unwrap();
     }
@@ -91,7 +93,8 @@ async fn the_sweep_removes_only_packs_whose_reservation_is_over() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_lost_pack_is_an_error_until_the_object_or_the_block_comes_back() {
     let cluster = cold(Cluster::start(3).await, 200).await;
-    let (node, objects) = (cluster.node(cluster.follower().await), &cluster.bucket.objects);
+    let node = cluster.node(cluster.follower().await);
+    let objects = &cluster.bucket.objects;
     let mut packs = cluster.bucket.objects_in("/packs/");
     let lost = [packs.pop_first().unwrap(), packs.pop_first().unwrap()];
     for (key, _) in &lost {
@@ -129,11 +132,13 @@ async fn a_scrub_names_the_blocks_of_a_missing_pack_and_fails_without_the_bucket
 
 #[tokio::test(crate = "virtual_time")]
 async fn leaders_that_each_scrub_few_packs_reach_the_last_pack() {
-    let (mut cluster, id) = (cold(Cluster::start(1).await, 40).await, NodeId(1));
+    let mut cluster = cold(Cluster::start(1).await, 40).await;
+    let id = NodeId(1);
     let (last, bytes) = cluster.bucket.objects_in("/packs/").pop_last().unwrap();
     cluster.bucket.objects.put(&last, vec![1; bytes.len()].into()).await.unwrap();
     cluster.bucket.tune(core::iter::empty(), |policy| {
-        (policy.scrub_interval, policy.scrub_bytes_per_second) = (Some(Duration::ZERO), 40 * BLOCK_BYTES);
+        policy.scrub_interval = Some(Duration::ZERO);
+        policy.scrub_bytes_per_second = 40 * BLOCK_BYTES;
     });
     for starts in 0.. {
         assert!(starts < 40, "the last pack is never read");
@@ -179,7 +184,8 @@ async fn an_unreadable_pack_keeps_no_other_pack_from_being_repacked() {
     cluster.bucket.lock(cluster.bucket.objects_in("/packs/").pop_first().unwrap().0);
     delete_all(node, 1..15).await;
     let has_moved = || {
-        let (packs, kept) = (cluster.bucket.objects_in("/packs/"), block(15));
+        let packs = cluster.bucket.objects_in("/packs/");
+        let kept = block(15);
         packs.values().any(|pack| (pack.len() as u64) < 5 * BLOCK_BYTES && pack.ends_with(kept.bytes())).then_some(())
     };
     eventually("the rest of the second pack moves", TEST_TIMEOUT, has_moved).await;
@@ -202,7 +208,8 @@ async fn the_copies_of_a_vanished_pack_are_packed_again_before_they_are_evicted(
 #[tokio::test(crate = "virtual_time")]
 async fn a_vanished_prefix_gets_no_pack_and_replaces_no_copy() {
     let cluster = cold(Cluster::start(1).await, 16).await;
-    let (node, objects) = (cluster.node(NodeId(1)), &cluster.bucket.objects);
+    let node = cluster.node(NodeId(1));
+    let objects = &cluster.bucket.objects;
     let away = cluster.bucket.objects_in("");
     for key in away.keys() {
         objects.delete(key).await.unwrap();
@@ -268,7 +275,8 @@ async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_befor
 #[tokio::test(crate = "virtual_time")]
 async fn a_survivor_finds_a_dropped_block_in_a_pack_whose_upload_it_never_saw_end() {
     let mut cluster = cold(Cluster::start(3).await, 8).await;
-    let (survivor, indexes) = (cluster.leader().await, || cluster.bucket.objects_in("/indexes/"));
+    let survivor = cluster.leader().await;
+    let indexes = || cluster.bucket.objects_in("/indexes/");
     checkpoint(cluster.node(survivor)).await;
     cluster.bucket.set(cluster.ids(), Some(Fault::SilentPacks));
     put_all(cluster.node(survivor), [8]).await;

@@ -11,14 +11,16 @@ use blockraft_types::NodeId;
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_member_with_a_wrong_clock_dates_pins_and_expiries_by_the_majority() {
-    let (cluster, wrong) = (Cluster::start(3).await, NodeId(1));
+    let cluster = Cluster::start(3).await;
+    let wrong = NodeId(1);
     let node = cluster.node(wrong);
     for (number, time) in [(0, true_time() - 2 * DAY), (1, true_time() + 400 * DAY)] {
         cluster.member(wrong).set_wall_clock(time);
         knows_the_time(&cluster, wrong).await;
         put_all(node, [number]).await;
         let root = block(number).cid(Codec::RAW);
-        let (member, pinned) = (node.clone(), root.clone());
+        let member = node.clone();
+        let pinned = root.clone();
         let pinning = async move {
             let expiry = member.cluster_time().expiry_after(DAY);
             member.pin_set().expiring(Some(expiry)).add(&pinned, &PinOptions::default()).await.unwrap();

@@ -20,7 +20,8 @@ async fn catch_up_past_damage(has_successor: bool) {
     let mut cluster = Cluster::start_tuned(3, reads_from_disk).await;
     let late = cluster.follower().await;
     cluster.crash(late).await;
-    let (leader, other) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let other = cluster.follower().await;
     let mut entries = Vec::new();
     for number in 0..10 {
         entries.push(cluster.node(leader).put(block(number)).await.expect("put").position.index);

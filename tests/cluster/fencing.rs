@@ -20,7 +20,8 @@ async fn old_majority() -> (Cluster, NodeId, [Node; 2]) {
         impatient(config);
     })
     .await;
-    let (leader, survivor) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let survivor = cluster.follower().await;
     let follower = cluster.ids().find(|id| ![leader, survivor].contains(id)).expect("a third member");
     cluster.node(leader).put(block(0)).await.expect("put");
     cluster.level().await;
@@ -33,7 +34,8 @@ async fn old_majority() -> (Cluster, NodeId, [Node; 2]) {
 async fn an_old_majority_with_one_fenced_member_acknowledges_nothing_although_the_reports_stop() {
     for (fenced, other) in [(0, 1), (1, 0)] {
         let (cluster, by, nodes) = old_majority().await;
-        let (fenced, other) = (&nodes[fenced], &nodes[other]);
+        let fenced = &nodes[fenced];
+        let other = &nodes[other];
         fenced.removal_fence().report(by);
         assert_eq!((fenced.superseded_by(), other.superseded_by()), (Some(by), None));
 

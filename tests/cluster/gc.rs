@@ -15,9 +15,12 @@ async fn has(node: &Node, number: u32) -> bool {
 #[tokio::test(crate = "virtual_time")]
 async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_leader_collects() {
     let cluster = Cluster::start(3).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     let third = cluster.ids().find(|id| *id != leader && *id != follower).expect("three members");
-    let (leader, follower, third) = (cluster.node(leader), cluster.node(follower), cluster.node(third));
+    let leader = cluster.node(leader);
+    let follower = cluster.node(follower);
+    let third = cluster.node(third);
     leader.collect(None, 100).await.expect("nothing to collect");
     for written in leader.put_many((0..40).map(block).collect()).await {
         written.expect("put");

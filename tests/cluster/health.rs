@@ -28,7 +28,8 @@ async fn hear_everywhere(cluster: &Cluster, words: &str) {
 async fn the_verdict_follows_failures_down_to_a_lost_quorum() {
     let mut cluster = Cluster::start_tuned(3, impatient).await;
     hear_everywhere(&cluster, "The cluster tolerates 1 voter failure").await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     cluster.crash(follower).await;
     hear_everywhere(&cluster, &format!("degraded: node {follower} does not respond")).await;
     cluster.crash(leader).await;
@@ -43,7 +44,8 @@ async fn the_verdict_follows_failures_down_to_a_lost_quorum() {
 async fn a_member_whose_connection_ends_while_it_is_asked_counts_as_down() {
     let cluster = Cluster::start_tuned(3, calm).await;
     hear_everywhere(&cluster, "healthy: all 3 members").await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     cluster.network().cut(follower, leader);
     let mut asking = Box::pin(cluster.node(leader).fresh_cluster_health());
     assert!(timeout(Duration::from_millis(500), &mut asking).await.is_err(), "the report is awaited");
@@ -57,7 +59,8 @@ async fn a_member_whose_connection_ends_while_it_is_asked_counts_as_down() {
 async fn a_member_that_alone_cannot_write_still_reports_and_is_not_ready() {
     for (fault, words) in [(StoreFault::Full, "its disk is full"), (StoreFault::Stalled, "its disk has stalled")] {
         let cluster = Cluster::start_tuned(3, calm).await;
-        let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
+        let leader = cluster.node(cluster.leader().await);
+        let follower = cluster.follower().await;
         until(async || cluster.node(follower).check_readiness().await.is_ok()).await;
         cluster.member(follower).store.set(fault);
         leader.put(Block::hash(HashCode::Blake3, vec![1; 100_000])).await.expect("two of three write");

@@ -30,7 +30,8 @@ fn never_giving_up(config: &mut NodeConfig) {
 async fn leadership_is_handed_to_whom_it_is_asked_for() {
     let cluster = Cluster::start(3).await;
     for _ in 0..3 {
-        let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+        let leader = cluster.leader().await;
+        let follower = cluster.follower().await;
         cluster.node(leader).transfer_leadership(follower);
         eventually("the follower leads", TEST_TIMEOUT, || cluster.node(follower).is_leader().then_some(())).await;
         assert_eq!(cluster.leader().await, follower);
@@ -64,7 +65,8 @@ async fn a_leader_that_is_stopped_hands_over_in_one_term() {
 async fn the_others_write_while_a_finished_leader_has_yet_to_stop() {
     let cluster = Cluster::start_tuned(3, calm).await;
     cluster.level().await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     let node = cluster.node(leader);
     eventually("the status has the peers", TEST_TIMEOUT, || {
         node.status().driver.core.progress.get(&follower).map(|_| ())
@@ -108,9 +110,11 @@ async fn puts_and_deletes_while_leadership_moves_happen_once_or_not_at_all() {
     let cluster = Cluster::start(3).await;
     let moved = Arc::new(AtomicU32::new(0));
     let through = |id: NodeId| {
-        let (node, moved) = (cluster.node(id).clone(), Arc::clone(&moved));
+        let node = cluster.node(id).clone();
+        let moved = Arc::clone(&moved);
         async move {
-            let (mut present, mut open) = (BTreeSet::<Multihash>::new(), BTreeSet::<Multihash>::new());
+            let mut present = BTreeSet::<Multihash>::new();
+            let mut open = BTreeSet::<Multihash>::new();
             for seed in 0.. {
                 if seed >= 40 && moved.load(Ordering::Relaxed) >= MOVES {
                     break;
@@ -169,7 +173,8 @@ async fn puts_and_deletes_while_leadership_moves_happen_once_or_not_at_all() {
 #[tokio::test(crate = "virtual_time")]
 async fn what_a_leader_that_fell_silent_was_asked_for_is_unknown_once_another_one_leads() {
     let cluster = Cluster::start_tuned(3, |config| config.limits.request_timeout = TEST_TIMEOUT * 10).await;
-    let (silent, through) = (cluster.leader().await, cluster.follower().await);
+    let silent = cluster.leader().await;
+    let through = cluster.follower().await;
     for other in cluster.ids().filter(|id| *id != silent) {
         cluster.network().cut(silent, other);
         cluster.network().cut(other, silent);
@@ -186,7 +191,8 @@ async fn what_a_leader_that_fell_silent_was_asked_for_is_unknown_once_another_on
 #[tokio::test(crate = "virtual_time")]
 async fn a_deposed_leader_that_lives_is_waited_for_and_stands_in_nobodys_way() {
     let cluster = Cluster::start_tuned(3, never_giving_up).await;
-    let (slow, through) = (cluster.leader().await, cluster.follower().await);
+    let slow = cluster.leader().await;
+    let through = cluster.follower().await;
     let node = cluster.node(through);
     let stall = cluster.member(slow).stall_log(TEST_TIMEOUT / 2);
     // One by one, for more entries than may be in flight at once.
@@ -214,7 +220,8 @@ async fn a_deposed_leader_that_lives_is_waited_for_and_stands_in_nobodys_way() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_write_of_a_session_does_not_wait_for_a_deposed_leader() {
     let cluster = Cluster::start_tuned(3, never_giving_up).await;
-    let (slow, through) = (cluster.leader().await, cluster.follower().await);
+    let slow = cluster.leader().await;
+    let through = cluster.follower().await;
     let node = cluster.node(through);
     let mut sequencer = RequestSequencer::new(node.open_session().await.expect("a session"));
     let sequence = sequencer.begin(1).expect("none is unanswered");

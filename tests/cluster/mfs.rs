@@ -31,7 +31,8 @@ impl BlockAccess for Blocks<'_> {
 }
 
 async fn write_byte(node: &Node, offset: u8) {
-    let (mfs, blocks) = (node.open_mfs().await.expect("opened"), Blocks(node));
+    let mfs = node.open_mfs().await.expect("opened");
+    let blocks = Blocks(node);
     let mut options = WriteOptions::default();
     (options.offset, options.create, options.parents) = (offset.into(), true, true);
     let mut draft = mfs.draft(&blocks).await.expect("read");
@@ -81,7 +82,8 @@ async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byt
     };
     join_all((0..).zip(cluster.running()).map(writer)).await;
     for node in cluster.running() {
-        let (mfs, blocks) = (node.open_mfs().await.expect("opened"), Blocks(node));
+        let mfs = node.open_mfs().await.expect("opened");
+        let blocks = Blocks(node);
         let draft = mfs.draft(&blocks).await.expect("read");
         let file = draft.stat(&"/shared/f".parse().expect("a path")).await.expect("there");
         let pieces: Vec<_> = cat(blocks, file.cid, 0..u64::MAX).try_collect().await.expect("whole");
@@ -95,7 +97,8 @@ async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byt
 #[tokio::test(crate = "virtual_time")]
 async fn a_long_write_keeps_what_another_node_wrote_meanwhile() {
     let cluster = Cluster::start(3).await;
-    let (node, other) = (cluster.node(cluster.follower().await), cluster.node(cluster.leader().await));
+    let node = cluster.node(cluster.follower().await);
+    let other = cluster.node(cluster.leader().await);
     write_byte(node, 0).await;
     let (mfs, blocks, mut options) = (node.open_mfs().await.expect("opened"), Blocks(node), WriteOptions::default());
     options.offset = 2;
@@ -115,14 +118,15 @@ async fn a_long_write_keeps_what_another_node_wrote_meanwhile() {
 #[tokio::test(crate = "virtual_time")]
 async fn the_pin_and_the_commit_permit_of_a_dead_node_expire_and_the_root_pin_stays() {
     let mut cluster = Cluster::start(3).await;
-    let (dead, leader) = (cluster.follower().await, cluster.leader().await);
+    let dead = cluster.follower().await;
+    let leader = cluster.leader().await;
     let node = cluster.node(dead);
     write_byte(node, 0).await;
     let unpublished = Block::hash(HashCode::Sha2_256, "a root that no reference names");
     node.put(unpublished.clone()).await.expect("put");
     node.pin_set().add(&unpublished.cid(Codec::RAW), &PinOptions::default().named(MFS_PIN)).await.expect("pinned");
-    let (name, target) =
-        (Label::new("blockraft/files-queue").expect("short"), ReferenceTarget::of_record(&vec![dead]).ok());
+    let name = Label::new("blockraft/files-queue").expect("short");
+    let target = ReferenceTarget::of_record(&vec![dead]).ok();
     node.change_reference(ReferenceChange { name: name.clone(), expected: None, target }).await.expect("queued");
     cluster.crash(dead).await;
 

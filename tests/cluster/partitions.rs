@@ -70,7 +70,8 @@ async fn a_leader_cut_off_acknowledges_nothing_and_the_others_go_on() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_that_is_heard_but_hears_nothing_deposes_nobody() {
     let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, deaf) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let deaf = cluster.follower().await;
     let other = cluster.ids().find(|id| ![leader, deaf].contains(id)).expect("there are three");
     cluster.node(other).put(block(0, 50_000)).await.expect("put");
     cluster.level().await;
@@ -96,7 +97,8 @@ async fn a_follower_that_is_heard_but_hears_nothing_deposes_nobody() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_that_hears_but_is_not_heard_stops_no_put() {
     let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, mute) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let mute = cluster.follower().await;
     let other = cluster.ids().find(|id| ![leader, mute].contains(id)).expect("there are three");
     let terms = cluster.terms();
     cluster.network().cut(mute, leader);

@@ -17,7 +17,8 @@ async fn pin_shared(node: &Node, root: &Cid) -> Result<(), PinError> {
 #[tokio::test(crate = "virtual_time")]
 async fn a_failed_request_never_takes_an_acknowledged_pin_wherever_it_pauses() {
     let cluster = Cluster::start(3).await;
-    let (fast, slow) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await));
+    let fast = cluster.node(cluster.leader().await);
+    let slow = cluster.node(cluster.follower().await);
     for round in 0_u8.. {
         let [top, leaf] = [0, 1].map(|part| Block::hash(HashCode::Sha2_256, vec![round, part]));
         let root = DagNodeId { multihash: *top.multihash(), codec: Codec::DAG_CBOR };
@@ -26,7 +27,8 @@ async fn a_failed_request_never_takes_an_acknowledged_pin_wherever_it_pauses() {
         fast.put(top).await.expect("put");
         fast.link(root, DagLinks::new([below]).expect("few")).await.expect("linked");
 
-        let (mut request, mut steps) = (pin!(pin_shared(slow, &cid)), 0..round);
+        let mut request = pin!(pin_shared(slow, &cid));
+        let mut steps = 0..round;
         let paused =
             poll_fn(|context| steps.next().map_or(Poll::Ready(None), |_| request.as_mut().poll(context).map(Some)));
         if let Some(alone) = paused.await {

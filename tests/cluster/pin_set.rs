@@ -87,9 +87,12 @@ async fn each_step_of_an_upload_takes_effect_once_when_its_response_dies_with_th
 #[tokio::test(crate = "virtual_time")]
 async fn late_attempts_at_another_node_neither_bring_a_pin_back_nor_take_a_new_one() {
     let cluster = Cluster::start(3).await;
-    let (node, late) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await).pin_set());
+    let node = cluster.node(cluster.leader().await);
+    let late = cluster.node(cluster.follower().await).pin_set();
     let ([cid, _], pins) = (put(node, 1).await, node.pin_set());
-    let (root, pin, unpin) = (PinRoot::of(&cid).expect("stored"), PinOptions::default(), UnpinOptions::default());
+    let root = PinRoot::of(&cid).expect("stored");
+    let pin = PinOptions::default();
+    let unpin = UnpinOptions::default();
     let mut sequencer = RequestSequencer::new(node.open_session().await.expect("opened"));
     let [first, second] = [(); 2].map(|()| sequencer.begin(1).map(|sequence| sequencer.request_id(sequence)));
     assert!(matches!(pins.add_in(first, root, &pin).await, Ok(Pinning::Done(_))));
@@ -144,7 +147,8 @@ async fn the_import_of_an_upload_ends_when_the_upload_is_dropped() {
 #[tokio::test(crate = "virtual_time")]
 async fn the_import_of_a_dead_node_expires() {
     let mut cluster = Cluster::start_tuned(3, |config| config.limits.import_lease = Duration::from_secs(2)).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     let _keeping = PinningImport::begin(cluster.node(leader).pin_set()).await.expect("opened");
     cluster.crash(leader).await;
     until_no_import_is_open(cluster.node(follower)).await;

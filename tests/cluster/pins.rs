@@ -96,8 +96,8 @@ async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_ref
     let root = put_star(node, 500).await;
     let pin = open(node, root).await.expect("opened");
     assert!(matches!(node.advance_pin(pin, TEST_TIMEOUT).await, Ok(PinProgress::Complete { .. })));
-    let (name, target) =
-        (Label::new("latest").expect("short"), ReferenceTarget(Cid::v1(Codec::RAW, leaf(8).multihash)));
+    let name = Label::new("latest").expect("short");
+    let target = ReferenceTarget(Cid::v1(Codec::RAW, leaf(8).multihash));
     let change = ReferenceChange { name: name.clone(), expected: None, target: Some(target.clone()) };
     node.change_reference(change).await.expect("set");
     for number in 1_000..1_100 {
@@ -146,7 +146,9 @@ async fn the_links_of_wide_blocks_and_of_identity_cids_are_followed() {
     let link = |number| format!(r#"{{"/":"{}"}}"#, block(number).cid(Codec::RAW));
     let links: Vec<String> = (0..=10_000).map(link).collect();
     let wide = Block::hash(HashCode::Sha2_256, format!("[{}]", links.join(",")));
-    let (pins, options, root) = (node.pin_set(), PinOptions::default(), wide.cid(Codec::DAG_JSON));
+    let pins = node.pin_set();
+    let options = PinOptions::default();
+    let root = wide.cid(Codec::DAG_JSON);
     let length = u8::try_from(links[0].len()).expect("short");
     let inlined = Cid::from_bytes(&[&[1, 0xa9, 2, 0, length][..], links[0].as_bytes()].concat()).expect("a CID");
     for written in node.put_many_once(vec![wide, block(0)]).await {

@@ -84,7 +84,8 @@ async fn acknowledged_puts_survive_the_leaders_crash() {
 #[tokio::test(crate = "virtual_time")]
 async fn two_puts_of_one_block_at_once_create_it_once() {
     let cluster = Cluster::start(3).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     for (seed, bytes) in [(1, 300), (2, 40_000), (3, 300), (4, 40_000)] {
         let block = block(seed, bytes);
         let (one, other) =
@@ -220,7 +221,8 @@ async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied(
 #[tokio::test(crate = "virtual_time")]
 async fn small_blocks_of_one_call_are_put_across_an_election_and_cost_no_entry_again() {
     let mut cluster = Cluster::start(3).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     let mut sequencer = RequestSequencer::new(cluster.node(follower).open_session().await.expect("a session"));
     cluster.crash(leader).await;
     let node = cluster.node(follower);

@@ -126,7 +126,8 @@ async fn a_listing_in_pages_names_every_block_once() {
     }
     let mut names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
     names.sort();
-    let (mut listed, mut after) = (Vec::new(), None);
+    let mut listed = Vec::new();
+    let mut after = None;
     loop {
         let page = node.list(after, 7, Consistency::default()).await.expect("list");
         listed.extend(page.value.entries.iter().map(|(name, _)| *name));
@@ -143,7 +144,8 @@ async fn a_listing_in_pages_names_every_block_once() {
 /// A cluster of three nodes. The returned follower has applied the put of `block`, and serves reads of the block alone.
 async fn with_a_fresh_follower(block: &Block) -> (Cluster, NodeId) {
     let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     cluster.node(leader).put(block.clone()).await.expect("put");
     cluster.level().await;
     let read = cluster.node(follower).get(*block.multihash(), Consistency::default()).await.expect("get");
@@ -160,7 +162,8 @@ async fn stand_still() {
 async fn a_node_that_was_stopped_does_not_serve_what_was_deleted_meanwhile() {
     let block = Block::hash(HashCode::Blake3, vec![5; 50_000]);
     let (cluster, stopped) = with_a_fresh_follower(&block).await;
-    let (leader, network) = (cluster.leader().await, cluster.network());
+    let leader = cluster.leader().await;
+    let network = cluster.network();
     let others: Vec<NodeId> = cluster.ids().filter(|id| *id != stopped).collect();
     for other in &others {
         network.cut(*other, stopped);
@@ -181,7 +184,8 @@ async fn a_node_that_was_stopped_does_not_serve_what_was_deleted_meanwhile() {
 async fn a_node_that_was_stopped_while_it_read_the_bytes_looks_again_whether_they_are_still_wanted() {
     let block = Block::hash(HashCode::Blake3, vec![6; 50_000]);
     let (cluster, stopped) = with_a_fresh_follower(&block).await;
-    let (leader, node) = (cluster.leader().await, cluster.node(stopped));
+    let leader = cluster.leader().await;
+    let node = cluster.node(stopped);
     cluster.member(stopped).store.set(StoreFault::Unresponsive);
     let mut read = Box::pin(node.get(*block.multihash(), Consistency::default()));
     assert!(poll!(&mut read).is_pending(), "the bytes are being read");
@@ -196,7 +200,8 @@ async fn a_node_that_was_stopped_while_it_read_the_bytes_looks_again_whether_the
 async fn a_read_that_took_long_is_not_excused_by_what_others_asked_meanwhile() {
     let block = Block::hash(HashCode::Blake3, vec![8; 50_000]);
     let (cluster, slow) = with_a_fresh_follower(&block).await;
-    let (leader, node) = (cluster.leader().await, cluster.node(slow));
+    let leader = cluster.leader().await;
+    let node = cluster.node(slow);
     cluster.member(slow).store.set(StoreFault::Unresponsive);
     let mut read = Box::pin(node.get(*block.multihash(), Consistency::default()));
     assert!(poll!(&mut read).is_pending(), "the bytes are being read");
@@ -213,7 +218,8 @@ async fn a_read_that_took_long_is_not_excused_by_what_others_asked_meanwhile() {
 async fn a_batch_that_took_long_looks_again_which_of_its_blocks_are_still_wanted() {
     let block = Block::hash(HashCode::Blake3, vec![9; 50_000]);
     let (cluster, slow) = with_a_fresh_follower(&block).await;
-    let (leader, node) = (cluster.leader().await, cluster.node(slow));
+    let leader = cluster.leader().await;
+    let node = cluster.node(slow);
     cluster.member(slow).store.set(StoreFault::Unresponsive);
     let mut read = Box::pin(node.get_many(vec![*block.multihash(); 2], Consistency::default()));
     assert!(poll!(&mut read).is_pending(), "the bytes are being read");
@@ -250,7 +256,8 @@ fn long_reads_of_the_catalog_leave_the_runtimes_workers_alone() {
 async fn a_copy_that_never_comes_or_is_never_good_ends_a_read_in_time() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let block = Block::hash(HashCode::Blake3, vec![7; 50_000]);
-    let (leader, controlled) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let controlled = cluster.follower().await;
     cluster.node(leader).put(block.clone()).await.expect("put");
     cluster.level().await;
     for fault in [StoreFault::Unresponsive, StoreFault::Rotten] {
@@ -268,7 +275,8 @@ async fn a_copy_that_never_comes_or_is_never_good_ends_a_read_in_time() {
 async fn a_long_batch_keeps_the_order_of_inlined_stored_repeated_and_absent_blocks() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(cluster.leader().await);
-    let (mut names, mut expected) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut expected = Vec::new();
     for n in (0..70_u8).chain([68, 1]) {
         let block = Block::hash(HashCode::Sha2_256, vec![n; if n % 3 == 0 { 10 } else { 20_000 }]);
         let is_present = n % 5 != 0;

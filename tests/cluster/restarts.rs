@@ -24,7 +24,8 @@ async fn a_node_that_stops_leaves_no_inlined_block_in_its_log_alone() {
         let id = NodeId(id);
         let cluster = Cluster::start(3).await;
         cluster.leader().await;
-        let (node, store) = (cluster.node(id), &cluster.member(id).blocks);
+        let node = cluster.node(id);
+        let store = &cluster.member(id).blocks;
         let block = Block::hash(HashCode::Blake3, "inlined");
         cluster.member(id).store.set(fault);
         node.put(block.clone()).await.expect("put");
@@ -60,7 +61,8 @@ async fn the_next_start_stores_an_inlined_block_that_a_stop_could_not() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_whose_log_lost_its_end_makes_it_good_and_votes_again() {
     let mut cluster = Cluster::start(3).await;
-    let (unlucky, writer) = (cluster.follower().await, cluster.leader().await);
+    let unlucky = cluster.follower().await;
+    let writer = cluster.leader().await;
     cluster.member(unlucky).disk.remember();
     let blocks: Vec<Block> = (0..30_u8)
         .map(|seed| Block::hash(HashCode::Blake3, vec![seed; if seed % 3 == 0 { 700 } else { 9_000 }]))

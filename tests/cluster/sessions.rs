@@ -80,7 +80,8 @@ async fn a_small_block_is_put_again_before_any_store_has_it() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_late_attempt_through_another_node_does_not_bring_back_what_was_deleted_since() {
     let cluster = Cluster::start(3).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     let other = cluster.ids().find(|id| ![leader, follower].contains(id)).expect("there are three");
     let mut sequencer = open(cluster.node(follower)).await;
     for (seed, bytes) in (1..).zip(BYTES) {
@@ -126,7 +127,8 @@ async fn what_was_carried_out_is_known_to_the_next_leader_and_after_a_restart_of
     let mut sequencer = open(cluster.node(leader)).await;
     let mut done: Vec<(RequestId, Block, Written)> = Vec::new();
     for (seed, bytes) in (1..).zip(BYTES) {
-        let (block, (_, request_id)) = (block(seed, bytes), begin(&mut sequencer));
+        let block = block(seed, bytes);
+        let (_, request_id) = begin(&mut sequencer);
         let written = cluster.node(leader).put_in(request_id, block.clone()).await.expect("put");
         cluster.node(leader).delete(*block.multihash()).await.expect("delete");
         done.push((request_id, block, written));
@@ -167,7 +169,8 @@ async fn a_member_that_got_a_snapshot_knows_what_was_carried_out_before() {
     cluster.crash(late).await;
     let leader = cluster.node(cluster.leader().await);
     let mut sequencer = open(leader).await;
-    let (block, (_, request_id)) = (block(1, 600), begin(&mut sequencer));
+    let block = block(1, 600);
+    let (_, request_id) = begin(&mut sequencer);
     let written = leader.put_in(request_id, block.clone()).await.expect("put");
     leader.delete(*block.multihash()).await.expect("delete");
     // Further entries, outside of any session, push the put out of the logs.
@@ -196,7 +199,8 @@ async fn an_expired_session_is_refused_by_name_and_never_treated_as_new() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(cluster.leader().await);
     let mut sequencer = open(node).await;
-    let (block, (_, request_id)) = (block(1, 600), begin(&mut sequencer));
+    let block = block(1, 600);
+    let (_, request_id) = begin(&mut sequencer);
     node.put_in(request_id, block.clone()).await.expect("put");
     node.delete(*block.multihash()).await.expect("delete");
     let opened = join_all((0..blockraft_catalog::sessions::SESSIONS_MAX).map(|_| node.open_session())).await;
@@ -249,7 +253,8 @@ async fn no_write_of_a_session_ends_unknown_when_the_leader_dies_under_it() {
     let writes = FuturesUnordered::new();
     for seed in 0..120 {
         let (_, request_id) = begin(&mut sequencer);
-        let (node, block) = (through.clone(), block(seed, BYTES[seed as usize % 2]));
+        let node = through.clone();
+        let block = block(seed, BYTES[seed as usize % 2]);
         writes.push(async move { (request_id, block.clone(), node.put_in(request_id, block).await) });
     }
     let mut writes = writes;
@@ -278,7 +283,8 @@ async fn until_unknown<'a>(node: &Node, request_id: RequestId, writing: Writing<
 async fn a_session_asks_until_it_is_known_what_became_of_a_write() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let leader = cluster.leader().await;
-    let (node, block) = (cluster.node(leader), block(1, 600));
+    let node = cluster.node(leader);
+    let block = block(1, 600);
     let session = Session::open(node).await.expect("a healthy cluster opens sessions");
     let (_, request_id) = begin(&mut open(node).await);
     cluster.isolate(leader);
@@ -307,7 +313,8 @@ async fn a_session_whose_node_stops_calls_unknown_what_it_never_learnt() {
 #[tokio::test(crate = "virtual_time")]
 async fn small_blocks_of_one_call_have_a_request_id_each_and_are_put_once() {
     let cluster = Cluster::start(3).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     let mut sequencer = open(cluster.node(follower)).await;
     let first = sequencer.begin(11).expect("none is unanswered");
     let blocks: Vec<Block> = (0..10).chain([3]).map(|seed| block(seed, 600)).collect();

@@ -42,7 +42,8 @@ fn holds(cluster: &Cluster, id: NodeId, numbers: Range<u32>) -> bool {
 #[tokio::test(crate = "virtual_time")]
 async fn a_full_follower_gets_to_the_deletes_that_free_it() {
     let cluster = Cluster::start_tuned(3, brisk).await;
-    let (leader, small) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let small = cluster.follower().await;
     cluster.member(small).store.set(StoreFault::Small { blocks: 12 });
     put_all(&cluster, leader, 0..30).await;
     let is_full = || (cluster.node(small).status().exchange.store == StoreStatus::Full).then_some(());
@@ -59,7 +60,8 @@ async fn a_full_follower_gets_to_the_deletes_that_free_it() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_new_member_gets_all_blocks_but_a_lost_one_which_it_lists_until_the_next_put() {
     let mut cluster = Cluster::start_tuned(3, brisk).await;
-    let (leader, away) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let away = cluster.follower().await;
     put_all(&cluster, leader, 0..30).await;
     cluster.level().await;
     cluster.crash(away).await;

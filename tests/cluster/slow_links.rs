@@ -27,7 +27,8 @@ async fn a_reference_gets_its_time_although_recording_it_takes_over_three_second
     let cluster = Cluster::start_apart(3, Duration::from_millis(600), distant).await;
     let node = cluster.node(cluster.follower().await);
     eventually("the upgrade", TEST_TIMEOUT, || (node.cluster_version() == ClusterVersion::NEWEST).then_some(())).await;
-    let (name, target) = (Label::new("site").unwrap(), Some(ReferenceTarget(block(0).cid(Codec::RAW))));
+    let name = Label::new("site").unwrap();
+    let target = Some(ReferenceTarget(block(0).cid(Codec::RAW)));
     node.change_reference(ReferenceChange { name: name.clone(), expected: None, target }).await.unwrap();
     assert!(node.reference(name.times_reference().unwrap(), Consistency::Local).await.unwrap().value.is_some());
     cluster.stop().await;
@@ -36,7 +37,8 @@ async fn a_reference_gets_its_time_although_recording_it_takes_over_three_second
 #[tokio::test(crate = "virtual_time")]
 async fn a_distant_follower_saves_the_last_write_within_the_time_of_a_shutdown() {
     let cluster = Cluster::start_apart(3, Duration::from_millis(200), distant).await;
-    let (leader, follower) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await));
+    let leader = cluster.node(cluster.leader().await);
+    let follower = cluster.node(cluster.follower().await);
     eventually("the upgrade", TEST_TIMEOUT, || (follower.cluster_version() == ClusterVersion::NEWEST).then_some(()))
         .await;
     cluster.bucket.tune(cluster.running(), brisk);

@@ -30,8 +30,11 @@ async fn has(node: &Node, block: &Block) -> bool {
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_with_a_stalled_store_refuses_only_what_needs_its_disk() {
     let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, stalled) = (cluster.node(cluster.leader().await), cluster.follower().await);
-    let (node, early, late) = (cluster.node(stalled), block(1), block(2));
+    let leader = cluster.node(cluster.leader().await);
+    let stalled = cluster.follower().await;
+    let node = cluster.node(stalled);
+    let early = block(1);
+    let late = block(2);
     node.put(early.clone()).await.expect("put");
     cluster.level().await;
     cluster.member(stalled).store.set(StoreFault::Stalled);
@@ -48,7 +51,8 @@ async fn a_follower_with_a_stalled_store_refuses_only_what_needs_its_disk() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_waits_for_a_short_stall_of_its_log_and_refuses_reads_in_a_long_one() {
     let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, stalled) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let leader = cluster.node(cluster.leader().await);
+    let stalled = cluster.follower().await;
     let _short = cluster.member(stalled).stall_log(Duration::from_secs(2));
     leader.put(block(1)).await.expect("put");
     assert!(has(cluster.node(stalled), &block(1)).await);
@@ -66,7 +70,8 @@ async fn a_follower_waits_for_a_short_stall_of_its_log_and_refuses_reads_in_a_lo
 async fn a_single_node_waits_for_its_stalled_store() {
     let cluster = Cluster::start_tuned(1, calm).await;
     let id = cluster.leader().await;
-    let (node, late) = (cluster.node(id), block(1));
+    let node = cluster.node(id);
+    let late = block(1);
     let at_least = node.put(block(0)).await.expect("put").position;
     let at_least = blockraft_types::Position { index: at_least.index.next(), ..at_least };
     cluster.member(id).store.set(StoreFault::Stalled);

@@ -19,7 +19,8 @@ async fn concurrent_stops_close_the_store_once() {
 async fn a_handle_of_a_stopped_node_leaves_a_reopened_store_open() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
-    let (node, store) = (cluster.node(id), &cluster.member(id).blocks);
+    let node = cluster.node(id);
+    let store = &cluster.member(id).blocks;
     node.shutdown().await;
     store.reopen();
     node.stopped().await;
@@ -30,7 +31,8 @@ async fn a_handle_of_a_stopped_node_leaves_a_reopened_store_open() {
 async fn a_stop_finishes_the_work_of_a_cancelled_stop() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
-    let (node, member) = (cluster.node(id), cluster.member(id));
+    let node = cluster.node(id);
+    let member = cluster.member(id);
     member.store.set(StoreFault::StalledClose);
     tokio::select! {
         _ = node.shutdown() => panic!("the stop didn't wait for the store"),
@@ -45,7 +47,8 @@ async fn a_stop_finishes_the_work_of_a_cancelled_stop() {
 async fn a_stop_ends_although_the_store_never_closes() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
-    let (node, store) = (cluster.node(id).clone(), &cluster.member(id).store);
+    let node = cluster.node(id).clone();
+    let store = &cluster.member(id).store;
     store.set(StoreFault::StalledClose);
     let stop = tokio::spawn(async move { node.shutdown().await });
     eventually("the store is closing", TEST_TIMEOUT, || (store.closes() == 1).then_some(())).await;

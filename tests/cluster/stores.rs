@@ -57,7 +57,8 @@ async fn a_follower_that_was_down_fetches_every_payload_it_missed() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_without_space_stops_no_put_and_catches_up_when_it_has_space() {
     let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, full) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let full = cluster.follower().await;
     let terms = cluster.terms();
     cluster.member(full).store.set(StoreFault::Full);
     let blocks = blocks(0..40);
@@ -72,7 +73,8 @@ async fn a_follower_without_space_stops_no_put_and_catches_up_when_it_has_space(
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_without_space_takes_small_puts_under_any_load() {
     let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, full) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let full = cluster.follower().await;
     let node = cluster.node(full);
     let mut sequencer = RequestSequencer::new(node.open_session().await.expect("a session"));
     let first = sequencer.begin(60).expect("none is unanswered");
@@ -112,7 +114,8 @@ async fn a_full_leader_refuses_small_puts_under_load_without_retries() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_majority_without_space_refuses_puts_by_name_takes_deletes_and_recovers() {
     let cluster = Cluster::start_tuned(3, impatient).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     let kept = blocks(0..6);
     put_all(&cluster, leader, &kept).await;
     for id in [leader, follower] {
@@ -204,7 +207,8 @@ async fn disks_that_are_full_everywhere_refuse_small_puts_too_and_deletes_give_t
 #[tokio::test(crate = "virtual_time")]
 async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
     let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, stalled) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let stalled = cluster.follower().await;
     let other = cluster.ids().find(|id| ![leader, stalled].contains(id)).expect("there are three");
     let terms = cluster.terms();
     cluster.member(stalled).store.set(StoreFault::Stalled);
@@ -243,7 +247,8 @@ fn cramped(config: &mut NodeConfig) {
 async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
     const BLOCK_BYTES: u64 = 250_000;
     let cluster = Cluster::start_tuned(3, cramped).await;
-    let (leader, stalled) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let stalled = cluster.follower().await;
     cluster.member(stalled).store.set(StoreFault::Stalled);
     let blocks: Vec<Block> = (0..60).map(|seed| block(seed, BLOCK_BYTES as usize)).collect();
     let within_bounds = async {
@@ -255,7 +260,8 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
                 let bounds = &exchange.bounds;
                 // Refusals begin once the bound is reached, so the last accepted block may exceed the bound. A node's
                 // own puts and fetches are written too, under separate bounds.
-                let (own, fetched) = (exchange.put_bytes, exchange.gate_fetch_bytes);
+                let own = exchange.put_bytes;
+                let fetched = exchange.gate_fetch_bytes;
                 let pushed = exchange.arriving_bytes.saturating_sub(own + fetched);
                 assert!(pushed <= bounds.arriving_bytes_max + BLOCK_BYTES, "{exchange:?}");
                 assert!(own <= bounds.put_bytes_max, "{exchange:?}");
@@ -279,7 +285,8 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
 async fn a_leader_whose_store_stalls_or_is_full_hands_over_and_puts_go_on() {
     for fault in [StoreFault::Stalled, StoreFault::Full] {
         let cluster = Cluster::start_tuned(3, calm).await;
-        let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+        let leader = cluster.leader().await;
+        let follower = cluster.follower().await;
         let early = block(1, 60_000);
         cluster.node(follower).put(early.clone()).await.expect("put");
         cluster.member(leader).store.set(fault);
@@ -388,7 +395,8 @@ async fn damage_on_every_node_is_told_as_no_copy_and_never_as_absent() {
 async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
     let mut cluster = Cluster::start(3).await;
     for (round, bytes) in [(0, 60_000), (1, 700)] {
-        let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+        let leader = cluster.leader().await;
+        let follower = cluster.follower().await;
         cluster.member(leader).store.set(StoreFault::Broken);
         // The outcome of pending puts doesn't matter: repeated puts succeed.
         let blocks: Vec<Block> = (0..10).map(|seed| block(round * 100 + seed, bytes)).collect();
@@ -412,7 +420,8 @@ async fn a_node_whose_store_stalls_can_still_be_stopped() {
         config.exchange = Some(exchange);
     })
     .await;
-    let (leader, stalled) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let stalled = cluster.follower().await;
     cluster.member(stalled).store.set(StoreFault::Stalled);
     let blocks: Vec<Block> = (0..20).map(|seed| block(seed, 3_000)).collect();
     put_all(&cluster, leader, &blocks).await;
@@ -425,7 +434,8 @@ async fn a_node_whose_store_stalls_can_still_be_stopped() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_whose_store_lost_hundreds_of_blocks_gets_them_all_back_without_being_read() {
     let mut cluster = Cluster::start(3).await;
-    let (leader, unlucky) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let unlucky = cluster.follower().await;
     let blocks: Vec<Block> = (0..400).map(|seed| block(seed, 17_000)).collect();
     put_all(&cluster, leader, &blocks).await;
     cluster.level().await;
@@ -442,7 +452,8 @@ async fn a_node_whose_store_lost_hundreds_of_blocks_gets_them_all_back_without_b
 #[tokio::test(crate = "virtual_time")]
 async fn bodies_that_were_lost_with_the_end_of_a_log_come_back_without_being_read() {
     let mut cluster = Cluster::start(3).await;
-    let (leader, unlucky) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let unlucky = cluster.follower().await;
     cluster.member(unlucky).disk.remember();
     let blocks: Vec<Block> = (0..40).map(|seed| block(seed, 300)).collect();
     put_all(&cluster, leader, &blocks).await;

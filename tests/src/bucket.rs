@@ -150,7 +150,8 @@ pub async fn until(node: &Node, what: &str, holds: impl Fn(&BucketStatus) -> boo
 
 /// Waits until the store has no copy of the block.
 pub async fn until_evicted(store: &dyn BlockStore, number: u32) {
-    let (name, what) = (*block(number).multihash(), format!("block {number} is evicted"));
+    let name = *block(number).multihash();
+    let what = format!("block {number} is evicted");
     eventually(&what, TEST_TIMEOUT, || store.has(name).now_or_never()?.ok().filter(|has| !has)).await;
 }
 
@@ -194,7 +195,8 @@ impl ObjectStore for Access {
     }
 
     fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let (access, prefix) = (self.clone(), prefix.to_owned());
+        let access = self.clone();
+        let prefix = prefix.to_owned();
         stream::once(async move { Ok(access.store().await?.list(&prefix)) }).try_flatten().boxed()
     }
 

@@ -270,7 +270,9 @@ impl Cluster {
     /// If the recovery is refused.
     pub async fn recover_alone(&self, id: NodeId) {
         let Member { incarnation, disk, blocks, table, .. } = self.member(id);
-        let (cluster, incarnation, table) = (cluster_id(), *incarnation, Arc::clone(table) as _);
+        let cluster = cluster_id();
+        let incarnation = *incarnation;
+        let table = Arc::clone(table) as _;
         let stopped =
             StoppedMember { cluster, node: id, incarnation, group: GroupId(0), genesis: &self.genesis, table };
         let lost = self.ids().filter(|other| *other != id).collect();
@@ -279,8 +281,11 @@ impl Cluster {
 
     /// The configuration and parts to start a member with, connected to the others.
     fn prepare(&mut self, id: NodeId) -> (NodeConfig, Parts) {
-        let (network, genesis, tune) = (self.network.clone(), self.genesis.clone(), self.tune);
-        let (versions, delays) = (self.versions.clone(), self.delays);
+        let network = self.network.clone();
+        let genesis = self.genesis.clone();
+        let tune = self.tune;
+        let versions = self.versions.clone();
+        let delays = self.delays;
         let others: Vec<NodeId> = self.ids().filter(|other| *other != id).collect();
         let apart = self.apart.clone();
         let member = self.member_mut(id);
@@ -374,7 +379,8 @@ impl Member {
     /// # Panics
     /// On real threads. The future panics if the stall has ended before it is awaited.
     pub fn stall_log(&self, time: Duration) -> impl Future<Output = ()> + use<> {
-        let (process, end) = (self.process.as_ref().expect("time is virtual"), Instant::now() + time);
+        let process = self.process.as_ref().expect("time is virtual");
+        let end = Instant::now() + time;
         process.set_delays(move |work| match work {
             BlockingWork::Log => delay(work) + end.saturating_duration_since(Instant::now()),
             BlockingWork::Apply | BlockingWork::Blocking => delay(work),
@@ -398,7 +404,8 @@ impl Member {
         let blocks = Arc::new(MemoryStore::new());
         // Some members rely on the hashes of other members, and some hash for themselves.
         let store = Arc::new(ControlledStore::new(Arc::clone(&blocks), !id.0.is_multiple_of(3)));
-        let (disk, table) = (MemoryDisk::new(), Arc::new(MemoryTable::new()));
+        let disk = MemoryDisk::new();
+        let table = Arc::new(MemoryTable::new());
         let process = SimulatedProcess::current()
             .map(|_| SimulatedProcess::new(id.0))
             .inspect(|process| process.set_delays(delay));

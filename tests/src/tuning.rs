@@ -15,7 +15,8 @@ use crate::settle::{TEST_TIMEOUT, WATCHDOG};
 /// # Panics
 /// Never: the times fit together.
 pub fn calm(config: &mut NodeConfig) {
-    let (scale, usual) = (if SimulatedProcess::current().is_some() { 1 } else { 6 }, Options::default());
+    let scale = if SimulatedProcess::current().is_some() { 1 } else { 6 };
+    let usual = Options::default();
     let commit_stall_ticks = usual.commit_stall_ticks * scale;
     let options =
         Options { election_ticks_min: 50 * scale, election_ticks_max: 100 * scale, commit_stall_ticks, ..usual };

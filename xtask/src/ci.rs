@@ -59,7 +59,8 @@ impl Ci {
             self.print_list();
             return Ok(());
         }
-        let (started, steps) = (Instant::now(), self.steps());
+        let started = Instant::now();
+        let steps = self.steps();
         let mut rows = vec![Row::time("setup", started, || setup::ensure(workspace).and(timings::clear(workspace)))];
         if rows.iter().all(|row| row.result.is_ok()) {
             rows.extend(schedule::run(&steps, workspace, started));

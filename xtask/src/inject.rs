@@ -39,7 +39,8 @@ pub(crate) enum Reason {
 /// Every change that doesn't fit.
 pub(crate) fn inject<'a>(text: &str, changes: &[Change<'a>]) -> Result<String, Vec<SiteMismatch<'a>>> {
     let text = with_plain_line_ends(text);
-    let (mut mismatches, mut spans) = (Vec::new(), BTreeMap::<(usize, usize), Vec<Change<'a>>>::new());
+    let mut mismatches = Vec::new();
+    let mut spans = BTreeMap::<(usize, usize), Vec<Change<'a>>>::new();
     for &change in changes.iter().filter(|change| !change.site.original.is_empty()) {
         let MutationSite { after, original, .. } = change.site;
         let searched = format!("{after}{original}");
@@ -61,7 +62,8 @@ pub(crate) fn inject<'a>(text: &str, changes: &[Change<'a>]) -> Result<String, V
     if !mismatches.is_empty() {
         return Err(mismatches);
     }
-    let (mut injected, mut copied) = (String::with_capacity(text.len()), 0);
+    let mut injected = String::with_capacity(text.len());
+    let mut copied = 0;
     for (&(start, end), changes) in &spans {
         injected.push_str(&text[copied..start]);
         injected.push_str(&choice(&text[..start], &text[start..end], changes));

@@ -22,7 +22,8 @@ pub(crate) struct Manifests {}
 
 impl Manifests {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        let (tools, deploy) = (install()?, workspace.root().join("deploy"));
+        let tools = install()?;
+        let deploy = workspace.root().join("deploy");
         let scratch = Scratch::claim(None, "manifests")?;
         check_compose(&tools, &deploy, scratch.path())?;
         check_kubernetes(&tools, &deploy, scratch.path())
@@ -64,7 +65,9 @@ fn check_compose(tools: &Path, deploy: &Path, scratch: &Path) -> Result<()> {
 }
 
 fn check_kubernetes(tools: &Path, deploy: &Path, scratch: &Path) -> Result<()> {
-    let (api, store, peer) = (free_address()?, free_address()?, free_address()?);
+    let api = free_address()?;
+    let store = free_address()?;
+    let peer = free_address()?;
     let command = |program: &str, arguments: &str| {
         let mut command = Command::new(tools.join(program));
         // Without the user's environment and home directory, kubectl knows no other cluster.

@@ -24,7 +24,8 @@ use crate::workspace::{Member, Workspace};
 /// folder of programs without mistakes.
 pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<PathBuf> {
     let target = workspace.root().join("target/mutations");
-    let (selection, members) = (Selection::find(workspace)?, workspace.members()?);
+    let selection = Selection::find(workspace)?;
+    let members = workspace.members()?;
     sources::copy(workspace, &selection, &target.join("sources"))?;
     let directories = selection.packages();
     let with_tests = members.iter().filter(|member| directories.contains(member.dir.as_path()));
@@ -49,7 +50,8 @@ pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<P
 
 /// The libraries that the tests of `tested` are built from.
 fn needed<'a>(members: &'a [Member], tested: &BTreeSet<&'a str>) -> BTreeSet<&'a str> {
-    let (mut needed, mut open) = (BTreeSet::new(), Vec::from_iter(tested.iter().copied()));
+    let mut needed = BTreeSet::new();
+    let mut open = Vec::from_iter(tested.iter().copied());
     while let Some(name) = open.pop() {
         if needed.insert(name)
             && let Some(member) = members.iter().find(|member| member.name == name)

@@ -56,7 +56,8 @@ pub(crate) fn is_listed(path: &str) -> bool {
 ///
 /// If a file is malformed, two mistakes have the same name, or a source isn't explained.
 pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Vec<Mutation>> {
-    let (mut mutations, mut sources) = (Vec::new(), BTreeMap::new());
+    let mut mutations = Vec::new();
+    let mut sources = BTreeMap::new();
     for (path, text) in files {
         let text = with_plain_line_ends(text);
         if path.strip_prefix(DIRECTORY) == Some(SOURCES) {

@@ -66,7 +66,8 @@ impl Test {
             eprintln!("With cargo-nextest installed, the tests end sooner, and each has a time limit.");
         }
         let limit = self.minutes.map_or(Duration::MAX, |minutes| Duration::from_secs(minutes.saturating_mul(60)));
-        let (started, mut result) = (Instant::now(), Ok(()));
+        let started = Instant::now();
+        let mut result = Ok(());
         for (number, mut command) in self.commands(workspace, &runner)?.into_iter().enumerate() {
             command.envs(defaults.iter().copied());
             result = result.and(process::run(&mut command, limit.saturating_sub(started.elapsed())));

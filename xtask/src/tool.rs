@@ -21,7 +21,8 @@ impl Tool {
     pub fn find_or_install(self) -> Result<PathBuf> {
         let Self { name, version } = self;
         let _lock = cache::lock(name)?;
-        let (prefix, root) = (cache::dir()?.join(format!("{name}-{version}")), cache::dir()?.join("tools"));
+        let prefix = cache::dir()?.join(format!("{name}-{version}"));
+        let root = cache::dir()?.join("tools");
         let [prebuilt, compiled] = [&prefix, &root].map(|dir| dir.join("bin").join(name));
         if let Some(found) = [Path::new(name), &prebuilt, &compiled].into_iter().find(|path| self.is_at(path)) {
             return Ok(found.to_owned());

@@ -76,7 +76,8 @@ async fn shakes_hands_in_one_round_trip(
         };
         Ok(QuicTransport::bind(config)?.0)
     };
-    let (dialler, listener) = (bind(1, "")?, bind(2, ballast)?);
+    let dialler = bind(1, "")?;
+    let listener = bind(2, ballast)?;
     let relay = UdpSocket::bind("127.0.0.1:0").await?;
     let address = relay.local_addr()?.into();
     tokio::select! {

@@ -72,7 +72,8 @@ impl Blockstore for ClusterBlockstore {
         I: IntoIterator<Item = (CidGeneric<S>, D)> + Send,
         <I as IntoIterator>::IntoIter: Send,
     {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         for (cid, data) in blocks {
             let Some(block) = checked(&cid, data.as_ref())? else { continue };
             bytes += block.bytes().len();

@@ -25,7 +25,9 @@ struct Cluster {
 }
 
 async fn cluster() -> Cluster {
-    let (cluster, node, incarnation) = (ClusterId::from_bytes([1; 16]), NodeId(1), Incarnation::from_bytes([1; 16]));
+    let cluster = ClusterId::from_bytes([1; 16]);
+    let node = NodeId(1);
+    let incarnation = Incarnation::from_bytes([1; 16]);
     let identity = Identity { cluster, node, incarnation, boot: BootNonce(1) };
     let authority = Authority::generate(cluster).unwrap();
     let (transport, clients) = QuicTransport::bind(QuicConfig {

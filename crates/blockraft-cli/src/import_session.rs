@@ -75,7 +75,8 @@ impl ImportSession {
             }
             None => staging.pins(&self.client).await,
         };
-        let (set, options) = (&set, &options);
+        let set = &set;
+        let options = &options;
         let pin = move |root: Cid| async move { set.add(&root, options).await };
         let mut pins = stream::iter(roots.to_vec()).map(pin).buffered(PINS_AT_ONCE).boxed();
         for (index, root) in roots.iter().enumerate() {

@@ -80,7 +80,8 @@ pub(crate) fn terminate_at_end_of_input() {
 }
 
 fn listen() -> io::Result<oneshot::Receiver<i32>> {
-    let (ignored, mut signals) = (ignored_signals(), FuturesUnordered::new());
+    let ignored = ignored_signals();
+    let mut signals = FuturesUnordered::new();
     for number in [SIGHUP, SIGINT, SIGTERM].into_iter().filter(|number| ignored & (1 << (number - 1)) == 0) {
         // Handlers run in the order of their registration: the first signal is judged before the task hears of it.
         register_conditional_default(number, Arc::clone(&IS_FATAL))?;

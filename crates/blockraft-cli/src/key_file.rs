@@ -15,7 +15,8 @@ use crate::output::{Output, OutputFormat};
 
 /// Reads a key from a file, or from standard input for `-`.
 pub(crate) fn read(path: &Path) -> Result<PrivateKey, CommandError> {
-    let (mut bytes, limit) = (Vec::new(), PRIVATE_KEY_BYTES_MAX as u64 + 1);
+    let mut bytes = Vec::new();
+    let limit = PRIVATE_KEY_BYTES_MAX as u64 + 1;
     let read = match path == Path::new("-") {
         true => io::stdin().take(limit).read_to_end(&mut bytes),
         false => File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)),

@@ -70,7 +70,8 @@ impl KuboKeys {
                 .hint("--keys takes the directory of a Kubo repository, such as ~/.ipfs")
         })?;
         let member = connection.id_if_given(self.peer_id.as_ref()).await?;
-        let (set, mut exit) = (client.key_set().await.map_err(|error| swarm_failure(&error))?, Exit::Done);
+        let set = client.key_set().await.map_err(|error| swarm_failure(&error))?;
+        let mut exit = Exit::Done;
         let permission = admin_refusal(client).await.map_or(Ok(()), |_| Err("only the client admin can store keys"));
         let mut target = KeyDestination { set, effect, permission, added: BTreeMap::new() };
         for (name, file) in files {
@@ -135,10 +136,8 @@ type KeyOutcome = Result<&'static str, String>;
 
 async fn store(target: &mut KeyDestination, name: &str, key: &KuboKey) -> KeyOutcome {
     let set = &target.set;
-    let (list, advice) = (
-        set.list(),
-        format!("run `{}`", ShellCommand::new("blockraft key import OTHER_NAME").operand(key.file.display())),
-    );
+    let list = set.list();
+    let advice = format!("run `{}`", ShellCommand::new("blockraft key import OTHER_NAME").operand(key.file.display()));
     let known =
         list.keys.iter().find(|known| known.id == key.id && known.name.as_ref().is_some_and(|name| name != SELF_KEY));
     if known.is_none() && list.keys.iter().any(|other| other.name.as_deref() == Some(name)) {
@@ -172,7 +171,8 @@ pub(crate) async fn store_peer_key(set: KeySet, member: NodeId, id: String, priv
 
 /// Gives the key to `member`, once every other member is known to have another peer id.
 async fn store_own(target: &KeyDestination, member: Option<NodeId>, key: &KuboKey) -> KeyOutcome {
-    let (set, list) = (&target.set, target.set.list());
+    let set = &target.set;
+    let list = target.set.list();
     if let Some(known) = list.keys.iter().find(|known| known.id == key.id && known.name.as_deref() == Some(SELF_KEY)) {
         if member.is_none_or(|member| known.holders == [member]) {
             return Ok(PRESENT);
@@ -212,8 +212,10 @@ fn print(
     effect: RunMode,
     output: &mut Output,
 ) -> Result<Exit, CommandError> {
-    let (id, error) = (key.map(|key| key.id), outcome.as_ref().err());
-    let (outcome, cause) = (outcome.as_ref().unwrap_or(&"stays behind"), error.map(|error| format!(": {error}")));
+    let id = key.map(|key| key.id);
+    let error = outcome.as_ref().err();
+    let outcome = outcome.as_ref().unwrap_or(&"stays behind");
+    let cause = error.map(|error| format!(": {error}"));
     output.line(
         escaped(format!("{}  {name}  {outcome}{}", id.as_deref().unwrap_or("-"), cause.unwrap_or_default())),
         || effect.marked(json!({ "key": name, "id": id, "outcome": outcome, "error": error })),

@@ -68,7 +68,8 @@ impl LineQueue {
             wait_left: WAIT_MAX,
             wait_reset_at: now,
         });
-        let (has_lines, has_written) = (Condvar::new(), Condvar::new());
+        let has_lines = Condvar::new();
+        let has_written = Condvar::new();
         let queue = Arc::new(Self { state, has_lines, has_written, bytes_max, try_write, losses });
         let writer = Arc::clone(&queue);
         thread::Builder::new().name("output".into()).spawn(move || writer.write_to(output))?;
@@ -78,7 +79,8 @@ impl LineQueue {
     /// Writes or queues a line, or drops it if the queue is full. All callers together wait at most [`WAIT_MAX`] per
     /// [`WAIT_PERIOD`], and once that is used up, not again until the queue is empty.
     pub(crate) fn push(&self, mut line: &[u8]) {
-        let (mut state, now) = (self.state.lock(), Instant::now());
+        let mut state = self.state.lock();
+        let now = Instant::now();
         state.is_full |= state.bytes >= self.bytes_max;
         if state.is_full {
             state.unreported += 1;
@@ -94,14 +96,16 @@ impl LineQueue {
             }
             state.moved_at = now;
             if state.wait_reset_at + WAIT_PERIOD <= now {
-                (state.wait_left, state.wait_reset_at) = (WAIT_MAX, now);
+                state.wait_left = WAIT_MAX;
+                state.wait_reset_at = now;
             }
         }
         state.lines.push_back(line.to_vec());
         state.bytes += line.len();
         state.pushed += 1;
         self.has_lines.notify_one();
-        let (number, wait) = (state.pushed, state.wait_left);
+        let number = state.pushed;
+        let wait = state.wait_left;
         if !wait.is_zero() {
             self.has_written.wait_while_for(&mut state, |state| state.written < number, wait);
             state.wait_left = state.wait_left.saturating_sub(now.elapsed());
@@ -111,7 +115,8 @@ impl LineQueue {
     /// Waits until the queue is empty, at most `time_max`. Gives up on an output that has been blocked for
     /// [`BLOCKED_AFTER`].
     pub(crate) fn drain(&self, time_max: Duration) {
-        let (mut state, deadline) = (self.state.lock(), Instant::now() + time_max);
+        let mut state = self.state.lock();
+        let deadline = Instant::now() + time_max;
         while state.written < state.pushed {
             let until = deadline.min(state.moved_at + BLOCKED_AFTER);
             if until <= Instant::now() {

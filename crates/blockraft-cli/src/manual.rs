@@ -30,7 +30,8 @@ pub(crate) fn write(command: &Command, dir: &Path) -> io::Result<()> {
 
 /// The completion script for one shell.
 pub(crate) fn completions(mut command: Command, shell: Shell) -> Vec<u8> {
-    let (name, mut script) = (command.get_name().to_owned(), Vec::new());
+    let name = command.get_name().to_owned();
+    let mut script = Vec::new();
     clap_complete::generate(shell, &mut command, name, &mut script);
     script
 }

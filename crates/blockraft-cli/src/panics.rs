@@ -20,7 +20,8 @@ pub(crate) fn first() -> oneshot::Receiver<String> {
     let (teller, first) = oneshot::channel();
     let teller = Mutex::new(Some(teller));
     panic::set_hook(Box::new(move |panic| {
-        let (thread, backtrace) = (thread::current(), Backtrace::capture());
+        let thread = thread::current();
+        let backtrace = Backtrace::capture();
         let name = thread.name().unwrap_or("without a name");
         let frames =
             if backtrace.status() == BacktraceStatus::Captured { backtrace.to_string() } else { String::new() };

@@ -105,7 +105,8 @@ impl PinRemovals {
 
 /// All pins that cover a block; `None` if they can't be read, or are too many.
 pub(crate) async fn covering(client: &Client, block: &Cid) -> Option<Vec<NamedPin>> {
-    let (mut pins, mut after) = (Vec::new(), None);
+    let mut pins = Vec::new();
+    let mut after = None;
     for _ in 0..PAGES_MAX {
         let page = client.pin_set().covering(block, after).await.ok()?;
         pins.extend(page.pins.into_iter().map(|found| found.pin));

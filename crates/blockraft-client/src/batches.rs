@@ -16,14 +16,18 @@ pub(crate) struct RequestWeight {
 /// The batches in order, as ranges of `weights`. A block over the limit gets a batch of its own.
 pub(crate) fn cut(weights: &[RequestWeight], body_bytes_max: usize) -> Vec<Range<usize>> {
     let mut batches = Vec::new();
-    let (mut start, mut header_bytes, mut body_bytes) = (0, 0, 0);
+    let mut start = 0;
+    let mut header_bytes = 0;
+    let mut body_bytes = 0;
     for (index, weight) in weights.iter().enumerate() {
         let full = index - start >= BLOCKS_MAX
             || header_bytes + weight.header_bytes + LENGTH_BYTES > HEADER_BYTES_MAX
             || body_bytes + weight.body_bytes > body_bytes_max;
         if full && start < index {
             batches.push(start..index);
-            (start, header_bytes, body_bytes) = (index, 0, 0);
+            start = index;
+            header_bytes = 0;
+            body_bytes = 0;
         }
         header_bytes += weight.header_bytes + LENGTH_BYTES;
         body_bytes += weight.body_bytes;

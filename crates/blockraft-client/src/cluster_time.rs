@@ -19,7 +19,8 @@ impl Client {
     }
 
     async fn majority_time(&self) -> Option<ClusterTime> {
-        let (slots, time_max) = (self.pool.known_members.slots(), self.pool.options.connect_time_max);
+        let slots = self.pool.known_members.slots();
+        let time_max = self.pool.options.connect_time_max;
         let mut responses = FuturesUnordered::new();
         for slot in slots.iter() {
             responses.push(self.inspect(slot.member.node, InspectionRequest::Time, time_max));

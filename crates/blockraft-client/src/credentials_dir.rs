@@ -170,7 +170,8 @@ impl ClientConfig {
 
 fn client_toml(cluster: ClusterId, members: &[MemberAddress]) -> Result<String, toml::ser::Error> {
     let member = |member: &MemberAddress| MemberToml { node: member.node.0, address: member.address.to_string() };
-    let (cluster, member) = (cluster.to_string(), members.iter().map(member).collect());
+    let cluster = cluster.to_string();
+    let member = members.iter().map(member).collect();
     toml::to_string(&ClientToml { format: FORMAT, cluster, member })
 }
 

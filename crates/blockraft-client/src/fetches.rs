@@ -111,7 +111,9 @@ impl PinSet {
         options: &PinOptions,
         origins: &[String],
     ) -> Result<PinId, SwarmError> {
-        let (root, options, origins) = (root.clone(), options.clone(), origins.into());
+        let root = root.clone();
+        let options = options.clone();
+        let origins = origins.into();
         let fetch_request = if self.terms == PinTerms::default() {
             SwarmOperation::OrderFetch { root, options, origins }
         } else {

@@ -92,7 +92,8 @@ impl Client {
                 GetResult::Absent | GetResult::Unreadable | GetResult::LeftOut => None,
             });
             let mut verified = Block::verify_many(said.collect()).into_iter();
-            let (mut failure, mut unreadable) = (Some(MemberFailureKind::Malformed), None);
+            let mut failure = Some(MemberFailureKind::Malformed);
+            let mut unreadable = None;
             for ((outcome, multihash), found) in missing.iter_mut().zip(multihashes).zip(blocks) {
                 let found = match found {
                     GetResult::Present(_) => match verified.next().expect("all that came was verified") {

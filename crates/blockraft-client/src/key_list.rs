@@ -38,7 +38,9 @@ pub struct ClusterKey {
 
 impl KeyList {
     pub(crate) fn of(responses: BTreeMap<NodeId, Result<Vec<IpnsKey>, SwarmError>>) -> Self {
-        let (mut found, mut asked, mut unasked) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
+        let mut found = BTreeMap::new();
+        let mut asked = Vec::new();
+        let mut unasked = BTreeMap::new();
         for (node, response) in responses {
             let keys = match response {
                 Ok(keys) => keys,

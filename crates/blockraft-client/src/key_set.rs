@@ -87,7 +87,8 @@ impl Client {
     #[doc(hidden)]
     pub async fn copy_keys_to(&self, member: NodeId) -> Vec<String> {
         let set = KeySet { client: self.clone(), list: self.key_list(Some(member)).await, holder: None };
-        let (mut warnings, deadline) = (Vec::new(), Instant::now() + self.pool.options.request_time_max);
+        let mut warnings = Vec::new();
+        let deadline = Instant::now() + self.pool.options.request_time_max;
         let lacks = |keys: &str, error: &SwarmError| {
             format!("node {member} may lack {keys}: {error}; afterwards, run `blockraft key copy`")
         };
@@ -121,7 +122,8 @@ impl Client {
     #[doc(hidden)]
     pub async fn export_keys(&self) -> (Vec<(String, NodeId, PrivateKey)>, Vec<String>) {
         let set = KeySet { client: self.clone(), list: self.key_list(None).await, holder: None };
-        let (mut keys, mut missing) = (Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut missing = Vec::new();
         for (node, error) in &set.list.unasked {
             if !has_no_swarm(error) {
                 missing.push(format!("any key that only node {node} has, such as its peer key ({error})"));
@@ -330,7 +332,8 @@ impl KeySet {
     ///
     /// [`SwarmError`], if another key has the new name, or no member is known to have renamed the key.
     pub async fn rename(&self, old: &str, new: &str) -> Result<KeyChange, SwarmError> {
-        let (key, new) = (self.get(shared(old)?)?, shared(new)?);
+        let key = self.get(shared(old)?)?;
+        let new = shared(new)?;
         if let Some(taken) =
             self.list.keys.iter().find(|other| other.name.as_deref() == Some(new) && other.id != key.id)
         {
@@ -358,7 +361,9 @@ impl KeySet {
     pub async fn publish(&self, key: &str, reference: &str, times: RecordTimes) -> Result<IpnsKey, SwarmError> {
         let RecordTimes { lifetime, ttl, sequence, allows_offline } = times;
         let [lifetime_seconds, ttl_seconds] = [lifetime, ttl].map(|time| time.map(|time| time.as_secs()));
-        let (holders, key, reference) = (&self.get(key)?.holders, key.to_owned(), reference.to_owned());
+        let holders = &self.get(key)?.holders;
+        let key = key.to_owned();
+        let reference = reference.to_owned();
         let publishing = if sequence.is_some() || allows_offline {
             SwarmOperation::PublishWith { key, reference, lifetime_seconds, ttl_seconds, sequence, allows_offline }
         } else {
@@ -417,7 +422,9 @@ impl KeySet {
         members: &[NodeId],
         request: &SwarmOperation,
     ) -> Result<(NodeId, SwarmResult), SwarmError> {
-        let (mut members, mut reasons, mut unknown) = (members.to_vec(), Vec::new(), None);
+        let mut members = members.to_vec();
+        let mut reasons = Vec::new();
+        let mut unknown = None;
         members.sort_by_key(|node| *node != self.client.pool.current());
         // A second member would make another key.
         let is_repeatable = !matches!(request, SwarmOperation::AddKey(_, None));

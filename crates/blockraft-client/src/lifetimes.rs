@@ -39,7 +39,8 @@ impl PinSet {
         }
         let texts = meta.iter().flat_map(|note| [&note.key, &note.value]);
         texts.chain(&edit.id).chain(edit.owner.iter().flatten()).try_for_each(|text| check(text))?;
-        let (mut options, owner) = (options.clone(), self.terms.owner.clone());
+        let mut options = options.clone();
+        let owner = self.terms.owner.clone();
         options.meta.clear();
         self.change_existing(DagChange::EditPin(root.clone(), options, owner, Box::new(edit.clone()))).await
     }

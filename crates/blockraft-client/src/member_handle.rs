@@ -195,7 +195,8 @@ impl MemberHandle {
         sleep(wait / 2).await;
         let mut received = link.bytes_received();
         sleep(wait / 2).await;
-        let (mut silent_since, mut busy) = (None, Duration::ZERO);
+        let mut silent_since = None;
+        let mut busy = Duration::ZERO;
         loop {
             let before = core::mem::replace(&mut received, link.bytes_received());
             if before < received {
@@ -283,7 +284,8 @@ impl MemberHandle {
     /// behind other requests, and a new connection is tried as well. The new connection comes second because a
     /// handshake costs both ends time, which an overloaded node lacks.
     async fn check_liveness(&self) -> Liveness {
-        let (time_limit, mut endpoint) = (self.probe_timeout(), self.endpoint());
+        let time_limit = self.probe_timeout();
+        let mut endpoint = self.endpoint();
         let link = self.open_link().filter(|link| link.is_open());
         let Some(link) = link else { return self.dialer.probe(&endpoint, time_limit).await };
         // A name lookup may take longer than the whole check, and holds a thread even after the check has ended.
@@ -321,9 +323,11 @@ impl MemberHandle {
                 return dialing.clone();
             }
         }
-        let (dialer, endpoints, trip_micros) =
-            (Arc::clone(&self.dialer), Arc::clone(&self.endpoints), Arc::clone(&self.trip_micros));
-        let (candidates, dial_failure) = (self.candidates(), Arc::clone(&self.dial_failure));
+        let dialer = Arc::clone(&self.dialer);
+        let endpoints = Arc::clone(&self.endpoints);
+        let trip_micros = Arc::clone(&self.trip_micros);
+        let candidates = self.candidates();
+        let dial_failure = Arc::clone(&self.dial_failure);
         let configured = self.member.clone();
         let dialing = async move {
             let begun = Instant::now();

@@ -199,7 +199,8 @@ impl MemberPool {
         while self.leader_route.leader() == Some(leader) {
             sleep(LEADER_CHECKED_EVERY).await;
             // The current member comes first. It may be dead, or cut off with the leader, so the others follow in turn.
-            let (slots, current) = (self.known_members.slots(), self.current());
+            let slots = self.known_members.slots();
+            let current = self.current();
             let mut others: Vec<_> =
                 slots.iter().filter(|slot| slot.member.node != leader && !slot.is_avoided()).collect();
             others.sort_by_key(|slot| slot.member.node != current);

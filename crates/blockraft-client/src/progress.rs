@@ -27,7 +27,8 @@ pub(crate) async fn until_stalled(
     overdue: impl Future<Output = ()>,
 ) {
     // The traffic of other readers must not prolong a request that keeps failing.
-    let (blocks, reads) = (operation.blocks(), operation.reads_blocks() && !attempts.doubts(node));
+    let blocks = operation.blocks();
+    let reads = operation.reads_blocks() && !attempts.doubts(node);
     let bytes: u64 = blocks.iter().map(|block| block.bytes.len() as u64).sum();
     let delay_max = Duration::from_secs(bytes / BYTES_PER_SECOND_MIN).min(DELAY_MAX);
     let mut overdue = pin!(maybe_done(overdue));

@@ -107,7 +107,8 @@ impl Client {
             let mut outcomes: Vec<Option<Result<PutOutcome, PutError>>> = vec![None; blocks.len()];
             let mut pending: Vec<usize> = (0..blocks.len()).collect();
             refuse_oversized(&mut blocks, &mut pending, &mut outcomes);
-            let (mut attempts, started) = (RetryState::until(deadline), Instant::now());
+            let mut attempts = RetryState::until(deadline);
+            let started = Instant::now();
             for number in
                 self.pool.already_present(&blocks, on_unknown == OnUnknownOutcome::Resolve).await.into_iter().rev()
             {
@@ -165,7 +166,8 @@ impl Client {
                         };
                         match named {
                             Some(number) => {
-                                let (index, block) = (pending.remove(number), blocks.remove(number));
+                                let index = pending.remove(number);
+                                let block = blocks.remove(number);
                                 settle(&mut outcomes, index, Err(put_error(error, &block)));
                             }
                             None => {
@@ -205,7 +207,8 @@ fn refuse_oversized(
     for number in (0..blocks.len()).rev() {
         let bytes = blocks.get(number).map_or(0, |block| block.bytes().len() as u64);
         if bytes > bytes_max {
-            let (index, block) = (pending.remove(number), blocks.remove(number));
+            let index = pending.remove(number);
+            let block = blocks.remove(number);
             settle(outcomes, index, Err(PutError::BlockTooLong { multihash: *block.multihash(), bytes, bytes_max }));
         }
     }

@@ -43,7 +43,8 @@ impl BlockAccess for ReadAhead {
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
         let groups: Vec<Arc<PrefetchGroup>> = self.groups.lock().iter().filter_map(Weak::upgrade).collect();
-        let (mut found, mut missing) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut missing = Vec::new();
         for name in names {
             let early = match groups.iter().find(|group| group.names.contains(name)) {
                 Some(group) => group.blocks.clone().await.iter().find(|block| block.multihash() == name).cloned(),

@@ -48,7 +48,8 @@ impl Client {
     ) -> Result<ReferencePage, DagError> {
         check(prefix)?;
         check(after.unwrap_or_default())?;
-        let (prefix, from) = (prefix.to_owned(), after.map(str::to_owned));
+        let prefix = prefix.to_owned();
+        let from = after.map(str::to_owned);
         match self.ask_dag(DagOperation::References { prefix, after: from, limit, consistency }).await? {
             MemberResponse { result: DagResult::References { references, next }, node } => {
                 // A listing that doesn't advance would never end.

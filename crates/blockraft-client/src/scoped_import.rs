@@ -22,8 +22,10 @@ pub struct ScopedImport {
 impl ScopedImport {
     /// A task opens the import, so that the import also ends if the caller leaves before the import is open.
     pub(crate) async fn open(client: Client) -> Result<Self, DagError> {
-        let ((tell, opened), (in_use, unused)) = (oneshot::channel(), oneshot::channel());
-        let (node, counted) = (client.pool.current(), client.pool.scoped_imports.subscribe());
+        let (tell, opened) = oneshot::channel();
+        let (in_use, unused) = oneshot::channel();
+        let node = client.pool.current();
+        let counted = client.pool.scoped_imports.subscribe();
         let task = tokio::spawn(async move {
             let _counted = counted;
             let opened = client.open_import().await;

@@ -64,7 +64,8 @@ impl Client {
         let slot = self.pool.known_members.slot(node).ok_or(StatusError::UnknownNode { node })?;
         let asking = timeout(self.pool.options.connect_time_max, put_times(&slot, self.pool.options.connect_time_max));
         asking.await.unwrap_or(Err(MemberFailureKind::NoResponse)).map_err(|failure| {
-            let (node, address) = (slot.member.node, slot.member.address.clone());
+            let node = slot.member.node;
+            let address = slot.member.address.clone();
             StatusError::Unreachable(MemberFailure { node, address, failure })
         })
     }

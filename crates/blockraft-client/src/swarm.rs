@@ -113,7 +113,9 @@ impl Client {
     /// Asks one member after the other, until the settings of one allow the request.
     pub(crate) async fn ask_any(&self, operation: &SwarmOperation) -> Result<MemberResponse<SwarmResult>, SwarmError> {
         let (kind, time_max) = self.manner(operation);
-        let (mut attempts, mut declined, begun) = (RetryState::new(time_max), BTreeSet::new(), Instant::now());
+        let mut attempts = RetryState::new(time_max);
+        let mut declined = BTreeSet::new();
+        let begun = Instant::now();
         loop {
             let (node, cause) = match self.pool.ask(operation, kind, &mut attempts).await {
                 Ok(MemberResponse { node, result: SwarmResult::Failed(SwarmFailureKind::Off, cause) }) => (node, cause),
@@ -149,7 +151,8 @@ impl Client {
             .known_members
             .slot(node)
             .ok_or(SwarmError::Away { node, failure: MemberFailureKind::NoResponse })?;
-        let ((kind, time_max), begun) = (self.manner(operation), Instant::now());
+        let (kind, time_max) = self.manner(operation);
+        let begun = Instant::now();
         loop {
             return Err(match self.pool.attempt(&slot, operation, kind, begun + time_max).await {
                 Ok(result) => return succeeded(node, result),

@@ -122,7 +122,9 @@ pub(crate) async fn spread(reporter: AddressReporter) {
     let before = memberships.borrow().membership.clone();
     for round in 0_u32.. {
         let known = memberships.borrow().membership.clone();
-        let (file_path, earlier, now) = (path.clone(), before.clone(), known.clone());
+        let file_path = path.clone();
+        let earlier = before.clone();
+        let now = known.clone();
         let told = match spawn_blocking(move || strike_out(&file_path, ourselves, &earlier, &now)).await {
             Ok(Ok(told)) => told,
             Ok(Err(error)) => return warn!(error = &error as &dyn std::error::Error, "addresses_not_told"),

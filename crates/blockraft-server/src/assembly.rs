@@ -126,7 +126,8 @@ pub(crate) async fn assemble(
     let mut transport: Arc<dyn Transport> = Arc::<QuicTransport>::clone(&quic);
     let starting = async {
         if let Some(open) = custom.transport.filter(|_| !is_rehearsal) {
-            let (peer, credentials) = (Peer { node, incarnation, boot }, directory.credentials.clone());
+            let peer = Peer { node, incarnation, boot };
+            let credentials = directory.credentials.clone();
             let inner =
                 open(TransportContext { cluster, peer, address, credentials }).await.or_kind(ErrorKind::Network)?;
             info!("opened_custom_transport");

@@ -215,7 +215,8 @@ impl ServerBuilder {
             (None, Some(plan)) => waiting::until_formatted(&self.dir, plan, &settings).await?,
             (None, None) => {
                 let address = settings.listen.or(self.has_standard_ports.then_some(SINGLE_NODE_ADDRESS));
-                let (dir, address) = (self.dir.clone(), address.unwrap_or_else(location::lasting_address));
+                let dir = self.dir.clone();
+                let address = address.unwrap_or_else(location::lasting_address);
                 blocking(move || location::init_single_node(&dir, address).or_kind(ErrorKind::Storage)).await?
             }
         };
@@ -245,7 +246,8 @@ impl ServerBuilder {
             MemberVolume::check(path, plan)?;
         }
         // A node starts without these files, and reads them when it needs them.
-        let (dir, warnings) = (found.as_ref().unwrap_or(&self.dir), &mut loaded.report.warnings);
+        let dir = found.as_ref().unwrap_or(&self.dir);
+        let warnings = &mut loaded.report.warnings;
         let (key_file, second) = KeyFile::find(dir, |name| std::env::var(name).ok());
         warnings.extend(second.into_iter().chain(KeyFile::read(&key_file).err()));
         if let Some(Err(error)) = loaded.services.renew_from.as_deref().map(CaDirectory::open) {
@@ -361,29 +363,35 @@ impl ServerBuilder {
         let read = move || list.as_deref().map(DenylistFile::open).transpose().or_kind(ErrorKind::Configuration);
         let (denylist_file, list) = blocking(read).await?.unzip();
         let denylist = list.map(ActiveDenylist::new).unwrap_or_default();
-        let (plan, opened) = (self.plan, path.clone());
+        let plan = self.plan;
+        let opened = path.clone();
         let (directory, volume) = blocking(move || open(&opened, plan.as_ref())).await?;
         let directory = Arc::new(directory);
         let dir = path.clone();
         let used = move || denylist_file.map(|file| file.used_in(&dir)).transpose().or_kind(ErrorKind::Configuration);
         let denylist_file = blocking(used).await?;
-        let (own, dir) = (EffectiveSettings::of(&services), path.clone());
+        let own = EffectiveSettings::of(&services);
+        let dir = path.clone();
         let known = blocking(move || Ok(KnownSettings::read(&dir, own))).await?;
         let default_opener = DefaultOpener::new(&path);
-        let (raft, cache) = (self.overrides.raft, services.database_cache_bytes);
+        let raft = self.overrides.raft;
+        let cache = services.database_cache_bytes;
         let assembled = assemble(&directory, &settings, raft, known.cold(), cache, default_opener, self.custom).await;
         let (assembled, clients) =
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
-        let (node, address) = (assembled.node.clone(), assembled.quic.local_address());
+        let node = assembled.node.clone();
+        let address = assembled.quic.local_address();
         let swarm = swarm.filter(|_| !assembled.is_rehearsal);
         let follower = SettingsFollower::start(&node, known, denylist.clone()).await;
-        let (hosts, listeners) = (follower.hosts(), follower.listeners());
+        let hosts = follower.hosts();
+        let listeners = follower.listeners();
         node.memory_budget().set_total(services.memory_budget_bytes());
         node.set_scrub_policy(services.scrub);
         node.set_inline_under_load(services.inline_under_load);
 
         let file = directory.identity.clone();
-        let (cluster, id) = (file.cluster, file.node);
+        let cluster = file.cluster;
+        let id = file.node;
         let renew_from = services.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
         let files = ConnectionFiles { data_dir: path.clone(), identity: file.clone(), authority: renew_from.clone() };
         let recovery_guard = (!assembled.is_rehearsal).then(|| RecoveryGuard { node: node.clone(), files });
@@ -415,7 +423,8 @@ impl ServerBuilder {
             supervisor.serve_clients(clients);
             let http = http_server::start(&node, &services, denylist, hosts, is_default).await;
             let http = http.or_kind(ErrorKind::Network)?;
-            (supervisor.http, supervisor.http_drain) = (http.threads, http.drain);
+            supervisor.http = http.threads;
+            supervisor.http_drain = http.drain;
             supervisor.tasks.spawn("member names", name_records::keep(node.clone(), path.clone(), http.names));
             listeners.send_replace(ListenerProblems { lacks_gateway: http.gateway.is_none() });
             Ok((http.api, http.gateway))

@@ -224,7 +224,8 @@ impl CaDirectory {
     /// Writes the certificates before the key: if the key's replacement fails, the only harm is a certificate without a
     /// key.
     fn write_authority(&self) -> Result<(), CertificateError> {
-        let (certificate, key) = (self.authority.certificate_pem(), self.authority.key_pem());
+        let certificate = self.authority.certificate_pem();
+        let key = self.authority.key_pem();
         replace(&self.path, [(AUTHORITY_CERTIFICATE, certificate), (AUTHORITY_KEY, &key)])
     }
 
@@ -338,7 +339,8 @@ impl CaDirectory {
             shown.subject()?;
             records.extend(self.records_in(&shown.certificate_pem).map(|(_, record)| record).take(1));
         }
-        let (mut newest, current) = (BTreeMap::<ClientName, IssuedClient>::new(), self.authority.key_fingerprint());
+        let mut newest = BTreeMap::<ClientName, IssuedClient>::new();
+        let current = self.authority.key_fingerprint();
         for KeyRecord { name, key, validity, issuer } in records.into_iter().chain(copied) {
             let signer =
                 if issuer == Some(current) { SigningAuthority::Authority } else { SigningAuthority::Predecessor };
@@ -353,7 +355,8 @@ impl CaDirectory {
 
     /// The keys that this directory has issued in its cluster, and the key of its `admin` credentials.
     pub(crate) fn key_records(&self) -> Result<(Vec<KeyRecord>, Option<KeyFingerprint>), CertificateError> {
-        let (mut records, mut admin) = (Vec::new(), None);
+        let mut records = Vec::new();
+        let mut admin = None;
         for path in self.certificate_files()? {
             let text = read_if_present(&path)?;
             let ours = self.records_in(&text).filter(|(cluster, _)| *cluster == self.bootstrap_record.cluster);
@@ -446,7 +449,8 @@ impl CaDirectory {
 /// dropped.
 pub(crate) fn leads_back(shown: &Credentials, authority_pem: &str) -> Result<bool, CredentialsError> {
     let offered = Credentials { authority_pem: authority_pem.to_owned(), ..shown.clone() };
-    let (there, here) = (offered.authority_validity()?.until, shown.authority_validity()?.until);
+    let there = offered.authority_validity()?.until;
+    let here = shown.authority_validity()?.until;
     Ok(there < here || there == here && !shown.trusts_all(authority_pem))
 }
 

@@ -66,7 +66,8 @@ pub fn await_replication(dir: &CaDirectory, name: &ClientName) -> bool {
     if name.as_str() == ADMIN || !MemberVolume::at(dir.path()).has_plan() {
         return true;
     }
-    let (newest, begun) = (dir.keys_of(name).ok().and_then(|keys| keys.first().copied()), Instant::now());
+    let newest = dir.keys_of(name).ok().and_then(|keys| keys.first().copied());
+    let begun = Instant::now();
     while !dir.copied_records().is_ok_and(|copied| copied.iter().any(|it| Some(it.record.key) == newest)) {
         if begun.elapsed() >= REPLICATION_TIMEOUT {
             return false;

@@ -61,7 +61,8 @@ struct ExpiryPauseState {
 
 impl ExpiryPauseState {
     fn of(catalog: &Catalog<Arc<dyn Table>>) -> Result<Self, anyhow::Error> {
-        let (rows, state) = (catalog.reader(), catalog.state());
+        let rows = catalog.reader();
+        let state = catalog.state();
         let name = Label::new(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?;
         Ok(Self {
             after: Anchor { position: state.position, chain: state.chain },
@@ -120,7 +121,8 @@ pub(crate) fn reference_entry(
 
 /// The log entry that follows `after` in the same term.
 pub(crate) fn entry_after(after: Anchor, batch: BatchBuilder) -> Result<Entry, anyhow::Error> {
-    let (body, position) = (batch.finish(), Position { index: after.position.index.next(), ..after.position });
+    let body = batch.finish();
+    let position = Position { index: after.position.index.next(), ..after.position };
     let length = u32::try_from(body.len())?;
     let head = EntryHead::chained(after.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
     Ok(Entry { head, body })

@@ -80,7 +80,8 @@ pub(crate) fn create_subdirectory(parent: &Path, name: &str) -> io::Result<()> {
         return Ok(());
     }
     fs::create_dir_all(&path).map_err(|error| with_owner(&path, error))?;
-    let (owner, made) = (fs::metadata(parent.join("."))?, fs::metadata(&path)?);
+    let owner = fs::metadata(parent.join("."))?;
+    let made = fs::metadata(&path)?;
     if made.uid() == ROOT && owner.uid() != ROOT { chown(&path, Some(owner.uid()), Some(owner.gid())) } else { Ok(()) }
 }
 

@@ -44,8 +44,10 @@ pub(crate) async fn start(
         false => bind(node, services, denylist).await?,
     };
     server.follow_hosts(hosts);
-    let (names, drain) = (server.member_names(), server.drain());
-    let (api, gateway) = (server.api_address(), server.gateway_address());
+    let names = server.member_names();
+    let drain = server.drain();
+    let api = server.api_address();
+    let gateway = server.gateway_address();
     let serving = node.task_watch().endless("http", server.run());
     if api.or(gateway).is_none() {
         // The other members may still name a gateway of an earlier start. The server corrects that, and ends with the node.
@@ -72,7 +74,8 @@ async fn bind(
 ) -> Result<(Server, Option<HttpsCertificate>), anyhow::Error> {
     let mut config = without_addresses(services);
     let certificate = HttpsCertificate::of(services)?;
-    (config.api, config.gateway) = (services.http_api, services.http_gateway);
+    config.api = services.http_api;
+    config.gateway = services.http_gateway;
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
     let server = Server::bind_sharing(node.clone(), config, denylist).await;
     let server = server.context("listening for HTTP, as the settings http_api and http_gateway say")?;
@@ -92,13 +95,15 @@ async fn bind(
 fn without_addresses(services: &ServiceSettings) -> HttpConfig {
     let mut config = HttpConfig::new(services.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION));
     config.release_for_kubo = services.http_kubo_version.is_none().then(|| VERSION_FOR_KUBO.to_owned());
-    (config.public_reads, config.insecure) = (services.http_public_reads, services.http_insecure);
+    config.public_reads = services.http_public_reads;
+    config.insecure = services.http_insecure;
     config.public_shared = services.http_public_shared;
     config.allow_plaintext = services.http_allow_plaintext;
     config.tokens_on_loopback = services.http_tokens_on_loopback;
     config.trusted_proxies.clone_from(&services.http_trusted_proxies);
     config.idle_timeout = services.http_idle_timeout.unwrap_or(config.idle_timeout);
-    (config.hosts, config.cors) = (services.http_hosts.clone(), services.http_cors);
+    config.hosts = services.http_hosts.clone();
+    config.cors = services.http_cors;
     config.add_defaults = services.http_add_defaults;
     config.api_origins.clone_from(&services.http_api_origins);
     config.gateway_url.clone_from(&services.http_gateway_url);

@@ -14,7 +14,8 @@ use blockraft_input::value;
 /// # Errors
 /// Those of [`value::path`]; the path exists in both spellings; a secret stands in place of the path.
 pub fn path(typed: impl AsRef<Path>) -> Result<PathBuf, String> {
-    let (typed, exists) = (typed.as_ref(), |path: &Path| path.symlink_metadata().is_ok());
+    let typed = typed.as_ref();
+    let exists = |path: &Path| path.symlink_metadata().is_ok();
     let path = match typed.to_str() {
         _ if exists(typed) => typed,
         Some(text) => {

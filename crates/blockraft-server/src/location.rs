@@ -47,7 +47,8 @@ pub(crate) fn init_single_node(directory: &Path, address: SocketAddr) -> Result<
 pub(crate) fn settings_file(dir: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
     let mut files = files(dir, SETTINGS);
     if let [own, outer, ..] = files.as_slice() {
-        let (own, outer) = (own.display(), outer.display());
+        let own = own.display();
+        let outer = outer.display();
         bail!("there are two settings files, {outer} and {own}: merge them into one, and remove the other");
     }
     Ok(files.pop())

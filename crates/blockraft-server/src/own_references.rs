@@ -11,7 +11,8 @@ use blockraft_types::NodeId;
 pub(crate) type ReferenceListing = BTreeMap<String, ReferenceTarget>;
 
 pub(crate) async fn list(node: &Node, prefix: &str, consistency: Consistency) -> Result<ReferenceListing, ReadError> {
-    let (mut listing, mut after) = (ReferenceListing::new(), None);
+    let mut listing = ReferenceListing::new();
+    let mut after = None;
     loop {
         let page = node.references(prefix.to_owned(), after, usize::MAX, consistency).await?.value;
         for (name, reference) in page.references {
@@ -29,7 +30,8 @@ pub(crate) async fn list_through(
     prefix: &str,
     consistency: blockraft_client::Consistency,
 ) -> Result<ReferenceListing, DagError> {
-    let (mut listing, mut after) = (ReferenceListing::new(), None);
+    let mut listing = ReferenceListing::new();
+    let mut after = None;
     loop {
         let page = client.references(prefix, after.as_deref(), u32::MAX, consistency).await?;
         for listed in page.references {

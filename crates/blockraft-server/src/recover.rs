@@ -140,7 +140,8 @@ fn before_rebuild<'a>(
         return Ok(None);
     }
     let open = || {
-        let (stopped, mut first) = (stopped(directory, &aside, genesis)?, Vec::new());
+        let stopped = stopped(directory, &aside, genesis)?;
+        let mut first = Vec::new();
         // The opening reads few records.
         loop {
             let mut page = stopped.table.view().scan(KeyRange { first: &first, end: &[u8::MAX; 8] }, 1_024)?;
@@ -298,7 +299,8 @@ impl LogOfRecovery {
         stopped: &StoppedMember<'_>,
         may_go_on: &mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>,
     ) -> Result<Self, anyhow::Error> {
-        let (target, recovered) = (directory.log(), recovered(directory));
+        let target = directory.log();
+        let recovered = recovered(directory);
         let damaged = if is_present(&target)? { target } else { recovered };
         let opened = RocksLog::open_although(&damaged, RocksLogConfig::default(), &mut *may_go_on);
         let error = match opened {
@@ -321,7 +323,8 @@ impl LogOfRecovery {
         let Self { log, salvaged } = self;
         drop(log);
         let Some(salvaged) = salvaged else { return Ok(()) };
-        let (target, recovered) = (directory.log(), recovered(directory));
+        let target = directory.log();
+        let recovered = recovered(directory);
         if is_present(&recovered)? {
             // Left over from a recovery that ended before the damaged log was moved away.
             fs::remove_dir_all(&recovered).with_context(|| format!("removing {}", recovered.display()))?;
@@ -337,7 +340,8 @@ impl LogOfRecovery {
 
 /// Finishes a recovery after an interruption between the last two steps.
 pub(crate) fn put_in_place(directory: &DataDir) -> Result<(), anyhow::Error> {
-    let (target, recovered) = (directory.log(), recovered(directory));
+    let target = directory.log();
+    let recovered = recovered(directory);
     if is_present(&target)? || !is_present(&recovered)? {
         return Ok(());
     }
@@ -356,7 +360,10 @@ fn stopped<'a>(
 ) -> Result<StoppedMember<'a>, anyhow::Error> {
     let file = &directory.identity;
     let table = RocksTable::open(catalog, &RocksTableOptions::default()).context("opening the catalog")?;
-    let (cluster, node, incarnation, table) = (file.cluster, file.node, file.incarnation, Arc::new(table));
+    let cluster = file.cluster;
+    let node = file.node;
+    let incarnation = file.incarnation;
+    let table = Arc::new(table);
     Ok(StoppedMember { cluster, node, incarnation, group: GROUP, genesis, table })
 }
 

@@ -100,7 +100,8 @@ pub(crate) async fn follow(
         }
         drop(transport);
         if known != kept {
-            let (path, text) = (path.clone(), text_of(&known));
+            let path = path.clone();
+            let text = text_of(&known);
             match spawn_blocking(move || durable_file::replace(&path, text.as_bytes())).await {
                 Ok(Ok(())) => kept.clone_from(&known),
                 Ok(Err(error)) => warn!(error = &error as &dyn std::error::Error, "lost_keys_not_kept"),

@@ -26,7 +26,8 @@ pub(crate) struct ScrubFile {
 impl ScrubFile {
     /// Reads the file of a data directory.
     pub(crate) fn open(directory: &Path) -> (Self, ScrubCheckpoint) {
-        let (path, mut bytes) = (directory.join("scrub"), Vec::new());
+        let path = directory.join("scrub");
+        let mut bytes = Vec::new();
         let read = match File::open(&path).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes)) {
             Ok(_) => ScrubCheckpoint::decode(&bytes),
             Err(error) => (error.kind() == io::ErrorKind::NotFound).then(ScrubCheckpoint::default),

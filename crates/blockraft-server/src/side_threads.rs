@@ -35,7 +35,8 @@ impl SideThreads {
     /// thread, so that it accepts connections and responds to health checks however busy its tasks are.
     pub(crate) fn run(server: impl Future<Output = ()> + Send + 'static) -> io::Result<Self> {
         let mut threads = Self::start("http", Handle::current().metrics().num_workers())?;
-        let (handle, (serving, stop)) = (threads.handle.clone(), abortable(server));
+        let handle = threads.handle.clone();
+        let (serving, stop) = abortable(server);
         let thread = thread::Builder::new().name("http-accept".to_owned()).spawn(move || {
             // The server is dropped in the runtime's context, where its requests can still spawn their clean-up.
             let _context = handle.enter();
@@ -90,7 +91,9 @@ mod tests {
 
     #[tokio::test]
     async fn the_only_thread_of_a_node_goes_on_while_a_request_holds_its_thread() {
-        let ((begin, begun), (beat, beaten), (end, ended)) = (oneshot::channel(), mpsc::channel(), oneshot::channel());
+        let (begin, begun) = oneshot::channel();
+        let (beat, beaten) = mpsc::channel();
+        let (end, ended) = oneshot::channel();
         let request = async move {
             begin.send(()).unwrap();
             end.send(beaten.recv_timeout(WATCHDOG)).unwrap();
@@ -104,8 +107,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_continues_while_its_tasks_hold_all_threads() {
-        let ((begin, begun), (respond, responded), (end, ended)) =
-            (oneshot::channel(), mpsc::channel(), oneshot::channel());
+        let (begin, begun) = oneshot::channel();
+        let (respond, responded) = mpsc::channel();
+        let (end, ended) = oneshot::channel();
         let server = async move {
             tokio::spawn(async move {
                 begin.send(()).unwrap();

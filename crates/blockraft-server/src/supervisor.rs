@@ -53,7 +53,8 @@ impl Supervisor {
         started: Instant,
     ) -> Self {
         let AssembledNode { node, quic, transport, addresses, refused_keys, .. } = &assembled;
-        let (path, file) = (directory.path(), &directory.identity);
+        let path = directory.path();
+        let file = &directory.identity;
         let about = NodeInfo { release: env!("CARGO_PKG_VERSION").to_owned(), started, addresses: addresses.clone() };
         let service = Service::new(node.clone(), about);
         let mut tasks = BackgroundTasks::of(node);

@@ -89,7 +89,8 @@ impl JoinToken {
         address: SocketAddr,
         lifetime: Duration,
     ) -> Result<Self, IssueError> {
-        let (cluster, incarnation) = (bootstrap_record.cluster, Incarnation::from_bytes(random()));
+        let cluster = bootstrap_record.cluster;
+        let incarnation = Incarnation::from_bytes(random());
         let credentials = authority.issue(&Subject::Node { cluster, node, incarnation })?;
         let expires = since_1970(SystemTime::now()).saturating_add(lifetime).as_secs();
         let Credentials { certificate_pem: certificate, key_pem: key, authority_pem: authority } = credentials;

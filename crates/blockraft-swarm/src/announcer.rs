@@ -98,7 +98,8 @@ impl Announcer {
     async fn begin(&self, may_resume: bool) -> Result<(AnnounceRound, Vec<Multiaddr>), ReadError> {
         self.share.node.until_settings_hold().await?;
         let (terms, addresses) = self.terms().await;
-        let (path, wanted) = (self.share.config.folder.join(FILE), terms.clone());
+        let path = self.share.config.folder.join(FILE);
+        let wanted = terms.clone();
         let saved = spawn_blocking(move || RoundPosition::read(&path, &wanted, wall_clock())).await.unwrap_or_default();
         Ok((AnnounceRound::begin(self.share.clone(), terms, saved.filter(|_| may_resume)).await?, addresses))
     }
@@ -106,7 +107,8 @@ impl Announcer {
     /// The [terms](RoundPosition::terms) of a round, and this node's addresses.
     async fn terms(&self) -> (String, Vec<Multiaddr>) {
         let addresses = self.host.with(|driver| driver.swarm.external_addresses().cloned().collect::<Vec<_>>());
-        let (mut addresses, config) = (addresses.await.unwrap_or_default(), &self.share.config);
+        let mut addresses = addresses.await.unwrap_or_default();
+        let config = &self.share.config;
         addresses.sort();
         let terms = (self.host.id, &addresses, &self.network, self.share.sharing(), config.announce_blocks);
         (format!("{terms:?}"), addresses)
@@ -117,8 +119,11 @@ impl Announcer {
         let receipts = self.receipts(&round.position);
         let earlier = spawn_blocking(move || receipts.read()).await.unwrap_or_default();
         let mut work = PendingAnnouncements { earlier, ..PendingAnnouncements::default() };
-        let (mut looks, mut saved) = (interval(LOOK_PERIOD), RoundPosition::default());
-        let (mut resume, mut looked, mut may_list) = (Instant::now(), Instant::now(), true);
+        let mut looks = interval(LOOK_PERIOD);
+        let mut saved = RoundPosition::default();
+        let mut resume = Instant::now();
+        let mut looked = Instant::now();
+        let mut may_list = true;
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.counters.note(SUBJECT, None);
         let is_public = addresses.iter().any(|address| DialFilter::default().may_allow(address));
@@ -183,8 +188,9 @@ impl Announcer {
         let has_moved = *saved != RoundPosition { clock: saved.clock, age: saved.age, ..position.clone() };
         if has_moved || !announced.is_empty() || position.age.saturating_sub(saved.age) >= SAVE_PERIOD {
             saved.clone_from(position);
-            let (receipts, position, dir) =
-                (self.receipts(position), position.clone(), self.share.config.folder.clone());
+            let receipts = self.receipts(position);
+            let position = position.clone();
+            let dir = self.share.config.folder.clone();
             let problem = spawn_blocking(move || {
                 let error = receipts.append(&announced).and(position.write(&dir.join(FILE))).err()?;
                 Some(format!("a restart repeats announcements, unless {} can be written: {error}", dir.display()))
@@ -202,7 +208,8 @@ impl Announcer {
         while work.checking.len() < CHECKS_MAX
             && let Some(key) = backlog.pop(|rank| is_due(rank) && work.tracks[track_of(rank)].checked.len() < BATCH_MAX)
         {
-            let (announcer, has_dag) = (self.clone(), key.has_dag && backlog.has_capacity(AnnouncePriority::Entry));
+            let announcer = self.clone();
+            let has_dag = key.has_dag && backlog.has_capacity(AnnouncePriority::Entry);
             work.checking.push(key);
             work.tasks.spawn(async move {
                 AnnounceOutcome::Checked(key, announcer.check(BacklogKey { has_dag, ..key }).await)
@@ -218,7 +225,8 @@ impl Announcer {
             track.sweeping = take(&mut track.checked);
             track.unswept.store(track.sweeping.len(), Ordering::Relaxed);
             let names = track.sweeping.iter().map(|key| key.dag_node.multihash).collect();
-            let (counters, unswept) = (Arc::clone(&self.counters), Arc::clone(&track.unswept));
+            let counters = Arc::clone(&self.counters);
+            let unswept = Arc::clone(&track.unswept);
             let unsaved = Arc::clone(&work.unsaved);
             let count = move |keys: Vec<KeyspacePoint>| {
                 counters.note(SUBJECT, None);

@@ -44,7 +44,8 @@ impl SupplierCandidates {
             first_lookups: Arc::new(Semaphore::new(FIRST_LOOKUPS_MAX)),
             later_lookups: Arc::new(Semaphore::new(LATER_LOOKUPS_MAX)),
         });
-        let (finders, filter) = (finders.collect(), plan.filter.clone());
+        let finders = finders.collect();
+        let filter = plan.filter.clone();
         Arc::new(Self { host, named, gateways, finders, filter, asks_connected: plan.ask_connected })
     }
 }

@@ -48,7 +48,8 @@ impl SwarmHost {
 
     /// Dials a peer. The DHT is asked for other addresses if the given ones fail or stay silent.
     pub(crate) async fn reach(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<BitswapPeer>, String> {
-        let (has_address, mut dials) = (!addresses.is_empty(), FuturesUnordered::new());
+        let has_address = !addresses.is_empty();
+        let mut dials = FuturesUnordered::new();
         dials.push(self.dial(peer, addresses));
         let mut failure = match timeout(RESPONSE_TIMEOUT_MIN, dials.select_next_some()).await {
             Ok(Err(reason)) if peer != self.id => Some(reason),
@@ -96,7 +97,8 @@ impl SwarmHost {
         check: impl Fn(&[u8]) -> Option<T>,
     ) -> Result<Vec<T>, NoDhtResponse> {
         let mut values = self.responses(DhtMessage::new(GET_VALUE, &key), |response| Some(response.value));
-        let (mut records, mut has_response) = (Vec::new(), false);
+        let mut records = Vec::new();
+        let mut has_response = false;
         while records.len() < RECORDS_MAX
             && let Some(value) = values.next().await
         {
@@ -126,7 +128,8 @@ impl SwarmHost {
         request: DhtMessage,
         part: impl Fn(DhtResponse) -> Option<T> + Send + 'static,
     ) -> BoxStream<'static, T> {
-        let (host, (mut sender, parts)) = (self.clone(), mpsc::channel(UNREAD_MAX));
+        let host = self.clone();
+        let (mut sender, parts) = mpsc::channel(UNREAD_MAX);
         let see = move |response| drop(part(response).map(|part| sender.try_send(part)));
         let task =
             AbortOnDropHandle::new(self.tasks.spawn(async move { host.look_up(request, Vec::new(), see).await }));

@@ -84,7 +84,8 @@ impl DnsResolver {
     /// The address itself, or the entries of its nested lists.
     fn entries(&self, address: &Multiaddr) -> BoxStream<'_, DnsaddrEntry> {
         let mut open = VecDeque::from([(id_of(address), without_id(address))]);
-        let (mut asked, mut lookups) = (HashSet::new(), FuturesUnordered::new());
+        let mut asked = HashSet::new();
+        let mut lookups = FuturesUnordered::new();
         Box::pin(stream::poll_fn(move |context| {
             loop {
                 while let Some((peer, address)) = open.pop_front() {

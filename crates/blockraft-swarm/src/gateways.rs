@@ -202,7 +202,9 @@ impl GatewaySupplier {
         let slots = [&self.own, &*self.server].into_iter().chain(unknown_servers);
         let slots = slots.map(|slots| Arc::clone(&slots.files).try_acquire_owned());
         let Ok(slots) = slots.collect::<Result<Vec<_>, _>>() else { return false };
-        let (web, ahead, named_by) = (Arc::clone(&self.all.web), Arc::clone(&self.ahead), self.named_by);
+        let web = Arc::clone(&self.all.web);
+        let ahead = Arc::clone(&self.ahead);
+        let named_by = self.named_by;
         let url = format!("{}ipfs/{}?format=car&dag-scope=all", self.url, file.root);
         let parts = async move {
             let response = web.request(&url, named_by, CAR, None).await.ok();

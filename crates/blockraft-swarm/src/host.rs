@@ -133,7 +133,8 @@ impl HostDriver {
         let identify = identify::Config::new("ipfs/0.1.0".to_owned(), key.public())
             .with_agent_version(AGENT.to_owned())
             .with_hide_listen_addrs(true);
-        let (streams, table) = (plan.dht.clone().map(DhtStreams::new), Arc::new(Mutex::new(RoutingTable::new(id))));
+        let streams = plan.dht.clone().map(DhtStreams::new);
+        let table = Arc::new(Mutex::new(RoutingTable::new(id)));
         let behaviours = Behaviours {
             limits,
             identify: identify::Behaviour::new(identify),
@@ -144,7 +145,8 @@ impl HostDriver {
         let config = libp2p::swarm::Config::with_tokio_executor()
             .with_idle_connection_timeout(IDLE_TIME_MAX)
             .with_max_negotiating_inbound_streams(NEGOTIATIONS_MAX);
-        let (swarm, (sender, commands)) = (Swarm::new(transport, behaviours, id, config), mpsc::channel(COMMANDS_MAX));
+        let swarm = Swarm::new(transport, behaviours, id, config);
+        let (sender, commands) = mpsc::channel(COMMANDS_MAX);
         let mut driver = Self { swarm, plan, counters, commands, dials: HashMap::new(), table: Arc::clone(&table) };
         for address in driver.plan.addresses.iter().chain(&driver.plan.gateway_addresses) {
             driver.swarm.add_external_address(address.clone());
@@ -273,7 +275,8 @@ impl HostDriver {
 
     /// Disconnects surplus and stalled peers, and counts the routing table.
     fn run_maintenance(&mut self) {
-        let (peers, dht) = (self.swarm.behaviour().bitswap.0.peers(), self.swarm.behaviour().dht.as_ref());
+        let peers = self.swarm.behaviour().bitswap.0.peers();
+        let dht = self.swarm.behaviour().dht.as_ref();
         let dialled = dialled_surplus(&peers, |peer| dht.is_some_and(|dht| dht.has_stream(peer)));
         for idle in surplus(&peers).into_iter().chain(dialled) {
             let _is_gone_already = self.swarm.disconnect_peer_id(idle);

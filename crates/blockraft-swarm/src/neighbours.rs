@@ -16,7 +16,8 @@ use crate::plan::SwarmPlan;
 
 /// Keeps a peer of `swarm_peers` connected.
 pub(crate) async fn keep_connected(host: SwarmHost, counters: Arc<SwarmCounters>, named: PeerAddress) {
-    let (subject, mut pause) = (named.to_string(), PAUSE_MIN);
+    let subject = named.to_string();
+    let mut pause = PAUSE_MIN;
     loop {
         match host.dial(named.peer, named.address.clone().into_iter().collect()).await {
             Ok(peer) => {
@@ -59,7 +60,8 @@ impl PeerCacheFile {
             let peers = host.table.lock().remembered();
             let lines: Vec<_> = peers.iter().take(REMEMBERED_MAX).map(ToString::to_string).collect();
             if !lines.is_empty() {
-                let (path, text) = (self.path.clone(), format!("{}\n{}\n", self.heading, lines.join("\n")));
+                let path = self.path.clone();
+                let text = format!("{}\n{}\n", self.heading, lines.join("\n"));
                 // A torn file costs only the remembered peers.
                 let _bootstrap_peers_remain = spawn_blocking(move || fs::write(path, text)).await;
             }

@@ -51,7 +51,8 @@ impl SwarmOpener for Libp2p {
         let running = assemble(SharePolicy::new(node.clone(), config.clone())).await?;
         let tasks = running.tasks.clone();
         let swarm: Arc<dyn Swarm> = Arc::new(running);
-        let (fetches, end) = (node.attach_swarm(&swarm, &config), tasks.end.clone());
+        let fetches = node.attach_swarm(&swarm, &config);
+        let end = tasks.end.clone();
         let fetches = node.task_watch().endless("swarm fetches", fetches);
         tasks.spawn(async move {
             fetches.await;
@@ -66,9 +67,11 @@ impl SwarmOpener for Libp2p {
 async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
     let SharePolicy { node, config, .. } = share.clone();
     let plan = SwarmPlan::of(&config).map_err(|reason| Invalid.because(reason))?;
-    let (tasks, counters) = (SwarmTasks::new(), Arc::<SwarmCounters>::default());
+    let tasks = SwarmTasks::new();
+    let counters = Arc::<SwarmCounters>::default();
     let _ends_tasks = tasks.end.clone().drop_guard();
-    let (dir, server) = (config.folder.clone(), config.dns_server);
+    let dir = config.folder.clone();
+    let server = config.dns_server;
     let files = spawn_blocking(move || {
         Ok::<_, SwarmError>((
             KeyStore::open(&dir)?,
@@ -77,7 +80,8 @@ async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
     });
     let ((keys, key), dns) = files.await.map_err(|error| Failed.from_error(&error))??;
     let host = start_host(&key, &plan, &dns, &share, &counters, &tasks).await?;
-    let (has_dht, block_bytes_max) = (plan.dht.is_some(), node.block_limits().block_bytes_max() as usize);
+    let has_dht = plan.dht.is_some();
+    let block_bytes_max = node.block_limits().block_bytes_max() as usize;
     let web = WebClient::new(plan.key.is_none().then(|| plan.filter.clone()), dns.clone());
     for (setting, urls) in [("swarm_gateways", &plan.gateways), ("swarm_routers", &plan.routers)] {
         web.check(urls).await.map_err(|reason| Failed.because(format!("{setting}: {reason}")))?;
@@ -99,8 +103,10 @@ async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
         tasks.spawn(watch.endless("swarm names", publisher.clone().run()));
     }
     if config.announce {
-        let (share, counters) = (share.clone(), Arc::clone(&counters));
-        let (network, has_public_dht) = (plan.network(), plan.has_public_dht());
+        let share = share.clone();
+        let counters = Arc::clone(&counters);
+        let network = plan.network();
+        let has_public_dht = plan.has_public_dht();
         let announcer = Announcer { host: host.clone(), share, counters, network, has_public_dht };
         tasks.spawn(watch.endless("swarm announcements", announcer.run()));
     }
@@ -147,7 +153,8 @@ async fn start_host(
         tasks.spawn(watch.endless("swarm neighbours", remembered.keep(host.clone())));
     }
     for address in plan.bootstrap_lists.iter().cloned() {
-        let (list, table) = (PeerList { dns: dns.clone(), address }, Arc::clone(&host.table));
+        let list = PeerList { dns: dns.clone(), address };
+        let table = Arc::clone(&host.table);
         let kept = list.follow(host.id, Arc::clone(counters), move |peer| {
             table.lock().seed(&[peer]);
             async {}
@@ -155,7 +162,9 @@ async fn start_host(
         tasks.spawn(watch.endless("swarm bootstrap list", kept));
     }
     for address in plan.peer_lists.iter().cloned() {
-        let (list, host, counters) = (PeerList { dns: dns.clone(), address }, host.clone(), Arc::clone(counters));
+        let list = PeerList { dns: dns.clone(), address };
+        let host = host.clone();
+        let counters = Arc::clone(counters);
         let kept = list.follow(host.id, Arc::clone(&counters), move |peer| {
             keep_connected(host.clone(), Arc::clone(&counters), peer)
         });

@@ -28,7 +28,8 @@ impl PeerList {
     pub(crate) async fn connect(self, host: SwarmHost) -> Result<PeerId, String> {
         let dials =
             self.dns.peers(self.address.clone()).map(|listed| host.dial(listed.peer, Vec::from_iter(listed.address)));
-        let (mut dials, mut reason) = (dials.buffer_unordered(usize::MAX).boxed(), EMPTY.to_owned());
+        let mut dials = dials.buffer_unordered(usize::MAX).boxed();
+        let mut reason = EMPTY.to_owned();
         while let Some(dialled) = dials.next().await {
             match dialled {
                 Ok(peer) => {
@@ -48,7 +49,8 @@ impl PeerList {
         counters: Arc<SwarmCounters>,
         keep: impl Fn(PeerAddress) -> F,
     ) {
-        let (subject, mut former) = (self.address.to_string(), Vec::new());
+        let subject = self.address.to_string();
+        let mut former = Vec::new();
         loop {
             let mut found = Vec::new();
             let round = self.dns.peers(self.address.clone()).for_each_concurrent(None, |listed| {

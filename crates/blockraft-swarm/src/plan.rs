@@ -57,7 +57,8 @@ impl SwarmPlan {
             ask_connected: config.ask_connected,
             filter,
         };
-        let (shares, listens) = (config.share != SharingPolicy::Off, !plan.listen.is_empty());
+        let shares = config.share != SharingPolicy::Off;
+        let listens = !plan.listen.is_empty();
         let reason = if shares && !listens && config.peers.is_empty() {
             "swarm_share needs swarm_listen or swarm_peers, for example swarm_listen = \"0.0.0.0:4002\""
         } else if config.announce && !(shares && listens && plan.dht.is_some()) {

@@ -179,7 +179,8 @@ impl CarDownload {
     ) -> Option<Block> {
         let mut state = self.state.lock();
         if !state.has_begun && begin() {
-            (state.has_begun, state.moved) = (true, Some(Instant::now()));
+            state.has_begun = true;
+            state.moved = Some(Instant::now());
         }
         let Some(block) = state.early.remove(&key) else {
             state.wants.insert(key, want);

@@ -36,7 +36,8 @@ impl AnnounceRound {
         terms: String,
         saved: Option<RoundPosition>,
     ) -> Result<Self, ReadError> {
-        let (node, mut position) = (share.node.clone(), saved.unwrap_or_default());
+        let node = share.node.clone();
+        let mut position = saved.unwrap_or_default();
         while let Some(last) = position.landmarks.last().copied()
             && node.pin_set().get(last.id, Consistency::Local).await?.as_ref().and_then(PinFingerprint::of)
                 != Some(last)
@@ -53,7 +54,8 @@ impl AnnounceRound {
                 ..RoundPosition::default()
             };
         }
-        let (mut unlisted, mut listing) = (0, Some(None));
+        let mut unlisted = 0;
+        let mut listing = Some(None);
         while let Some(after) = listing {
             let page = node.pin_set().list(after, Consistency::Local).await?.value;
             for pin in page.items.iter().filter(|pin| known.is_none() || pin.id <= known) {
@@ -62,9 +64,12 @@ impl AnnounceRound {
             }
             listing = page.next.map(Some);
         }
-        let (backlog, mut incomplete) = (AnnounceBacklog::new(share.config.announce_blocks), IncompletePins::default());
+        let backlog = AnnounceBacklog::new(share.config.announce_blocks);
+        let mut incomplete = IncompletePins::default();
         position.waiting.iter().filter(|pin| Some(**pin) <= known).for_each(|pin| incomplete.insert(*pin));
-        let (newest, resumed, listing) = (position.newest(), position.stage, Some(None));
+        let newest = position.newest();
+        let resumed = position.stage;
+        let listing = Some(None);
         Ok(Self { share, backlog, position, resumed, listing, unlisted, newest_old: newest, newest, incomplete })
     }
 
@@ -136,8 +141,8 @@ impl AnnounceRound {
                 self.incomplete.insert(id);
             }
         } else if let Some(dag_node) = DagNodeId::of(&pin.cid) {
-            let (has_dag, new_pin) =
-                (pin.extent == PinExtent::Recursive, pin.id.filter(|_| rank == AnnouncePriority::NewRoot));
+            let has_dag = pin.extent == PinExtent::Recursive;
+            let new_pin = pin.id.filter(|_| rank == AnnouncePriority::NewRoot);
             let is_announced = rank == AnnouncePriority::OldRoot
                 && pin.id.is_some()
                 && RoundStage::Root(dag_node.multihash) < self.resumed;

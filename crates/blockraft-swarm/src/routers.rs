@@ -108,7 +108,8 @@ impl DelegatedRouter {
         media: &str,
         body: Option<&[u8]>,
     ) -> Result<RouterResponse<'a>, String> {
-        let (url, end) = (format!("{}routing/v1/{path}", self.url), Instant::now() + RESPONSE_TIME_MAX);
+        let url = format!("{}routing/v1/{path}", self.url);
+        let end = Instant::now() + RESPONSE_TIME_MAX;
         let _permit = timeout_at(end, slots.acquire()).await.map_err(|_| SILENT)?.ok();
         let request = Box::pin(self.web.request(&url, NamedBy::Operator, media, body));
         let response = timeout_at(end, request).await.map_err(|_| SILENT)??;

@@ -130,7 +130,9 @@ impl Swarm for Libp2pSwarm {
 
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError> {
         // Connections to routers belong to the runtime of the caller.
-        let (publisher, key, reference) = (self.publisher.clone(), key.to_owned(), reference.to_owned());
+        let publisher = self.publisher.clone();
+        let key = key.to_owned();
+        let reference = reference.to_owned();
         let task = self.tasks.spawn(async move { publisher.publish(&key, &reference, publishing).await });
         AbortOnDropHandle::new(task).await.ok().flatten().unwrap_or_else(|| Err(Failed.because("the node is stopping")))
     }
@@ -147,14 +149,16 @@ impl Swarm for Libp2pSwarm {
     async fn resolve_offline(&self, name: &str) -> Result<ResolvedIpnsName, SwarmError> {
         let invalid = || Invalid.because(format!("only IPNS names such as k51… resolve offline, not {name:?}"));
         let absent = || Absent.because(format!("could not resolve name: this cluster doesn't publish {name}"));
-        let (node, id) = (&self.share.node, parse_id(name).ok_or_else(invalid)?);
+        let node = &self.share.node;
+        let id = parse_id(name).ok_or_else(invalid)?;
         let bound = IndexedBinding::read(node, id, Consistency::Linearizable).await?.ok_or_else(absent)?;
         Ok(ResolvedIpnsName::new(bound.current(node).await?.value, bound.binding.ttl()))
     }
 
     async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
         // The tasks and sockets of DNS belong to the runtime of the caller.
-        let (resolver, name) = (Arc::clone(&self.resolver), name.to_owned());
+        let resolver = Arc::clone(&self.resolver);
+        let name = name.to_owned();
         let task =
             AbortOnDropHandle::new(self.tasks.spawn(async move { resolver.resolve(&name, may_be_cached).await }));
         task.await.ok().flatten().unwrap_or_else(|| Err(Unreachable.because("the node is stopping")))

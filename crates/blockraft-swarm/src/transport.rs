@@ -27,7 +27,8 @@ use crate::transport::handshakes::PendingHandshakes;
 use crate::transport::layers::{ConnectionLayers, MuxedConnection};
 
 pub(crate) fn filtered(layers: ConnectionLayers, filter: DialFilter, dns: DnsResolver) -> Boxed<MuxedConnection> {
-    let (listening, arrivals) = (layers.stack(None), PendingHandshakes::default());
+    let listening = layers.stack(None);
+    let arrivals = PendingHandshakes::default();
     FilteredTransport { listening, arrivals, dialler: Arc::new(FilteringDialler { layers, filter, dns }) }.boxed()
 }
 
@@ -99,8 +100,11 @@ struct FilteringDialler {
 impl FilteringDialler {
     /// Tries each socket behind the address as soon as DNS tells it. The first whole handshake wins.
     async fn dial(self: Arc<Self>, address: Multiaddr, options: DialOpts) -> Result<MuxedConnection, DialFailure> {
-        let (mut routes, mut attempts) = (self.dns.routes(&address).fuse(), FuturesUnordered::new());
-        let (mut tried, mut failure, mut end) = (0, None, pin!(sleep(HANDSHAKE_TIME_MAX)));
+        let mut routes = self.dns.routes(&address).fuse();
+        let mut attempts = FuturesUnordered::new();
+        let mut tried = 0;
+        let mut failure = None;
+        let mut end = pin!(sleep(HANDSHAKE_TIME_MAX));
         while !(routes.is_done() && attempts.is_empty()) {
             let failed = tokio::select! {
                 route = routes.next(), if !routes.is_done() => match route {

@@ -97,7 +97,8 @@ impl WebClient {
 
     fn note_overload(&self, server: ServerKey, response: &Response) {
         let Some(pause) = requested_pause(response) else { return };
-        let (mut pauses, now) = (self.pauses.lock(), Instant::now());
+        let mut pauses = self.pauses.lock();
+        let now = Instant::now();
         pauses.retain(|_, (end, _)| now < *end);
         if pauses.len() < PAUSES_MAX || server.0 == NamedBy::Operator {
             let (end, _) = pauses.entry(server).or_insert_with(|| (now, refusal(response)));

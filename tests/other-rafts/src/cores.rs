@@ -36,7 +36,10 @@ pub(crate) enum Until {
 /// Keeps `clients` commands in flight, and returns how many a second were applied by all three members.
 pub(crate) fn measure<M: Members>(members: &mut M, clients: u64, until: Until) -> Result<f64> {
     let started = Instant::now();
-    let (mut proposed, mut applied, mut compacted, mut rounds) = (0, 0, 0, 0_u64);
+    let mut proposed = 0;
+    let mut applied = 0;
+    let mut compacted = 0;
+    let mut rounds = 0_u64;
     let is_over = |applied, rounds: u64| match until {
         // Reading the clock costs as much as a command, and so happens only now and then.
         Until::Passed(time) => rounds.is_multiple_of(64) && time <= started.elapsed(),
@@ -87,7 +90,8 @@ pub(crate) struct Count(u64);
 impl Count {
     fn apply(&mut self, command: &[u8]) -> Result<()> {
         let number = command.first_chunk().context("a command begins with its number")?;
-        let (expected, found) = (self.0, u64::from_le_bytes(*number));
+        let expected = self.0;
+        let found = u64::from_le_bytes(*number);
         ensure!(found == expected, "command {found} came in the place of {expected}");
         self.0 += 1;
         Ok(())

@@ -84,7 +84,8 @@ async fn propose_for<G: Group>(group: &G, clients: u64, batch: u64, time: Durati
     let end = Instant::now() + time;
     let mut tasks = JoinSet::new();
     for _ in 0..clients {
-        let (group, last) = (group.clone(), Arc::clone(&last));
+        let group = group.clone();
+        let last = Arc::clone(&last);
         tasks.spawn(async move {
             while Instant::now() < end || last.load(Ordering::Relaxed) == before {
                 let first = last.fetch_add(batch, Ordering::Relaxed) + 1;

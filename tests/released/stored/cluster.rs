@@ -69,7 +69,8 @@ impl Cluster {
 
     /// The differences from the original state at any node: missing blocks, and deleted blocks that are back.
     pub(crate) fn faults(&self) -> Vec<String> {
-        let (kept, gone) = (self.cids("cids.txt"), self.cids("gone.txt"));
+        let kept = self.cids("cids.txt");
+        let gone = self.cids("gone.txt");
         assert!(!kept.is_empty() && !gone.is_empty());
         let mut faults = Vec::new();
         for client in self.clients() {
@@ -121,7 +122,8 @@ impl Cluster {
 
     /// Expects equal digests and right counts at all nodes, as `blockraft scrub --holds` does.
     pub(crate) fn expect_intact_catalogs(&self) {
-        let (client, node) = (self.clients().remove(0), NodeId(1));
+        let client = self.clients().remove(0);
+        let node = NodeId(1);
         let compared = async {
             let mut looks = interval(Duration::from_millis(50));
             client.begin_catalog_audit(node, AuditScope::Holds).await.unwrap();

@@ -19,7 +19,8 @@ use crate::stored::archive::unpacked;
 
 #[tokio::test]
 async fn the_blocks_of_6716dd11_refill_empty_stores_at_each_start() {
-    let (archive, mut expected) = (unpacked(ARCHIVE), released_blocks());
+    let archive = unpacked(ARCHIVE);
+    let mut expected = released_blocks();
     for number in [30, 31] {
         let network = Network::new();
         let start =
@@ -35,7 +36,8 @@ async fn the_blocks_of_6716dd11_refill_empty_stores_at_each_start() {
 
 #[tokio::test]
 async fn the_blocks_of_6716dd11_move_from_the_snapshots_to_durable_stores() {
-    let (archive, expected) = (unpacked(ARCHIVE), released_blocks());
+    let archive = unpacked(ARCHIVE);
+    let expected = released_blocks();
     let stores = [(); 3].map(|()| Arc::new(MemoryStore::new()) as Arc<dyn BlockStore>);
     // The first store is empty. The others were on disk under 0.4.0 too, so they are ahead of the snapshots.
     try_join_all(stores[1..].iter().map(|store| store.put_many(&expected))).await.unwrap();
@@ -52,7 +54,8 @@ async fn the_blocks_of_6716dd11_move_from_the_snapshots_to_durable_stores() {
 /// The control of the restart without a put.
 #[tokio::test]
 async fn a_start_that_puts_blocks_fails_with_a_read_only_store() {
-    let (archive, store) = (unpacked(ARCHIVE), read_only(Arc::new(MemoryStore::new())));
+    let archive = unpacked(ARCHIVE);
+    let store = read_only(Arc::new(MemoryStore::new()));
     let builder = builder(1, Blocks::durable(store), archive.path(), &Network::new());
     let error = builder.members(MEMBERS).start().await.unwrap_err();
     assert!(error.to_string().contains("the block store failed"), "{error}");

@@ -66,7 +66,8 @@ pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Vi
 fn simulate(backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Violation> {
     let mut parameters = fair();
     // Puts share entries, and the log has to outgrow its limit nevertheless.
-    (parameters.replica.compaction.entries_max, parameters.replica.compaction.entries_kept) = (20, 10);
+    parameters.replica.compaction.entries_max = 20;
+    parameters.replica.compaction.entries_kept = 10;
     Simulation::simulate(1, parameters, Lines::Dropped, |simulation| measure(simulation, backlog, bytes, progress))
 }
 
@@ -288,7 +289,8 @@ mod tests {
     fn a_power_cut_right_after_a_send_costs_one_window_of_fetches_and_the_rows() {
         let backlog = Backlog { blocks: 1_200, block_bytes: 16_384, cut_permille: 900 };
         let caught = simulate(backlog, |simulation| simulation.env.network.bulk_bytes(NEW), |_| {}).unwrap();
-        let (window, rows) = (32 * u64::from(backlog.block_bytes), 56 * backlog.blocks);
+        let window = 32 * u64::from(backlog.block_bytes);
+        let rows = 56 * backlog.blocks;
         assert!(caught.sent_bytes <= caught.state_bytes + window + 2 * rows, "{caught:?}");
     }
 }

@@ -193,7 +193,8 @@ impl Dag {
 
     /// All vertices covered by a pin of `root`, along the known links.
     fn met(&self, root: DagNodeId, mode: PinMode) -> BTreeSet<DagNodeId> {
-        let (mut met, mut ahead) = (BTreeSet::from([root]), vec![root]);
+        let mut met = BTreeSet::from([root]);
+        let mut ahead = vec![root];
         while let Some(dag_node) = ahead.pop().filter(|_| mode == PinMode::Recursive) {
             let links = self.links.get(&dag_node).map(DagLinks::as_slice).unwrap_or_default();
             ahead.extend(links.iter().filter(|link| met.insert(**link)));

@@ -13,7 +13,8 @@ use crate::simulation::Simulation;
 /// Demands that a detachment ends, or that the queue drains and a last purge ends.
 pub(crate) fn drain(simulation: &mut Simulation, timeout: u64) -> Result<(), Violation> {
     let begun = CommandPosition::end_of(LogIndex(simulation.env.oracle.len() as u64));
-    let (deadline, mut asked_at) = (simulation.env.now + timeout, None);
+    let deadline = simulation.env.now + timeout;
+    let mut asked_at = None;
     while let Some(tier) = simulation.env.bucket.as_ref().and_then(|bucket| bucket.model.tier.clone()) {
         let mut members = simulation.env.oracle.membership().members();
         let operation = match tier.phase {
@@ -51,7 +52,8 @@ pub(crate) fn check_records(simulation: &Simulation, node_index: usize) -> Resul
         return Ok(());
     };
     let names = simulation.env.oracle.present();
-    let (found, expected) = (records(&rows, &names), records(&bucket.model.rows, &names));
+    let found = records(&rows, &names);
+    let expected = records(&bucket.model.rows, &names);
     if found == expected {
         return Ok(());
     }

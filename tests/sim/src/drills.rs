@@ -36,7 +36,8 @@ pub(crate) fn run(simulation: &mut Simulation, timeout: u64) -> Result<(), Viola
     if !bucket.model.tier.as_ref().is_some_and(|tier| tier.phase == TierPhase::Attached && tier.history.is_some()) {
         return Ok(());
     }
-    let (mut rng, policy) = (SeededRng::new(bucket.rng.draw(), 0), bucket.bucket_parameters.policy);
+    let mut rng = SeededRng::new(bucket.rng.draw(), 0);
+    let policy = bucket.bucket_parameters.policy;
     match rng.below(4) {
         0 => {
             bucket.bucket_parameters.latency = Span { min: 1_000, max: rng.between(10_000, 150_000) };
@@ -50,10 +51,12 @@ pub(crate) fn run(simulation: &mut Simulation, timeout: u64) -> Result<(), Viola
 /// Stops all members at about the same time, amid puts and garbage collection. Each loses its power as soon as it has
 /// saved to the bucket, which must then have every acknowledged put.
 fn shut_down(simulation: &mut Simulation, hosts: &[Host], rng: &mut SeededRng) -> Result<(), Violation> {
-    let (acknowledged, mut stopping) = (Rc::<Cell<LogIndex>>::default(), Vec::new());
+    let acknowledged = Rc::<Cell<LogIndex>>::default();
+    let mut stopping = Vec::new();
     let policy = GcPolicy { mode: GcMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1 };
     for host in hosts {
-        let (node, delay) = (host.node.clone(), Duration::from_millis(rng.between(500, 3_000)));
+        let node = host.node.clone();
+        let delay = Duration::from_millis(rng.between(500, 3_000));
         node.set_gc_policy(policy);
         host.process.spawn(keep_putting(host.clone(), Rc::clone(&acknowledged)));
         let saving = host.process.spawn(async move {
@@ -80,7 +83,8 @@ fn shut_down(simulation: &mut Simulation, hosts: &[Host], rng: &mut SeededRng) -
         return Ok(());
     }
     simulation.env.meet(CoveragePoint::SavedAtShutdown);
-    let (saved, last) = (saved(&simulation.env), acknowledged.get());
+    let saved = saved(&simulation.env);
+    let last = acknowledged.get();
     let what = || format!("a put was acknowledged at {last}, and the last restore point is at {saved}");
     conclude(simulation, demand(last <= saved, Invariant::ShutdownSavesWrites, what))
 }
@@ -100,14 +104,16 @@ fn start_from_old_disks(
         let peers = hosts.iter().map(|host| node_at(host.boot.node_index)).filter(|peer| *peer != config.identity.node);
         peers.for_each(|peer| parts.transport.set_peer(peer, Some(network.address())));
     }
-    let (acknowledged, deadline) = (Rc::<Cell<LogIndex>>::default(), simulation.env.now + timeout);
+    let acknowledged = Rc::<Cell<LogIndex>>::default();
+    let deadline = simulation.env.now + timeout;
     let putting = hosts[0].process.spawn(keep_putting(hosts[0].clone(), Rc::clone(&acknowledged)));
     let is_put = simulation.run(deadline, |_| acknowledged.get() > LogIndex::ZERO)?;
     putting.abort();
     let is_saved = is_put && simulation.run(deadline, |simulation| acknowledged.get() <= saved(&simulation.env))?;
     conclude(simulation, demand(is_saved, Invariant::Progress, || "no restore point follows a put".to_owned()))?;
 
-    let (store, mut keys) = (MemoryObjects::new(), Vec::new());
+    let store = MemoryObjects::new();
+    let mut keys = Vec::new();
     for (key, bytes) in simulation.env.bucket.iter().flat_map(|bucket| bucket.objects.all()) {
         store.put(key, bytes.clone()).now_or_never();
         keys.push(key.clone());

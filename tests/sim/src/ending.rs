@@ -19,11 +19,13 @@ use crate::upkeep::setting_audit::check_setting;
 /// Demands that the keeper finishes all pins without a client's help, and that garbage is collected.
 pub(crate) fn finish_upkeep(simulation: &mut Simulation, timeout: u64) -> Result<(), Violation> {
     let Some(upkeep) = &simulation.env.upkeep else { return Ok(()) };
-    let (library, second) = (upkeep.library.clone(), 1_000_000 / u64::from(upkeep.speed));
+    let library = upkeep.library.clone();
+    let second = 1_000_000 / u64::from(upkeep.speed);
     simulation.run(upkeep.users_end.max(simulation.env.now), |_| false)?;
     let deadline = simulation.env.now + timeout + WAITS_SECONDS * second;
     loop {
-        let (oracle, now) = (&simulation.env.oracle, simulation.env.now);
+        let oracle = &simulation.env.oracle;
+        let now = simulation.env.now;
         let node_indices = Vec::from_iter(oracle.membership().members().map(|(node, _)| index_of(node)));
         let node_index = node_indices
             .iter()

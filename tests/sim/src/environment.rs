@@ -152,7 +152,8 @@ impl Environment {
     pub(crate) fn new(seed: u64, parameters: RunParameters, lines: Lines) -> Self {
         let node_indices = parameters.node_slots();
         let mut rng = SeededRng::new(seed, 13);
-        let (dag_nodes_max, links_max) = (rng.between(1, 3) as usize, rng.between(1, 4) as usize);
+        let dag_nodes_max = rng.between(1, 3) as usize;
+        let links_max = rng.between(1, 4) as usize;
         let steps = StepLimits { dag_nodes_max, links_max };
         Self {
             now: Time::default(),
@@ -425,7 +426,8 @@ impl Environment {
 
     /// Checks what the newest committed entry does to MFS and to the blocks of incomplete pins.
     pub(crate) fn check_upkeep(&mut self) {
-        let (now, is_calm) = (self.duration(self.now.0), !self.has_users());
+        let now = self.duration(self.now.0);
+        let is_calm = !self.has_users();
         let (Some(Upkeep { library, checker, .. }), oracle) = (&mut self.upkeep, &mut self.oracle) else { return };
         let coverage =
             Vec::from_iter(oracle.last_commands().filter_map(|(it, done)| CoveragePoint::of_upkeep(it, done, is_calm)));

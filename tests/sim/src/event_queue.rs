@@ -80,7 +80,8 @@ impl Queue {
 
     pub(crate) fn push(&mut self, at: Time, event: ScheduledEvent) {
         self.count += 1;
-        let (draw, count) = (self.rng.draw(), self.count);
+        let draw = self.rng.draw();
+        let count = self.count;
         self.heap.push(Due { at, draw, count, event });
     }
 

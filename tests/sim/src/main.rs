@@ -256,7 +256,8 @@ impl Cli {
 
     /// Explores all named spaces, and prints a row for every space.
     fn go_through_spaces(&self) -> ExitCode {
-        let (mut rows, mut all_closed) = (Vec::new(), true);
+        let mut rows = Vec::new();
+        let mut all_closed = true;
         let begun = Instant::now();
         if !self.json {
             println!("{:>9} {:>9} {:>5} {:>6} {:>7}  space", "states", "steps", "depth", "closed", "seconds");
@@ -322,11 +323,14 @@ impl Cli {
     #[cfg(mutations)]
     fn score(&self, limits: Limits) -> ExitCode {
         let within = Duration::from_secs(self.seconds.unwrap_or(60));
-        let (mut took, mut missed, mut open) = (Vec::new(), Vec::new(), Vec::new());
+        let mut took = Vec::new();
+        let mut missed = Vec::new();
+        let mut open = Vec::new();
         let mut all = mutations();
         all.retain(|listed| self.bug.as_ref().is_none_or(|bug| bug == listed.bug));
         for listed in &all {
-            let (source, name) = (listed.source, listed.bug);
+            let source = listed.source;
+            let name = listed.bug;
             if let DetectingTests::TestsOf(package) = listed.detected_by {
                 println!("{source:<8} {name:<28} by the tests of {package}");
                 continue;
@@ -360,7 +364,8 @@ impl Cli {
         took.sort_by(f64::total_cmp);
         let median = took.get(took.len() / 2).copied().unwrap_or(0.0);
         let worst = took.last().copied().unwrap_or(0.0);
-        let (tried, all) = (took.len() + missed.len() + open.len(), all.len());
+        let tried = took.len() + missed.len() + open.len();
+        let all = all.len();
         println!(
             "\nworlds caught {} of {tried}: median {median:.1} s, worst {worst:.1} s; {} more of {all} are for tests: \
              cargo xtask ci --only mutations",

@@ -297,7 +297,8 @@ impl Nemesis {
     fn one_way(&mut self, env: &mut Environment, nodes: usize) {
         env.strike(Fault::OneWay);
         for _ in 0..self.rng.between(1, 3) {
-            let (from, to) = (self.rng.below(nodes as u64) as usize, self.rng.below(nodes as u64) as usize);
+            let from = self.rng.below(nodes as u64) as usize;
+            let to = self.rng.below(nodes as u64) as usize;
             if from != to {
                 let cut = self.rng.permille(500);
                 env.network.set_cut(from, to, cut);

@@ -90,7 +90,8 @@ impl Network {
     /// Tells a node the current state of its connection with another; returns the state known before and the current
     /// state.
     pub(crate) fn learn(&mut self, node: usize, other: usize) -> (Option<u64>, Option<u64>) {
-        let (way, session) = (self.way(node, other), self.session(node, other));
+        let way = self.way(node, other);
+        let session = self.session(node, other);
         (core::mem::replace(&mut self.believed[way], session), session)
     }
 

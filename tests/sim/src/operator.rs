@@ -12,7 +12,8 @@ use crate::member::Member;
 
 /// Draws a request for the bucket's state, and a fault. The visits end with the trouble.
 pub(crate) fn visit(env: &mut Environment, members: &[Member]) {
-    let (now, is_over) = (env.now, env.parameters.fault_duration < env.now.0);
+    let now = env.now;
+    let is_over = env.parameters.fault_duration < env.now.0;
     let Some(bucket) = env.bucket.as_mut().filter(|_| !is_over) else { return };
     let Bucket { bucket_parameters, rng, objects, model, down_until, heir, .. } = bucket;
     if rng.permille(bucket_parameters.faults.outages) {
@@ -56,7 +57,8 @@ pub(crate) fn calm(env: &mut Environment) {
         env.change_holder();
     }
     if let Some(bucket) = &mut env.bucket {
-        (bucket.bucket_parameters.faults, bucket.down_until) = (BucketFaults::default(), env.now);
+        bucket.bucket_parameters.faults = BucketFaults::default();
+        bucket.down_until = env.now;
         bucket.objects.restore();
     }
 }

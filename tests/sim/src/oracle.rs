@@ -246,7 +246,9 @@ impl Oracle {
     fn obey_dag(&mut self, position: Position, number: u32, command: &DagCommand) -> Verdict {
         let outcome = match command {
             DagCommand::OpenPin { root, mode, name, notes } => {
-                let (root, name, notes) = (PinRoot::any(*root), name.clone(), notes.clone());
+                let root = PinRoot::any(*root);
+                let name = name.clone();
+                let notes = notes.clone();
                 let request = PinRequest { root, mode: *mode, name, notes, owner: None };
                 self.rules().open(PinId { opened: position.index, number }, request)
             }
@@ -291,7 +293,8 @@ impl Oracle {
         if oldest < since || self.has_alarm() {
             return Ok(DagOutcome::CollectionHeld);
         }
-        let (mut blocks, mut bytes) = (0, 0);
+        let mut blocks = 0;
+        let mut bytes = 0;
         for name in names.as_slice() {
             let is_old = |row: &BlockRecord| row.created.index < oldest && row.created.index < before;
             let Some(row) = self.catalog.get(name).copied().filter(is_old) else { continue };
@@ -508,10 +511,12 @@ impl Oracle {
     /// The content that a catalog must have after the last entry.
     pub(crate) fn catalog(&self) -> CatalogContents {
         let rows: Vec<(Multihash, BlockRecord)> = self.catalog.iter().map(|(name, row)| (*name, *row)).collect();
-        let (blocks, bytes) = (rows.len() as u64, rows.iter().map(|(_, row)| u64::from(row.length)).sum());
+        let blocks = rows.len() as u64;
+        let bytes = rows.iter().map(|(_, row)| u64::from(row.length)).sum();
         let last = self.committed.last();
         let state = last.map(|last| CatalogState { position: last.position, chain: last.chain, blocks, bytes });
-        let (block_refs, imports) = (self.dag.block_refs(), self.dag.imports().clone());
+        let block_refs = self.dag.block_refs();
+        let imports = self.dag.imports().clone();
         let references = self.references.named().clone();
         let pins = self.pins().pictures(&self.catalog);
         CatalogContents { state, rows, block_refs, sessions: self.ledger.sessions().clone(), imports, references, pins }

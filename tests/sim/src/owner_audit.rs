@@ -55,7 +55,9 @@ fn check_lists(oracle: &Oracle, rows: &KeeperCatalog, owner: Option<&Owner>) -> 
             && query.name.as_ref().is_none_or(|name| name == pin.request.name.as_str())
     });
     let expected = Vec::from_iter(scan.map(|(id, _)| id));
-    let (mut found, mut listed, mut after) = (Vec::new(), 0, None);
+    let mut found = Vec::new();
+    let mut listed = 0;
+    let mut after = None;
     loop {
         let page = rows.search_pins(owner, &query, after, 2 + expected.len() / 2).map_err(unreadable)?.value;
         for pin in page.items {

@@ -234,8 +234,10 @@ impl RunParameters {
     /// Puts members far apart or slows their disks in some worlds, for the whole run: [`calm`](Self::calm) keeps the
     /// minima.
     fn settle(&mut self, rng: &mut SeededRng) {
-        let (distance, sync) = (rng.between(5_000, FAR_MICROS), rng.between(5_000, SLOW_SYNC_MICROS));
-        let (is_far, is_slow) = (rng.permille(150), rng.permille(150));
+        let distance = rng.between(5_000, FAR_MICROS);
+        let sync = rng.between(5_000, SLOW_SYNC_MICROS);
+        let is_far = rng.permille(150);
+        let is_slow = rng.permille(150);
         if is_far {
             // On a long link, messages hardly ever overtake others.
             self.latency = Span { min: distance - distance / 20, max: distance };
@@ -321,11 +323,14 @@ impl RunParameters {
             }
             ScenarioBias::Members => self.strokes.max = rng.between(30_000, 120_000),
             ScenarioBias::Reads => {
-                (self.keys, self.clients, self.think.max) = (2, limits.clients.unwrap_or(5).min(5), 40_000);
+                self.keys = 2;
+                self.clients = limits.clients.unwrap_or(5).min(5);
+                self.think.max = 40_000;
                 self.mix = Mix { fresh_puts: 100, puts: 150, deletes: 200, surveys: 100, ..self.mix };
                 self.strokes = Span { min: 200_000, max: 900_000 };
                 let compaction = &mut self.replica.compaction;
-                (compaction.entries_max, compaction.entries_kept) = (4, 3);
+                compaction.entries_max = 4;
+                compaction.entries_kept = 3;
             }
             ScenarioBias::Inlines => {
                 self.mix.inline = 1_000;
@@ -333,7 +338,9 @@ impl RunParameters {
                 self.store_write.max = rng.between(100_000, 400_000);
                 self.strokes = Span { min: 300_000, max: 900_000 };
                 let compaction = &mut self.replica.compaction;
-                (compaction.entries_max, compaction.entries_kept, compaction.bytes_kept) = (2, 0, 0);
+                compaction.entries_max = 2;
+                compaction.entries_kept = 0;
+                compaction.bytes_kept = 0;
             }
         }
     }
@@ -417,7 +424,8 @@ fn options(rng: &mut SeededRng) -> (Options, u64) {
 /// Draws a policy with short logs, so that a node absent for a while needs a snapshot; some worlds keep entries for
 /// slow members.
 fn compaction(rng: &mut SeededRng) -> CompactionPolicy {
-    let (entries_max, bytes_max) = (rng.between(2, 60), rng.between(300, 9_000));
+    let entries_max = rng.between(2, 60);
+    let bytes_max = rng.between(300, 9_000);
     let waits = rng.permille(300);
     let kept = |most: u64, rng: &mut SeededRng| if waits { most * 1_000 } else { rng.below(most) };
     CompactionPolicy {
@@ -437,7 +445,8 @@ fn session_limits(rng: &mut SeededRng) -> SessionLimits {
 
 /// Draws bounds so small that runs reach them.
 fn bounds(rng: &mut SeededRng) -> blockraft_node_core::payloads::ExchangeConfig {
-    let (put_ticks_max, push_ticks_max) = (rng.between(20, 80), rng.between(4, 20));
+    let put_ticks_max = rng.between(20, 80);
+    let push_ticks_max = rng.between(4, 20);
     blockraft_node_core::payloads::ExchangeConfig {
         lane_bytes_max: rng.between(100, 600),
         puts_max: rng.between(3, 16) as usize,

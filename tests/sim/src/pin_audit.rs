@@ -24,7 +24,9 @@ impl PinAudit {
         for listed in rows.pins(None, LIST_LIMIT_MAX)?.value.items {
             if let ListedPin::Gradual { id, mut pin } = listed {
                 if let Some(size) = rows.measure_pin(&id, || true)? {
-                    (pin.vertices, pin.blocks, pin.bytes) = (size.vertices, size.blocks, size.bytes);
+                    pin.vertices = size.vertices;
+                    pin.blocks = size.blocks;
+                    pin.bytes = size.bytes;
                 }
                 audit.pins.insert(id, *pin);
             }
@@ -96,7 +98,8 @@ impl PinAudit {
 
     /// Walks the graph below a complete pin.
     fn check_complete<T: Table>(&self, rows: &CatalogReader<T>, id: PinId, pin: &GradualPin) -> Verdict {
-        let (mut met, mut ahead) = (BTreeSet::from([pin.root]), vec![pin.root]);
+        let mut met = BTreeSet::from([pin.root]);
+        let mut ahead = vec![pin.root];
         while let Some(dag_node) = ahead.pop() {
             let is_held = self.holds.get(&id).is_some_and(|held| held.contains(&dag_node));
             let is_counted = rows

@@ -38,7 +38,8 @@ impl PinRules<'_> {
         }
         let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
             || (name == Label::default() && notes == Notes::default() && self.dag.has_pin(root.dag_node(), mode));
-        let (owner, expires) = (self.author.owner.clone(), self.author.expires);
+        let owner = self.author.owner.clone();
+        let expires = self.author.expires;
         let (id, outcome) = match self.joined(request) {
             Some(pin) => (pin, DagOutcome::PinExists { pin }),
             None => (new_id, self.dag.gradual.open(new_id, PinRequest { root, mode, name, notes, owner })),
@@ -134,9 +135,12 @@ impl PinRules<'_> {
         if self.dag.gradual.phase(new) != Some(PinPhase::Complete) {
             return DagOutcome::PinIncomplete;
         }
-        let (mut outcome, mut successor, mut next) = (DagOutcome::PinAbsent, new, Some(old));
+        let mut outcome = DagOutcome::PinAbsent;
+        let mut successor = new;
+        let mut next = Some(old);
         while let Some(id) = next.filter(|id| *id != new && self.dag.gradual.may_replace(*id, successor)) {
-            (successor, next) = (id, self.dag.gradual.all()[&id].request.notes.replaced_pin());
+            next = self.dag.gradual.all()[&id].request.notes.replaced_pin();
+            successor = id;
             outcome = self.retire(id);
         }
         outcome
@@ -174,7 +178,9 @@ impl PinRules<'_> {
             && let Some(terms) = pins.terms(id)
         {
             self.coverage.extend(terms.is_given_up.then_some(CoveragePoint::ReplacementCancelled));
-            (terms.requested, terms.heir, terms.is_given_up) = (Some(command_id), None, false);
+            terms.requested = Some(command_id);
+            terms.heir = None;
+            terms.is_given_up = false;
         }
     }
 

@@ -66,7 +66,8 @@ impl Pinner {
     fn open(&mut self, root: DagNodeId) -> DagCommand {
         let mode = if self.rng.permille(100) { PinMode::Direct } else { PinMode::Recursive };
         let notes: BTreeMap<Label, Label> = (0..self.rng.below(3)).map(|_| (self.label(), self.label())).collect();
-        let (name, notes) = (self.label(), Notes::new(notes).unwrap_or_default());
+        let name = self.label();
+        let notes = Notes::new(notes).unwrap_or_default();
         if self.rng.permille(500) {
             DagCommand::OpenPin { root, mode, name, notes }
         } else {

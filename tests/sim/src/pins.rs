@@ -120,8 +120,13 @@ impl Pins {
             }
         }
         let ahead = Round { dag_nodes: BTreeSet::from([request.root.dag_node()]), last: None };
-        let (held, terms, lacking) = (BTreeSet::new(), Terms::default(), Round::default());
-        let (phase, is_shared, is_converting, visited) = (PinPhase::Filling, false, false, Round::default());
+        let held = BTreeSet::new();
+        let terms = Terms::default();
+        let lacking = Round::default();
+        let phase = PinPhase::Filling;
+        let is_shared = false;
+        let is_converting = false;
+        let visited = Round::default();
         self.all.insert(
             id,
             Pin { request, phase, held, terms, is_shared, is_converting, visited, ahead, lacking, missed: 0 },
@@ -144,7 +149,8 @@ impl Pins {
             return DagOutcome::PinIncomplete;
         }
         if !pin.is_shared && pin.held.len() > 1 {
-            (pin.is_shared, pin.is_converting) = (true, true);
+            pin.is_shared = true;
+            pin.is_converting = true;
             pin.ahead.dag_nodes.insert(pin.request.root.dag_node());
             self.shares.roots.insert(id, pin.request.root.dag_node());
         }

@@ -71,11 +71,13 @@ pub fn run(seed: u64, limits: &Limits, mutation: ActiveMutation, lines: Lines) -
 }
 
 fn add_scenario(report: &mut Report, limits: &Limits, lines: Lines) {
-    let (seed, at) = (report.seed, Time(report.micros));
+    let seed = report.seed;
+    let at = Time(report.micros);
     match catch_unwind(|| scenario::run(seed, limits, lines, at)) {
         Ok(None) => {}
         Ok(Some((Record { trace, struck, coverage, violation, .. }, end))) => {
-            (report.micros, report.violation) = (end.0, violation);
+            report.micros = end.0;
+            report.violation = violation;
             report.hash ^= trace.hash();
             report.events += trace.events();
             report.lines.extend(trace.into_lines());
@@ -265,7 +267,8 @@ fn put_probe(simulation: &mut Simulation, who: &str) -> Result<(), Violation> {
     }
     describe(simulation);
     let committed = simulation.env.oracle.len();
-    let (entries, probe) = (committed - before, simulation.clients.heard());
+    let entries = committed - before;
+    let probe = simulation.clients.heard();
     let what =
         format!("{who} committed {entries} entries in {} ms, and a put ended {probe:?}", timeout(simulation) / 1_000);
     Err(Violation { invariant: Invariant::Progress, at: simulation.env.now, what })
@@ -321,7 +324,8 @@ fn all_together(simulation: &mut Simulation) -> Result<(), Violation> {
         check_records(simulation, node_index)?;
         let found = simulation.members[node_index].catalog();
         if found != expected {
-            let (found, expected) = (found.without_rows(), expected.without_rows());
+            let found = found.without_rows();
+            let expected = expected.without_rows();
             let what = format!(
                 "node {} has {found:?}, perhaps with other rows, and entries make {expected:?}",
                 node_index + 1

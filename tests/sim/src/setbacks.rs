@@ -13,14 +13,16 @@ use crate::simulation::Simulation;
 use crate::trace::Lines;
 
 fn simulate(seed: u64, script: impl FnOnce(Simulation, SeededRng)) {
-    let (mut parameters, mut rng) = (fair(), SeededRng::new(seed, 20));
+    let mut parameters = fair();
+    let mut rng = SeededRng::new(seed, 20);
     parameters.exchange.put_ticks_max = 300;
     parameters.exchange.push_ticks_max = 100;
     parameters.exchange.chunk_rows_max = rng.between(1, 12) as usize;
     parameters.exchange.sweep_page = rng.between(1, 12) as usize;
     parameters.exchange.reclaims_max = rng.between(1, 6) as usize;
     if rng.permille(500) {
-        (parameters.replica.compaction.entries_max, parameters.replica.compaction.entries_kept) = (8, 4);
+        parameters.replica.compaction.entries_max = 8;
+        parameters.replica.compaction.entries_kept = 4;
     }
     Simulation::simulate(seed, parameters, Lines::Dropped, |simulation| script(simulation, rng));
 }
@@ -30,7 +32,8 @@ fn block(number: u64) -> Block {
 }
 
 fn write(simulation: &mut Simulation, wanted: ClientOperation) {
-    let (node_index, (id, client)) = (leader(simulation).expect("a leader"), simulation.clients.probe());
+    let node_index = leader(simulation).expect("a leader");
+    let (id, client) = simulation.clients.probe();
     simulation.members[node_index].ask(&mut simulation.env, id, client, wanted);
     let end = simulation.run_until_heard(simulation.env.now + 60_000_000, client).expect("no law is broken");
     assert!(end.is_some_and(End::is_response), "{end:?}");
@@ -105,7 +108,8 @@ pub fn join_with_rotten_blocks() {
             put(&mut simulation, 0..20);
             assert!((0..3).all(|node_index| catches_up(&mut simulation, node_index, 1_000)));
             let away = (leader(&mut simulation).expect("a leader") + 1) % 3;
-            let (rotten, is_lost) = (rng.between(1, 4), seed % 2 == 0);
+            let rotten = rng.between(1, 4);
+            let is_lost = seed % 2 == 0;
             for node_index in (0..3).filter(|node_index| is_lost || *node_index != away) {
                 (0..rotten).for_each(|number| simulation.members[node_index].blocks.rot(block(number).multihash()));
             }

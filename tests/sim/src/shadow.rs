@@ -215,7 +215,8 @@ impl Shadows {
     /// Judges a member's claim to hold all promised entries again.
     pub(crate) fn recovered(&mut self, node: usize, committed: &[(Position, ChainDigest)]) -> Verdict {
         let member = &mut self.members[node];
-        let (forgotten, durable) = (core::mem::take(&mut member.forgotten), &member.durable);
+        let forgotten = core::mem::take(&mut member.forgotten);
+        let durable = &member.durable;
         let is_later = durable.last().is_some_and(|link| member.forgotten_in < link.position.term);
         let committed = links(committed);
         let mut both = forgotten.iter().zip(&committed).filter(|(forgotten, committed)| forgotten == committed);

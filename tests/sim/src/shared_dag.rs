@@ -47,7 +47,9 @@ impl SharedDag {
         let note = rng.permille(150).then(|| (draw_label(rng), draw_label(rng)));
         let notes = Notes::new(note.into_iter().collect()).unwrap_or_default();
         let mut pin = NewPin::new(self.draw_root(rng), draw_mode(rng), draw_label(rng), notes);
-        (pin.is_exact, pin.is_exclusive, pin.waits) = (rng.permille(500), rng.permille(400), rng.permille(100));
+        pin.is_exact = rng.permille(500);
+        pin.is_exclusive = rng.permille(400);
+        pin.waits = rng.permille(100);
         pin
     }
 

@@ -37,7 +37,8 @@ impl Simulation {
     pub(crate) fn simulate<T>(seed: u64, parameters: RunParameters, lines: Lines, script: impl FnOnce(Self) -> T) -> T {
         let simulation = Self::new(seed, parameters, lines);
         let runtime = simulation.executor.handle();
-        let (_entered, _alarms) = (runtime.enter(), tracing::subscriber::set_default(AlarmChecker));
+        let _entered = runtime.enter();
+        let _alarms = tracing::subscriber::set_default(AlarmChecker);
         script(simulation)
     }
 
@@ -169,7 +170,8 @@ impl Simulation {
 /// Draws a founder that starts late, with its delay in microseconds; a group with a single founder can't begin without
 /// it.
 fn late_initial_member(env: &mut Environment, rng: &mut SeededRng) -> Option<(usize, u64)> {
-    let (nodes, fault_duration) = (env.parameters.nodes, env.parameters.fault_duration);
+    let nodes = env.parameters.nodes;
+    let fault_duration = env.parameters.fault_duration;
     if nodes < 2 || !env.parameters.faults.has(Fault::LateBirth) {
         return None;
     }

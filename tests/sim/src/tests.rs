@@ -123,7 +123,8 @@ fn a_stale_response_is_told_from_a_fresh_one() {
             .check(&past.oracle)
             .is_ok()
     };
-    let (now, long_ago) = (Time(2_000_000), Time(500_000));
+    let now = Time(2_000_000);
+    let long_ago = Time(500_000);
     let confirmed = Consistency::Confirmed { at_least: Position::ZERO };
     assert!(read(Consistency::Linearizable, gone, Presence::Absent, now));
     assert!(!read(Consistency::Linearizable, here, Presence::Present, now), "the delete was acknowledged before");
@@ -144,7 +145,8 @@ fn a_page_or_a_count_that_is_wrong_or_stale_is_found_out() {
         SurveyResponse { consistency, position, min_index, survey }.check(&past.oracle).is_ok()
     };
     let listed = |consistency, position, after, page| says(consistency, position, Survey::Page { after, page });
-    let (local, linearizable) = (Consistency::Local, Consistency::Linearizable);
+    let local = Consistency::Local;
+    let linearizable = Consistency::Linearizable;
     assert!(listed(local, here, None, page(&[name()], None)));
     assert!(listed(local, here, Some(name()), page(&[], None)), "it begins behind that");
     assert!(listed(linearizable, gone, None, page(&[], None)));
@@ -221,7 +223,8 @@ fn an_attempt_happens_at_most_once_and_never_after_it_was_called_off() {
 
 #[test]
 fn a_later_request_does_not_excuse_a_refused_write_in_the_log() {
-    let (wanted, mut past) = (ClientOperation::Delete(name(), None), HighWaterMark::new());
+    let wanted = ClientOperation::Delete(name(), None);
+    let mut past = HighWaterMark::new();
     let began = past.oracle.requested(&wanted);
     past.commit(vec![delete()], &[Outcome::Absent]).expect("it was requested");
     past.oracle.requested(&wanted);

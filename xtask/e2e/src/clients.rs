@@ -396,7 +396,8 @@ fn use_page(
     page: &Page,
     directory: &Path,
 ) -> Result<Row> {
-    let (mut command, cast) = (page.script(programs, members, browser, directory)?, members.cast()?);
+    let mut command = page.script(programs, members, browser, directory)?;
+    let cast = members.cast()?;
     command.arg(members.api(cast.own)?).arg(&browser.chromium).arg(directory.join("page"));
     let ended = run_and_kill(members, cast, command, 1, page.time_max())?;
     Ok(Row { scenario: "web page, leader killed", client: "Chromium", node_index: cast.own, ended })

@@ -203,8 +203,11 @@ impl Cluster {
         if self.with_bucket.bucket && self.selection.is_empty() && self.old.is_none() && sizes == Default::default() {
             return self.run_with_bucket(programs, scratch);
         }
-        let (directory, program) = (scratch.path().join("cluster"), programs.blockraft.clone());
-        let (nodes, clients, seconds) = (self.nodes(), self.clients(&plan), self.time().as_secs());
+        let directory = scratch.path().join("cluster");
+        let program = programs.blockraft.clone();
+        let nodes = self.nodes();
+        let clients = self.clients(&plan);
+        let seconds = self.time().as_secs();
         println!("{nodes} nodes, {clients} clients, seed {}, {seconds} s; {}", self.seed, directory.display());
         if plan.load == Load::Model {
             println!("{}", plan.options());
@@ -238,7 +241,8 @@ impl Cluster {
     }
 
     fn run_raft_program(&self, workspace: &Workspace, program: Option<PathBuf>, protocol: Protocol) -> Result<()> {
-        let (control, preload) = (self.selection.control, self.preload()?);
+        let control = self.selection.control;
+        let preload = self.preload()?;
         let skips_flush = control == Some(Control::SkippedFlush);
         ensure!(
             control.is_none() || preload.is_some() || skips_flush,
@@ -275,7 +279,8 @@ impl Cluster {
     }
 
     fn run_with_bucket(&self, programs: Programs, scratch: Scratch) -> Result<()> {
-        let (directory, program) = (scratch.path().join("cluster"), programs.blockraft.clone());
+        let directory = scratch.path().join("cluster");
+        let program = programs.blockraft.clone();
         println!("3 nodes with a bucket, seed {}; {}", self.seed, directory.display());
         let checked = self.with_bucket.run(&mut self.form(programs, &directory, Load::Blocks)?, &program, self.seed);
         if checked.is_err() {
@@ -369,7 +374,9 @@ impl Cluster {
     }
 
     fn workload(&self, plan: &Plan, stage: &mut Stage, program: PathBuf) -> Result<Box<dyn Workload>> {
-        let (seed, clients, time) = (self.seed, self.clients(plan), self.time());
+        let seed = self.seed;
+        let clients = self.clients(plan);
+        let time = self.time();
         Ok(match plan.load {
             Load::Blocks => Box::new(Blocks::start(stage, seed, clients, time)?),
             Load::Model => {
@@ -392,7 +399,9 @@ impl Cluster {
     }
 
     fn nemesis(&self, plan: &Plan, run_state: Option<Arc<RunState>>) -> Nemesis {
-        let (seed, nodes, time) = (self.seed, self.nodes(), self.time());
+        let seed = self.seed;
+        let nodes = self.nodes();
+        let time = self.time();
         let schedule = match plan.pattern {
             Pattern::Crashes => Schedule::draw(seed, time, nodes, plan.cuts_power),
             Pattern::OnePowerCut => Schedule::one_cut(time),

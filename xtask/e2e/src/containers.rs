@@ -78,7 +78,8 @@ fn run_stages(project: &mut Project) -> Result<()> {
         println!("== {name}");
         let begun = Instant::now();
         stage(project).and_then(|()| writes::read_back(project)).and_then(|()| project.exits.check()).context(*name)?;
-        let (blocks, time) = (project.acknowledged.len(), number_format::time(begun.elapsed()));
+        let blocks = project.acknowledged.len();
+        let time = number_format::time(begun.elapsed());
         println!("ok: {name} ({time}); every member has all {blocks} acknowledged blocks");
     }
     project.stop()?;

@@ -51,8 +51,8 @@ impl Drills {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         let manual = workspace.root().join("docs/operate");
         runbook::check_coverage(&manual, Disaster::value_variants())?;
-        let (faketime, programs) =
-            (install_faketime()?, Programs::find_or_build(workspace, &self.choice, Profile::Dev)?);
+        let faketime = install_faketime()?;
+        let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
         let disasters = match self.control {
             Some(control) => vec![control.expectation().0],
             None if self.names.is_empty() => Disaster::value_variants().to_vec(),
@@ -62,7 +62,8 @@ impl Drills {
         for disaster in disasters {
             let name = disaster.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
             let commands = runbook::commands(&manual, disaster.procedure())?;
-            let (scratch, begun) = (Scratch::claim(None, &format!("drill-{name}"))?, Instant::now());
+            let scratch = Scratch::claim(None, &format!("drill-{name}"))?;
+            let begun = Instant::now();
             let site = Site::new(scratch.path(), &programs, &faketime)?;
             let backup = runbook::commands(&manual, "backup.md#make-a-backup")?;
             let outcome = match disaster {

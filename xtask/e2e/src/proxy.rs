@@ -156,7 +156,8 @@ impl Link {
     fn serve(&self, near: &TcpStream, far: &TcpStream) -> io::Result<()> {
         near.set_nodelay(true)?;
         far.set_nodelay(true)?;
-        let (gets_response, latency) = (AtomicBool::new(true), self.state().latency);
+        let gets_response = AtomicBool::new(true);
+        let latency = self.state().latency;
         let carry = |direction, from, to: &TcpStream| {
             write_late(to, latency, |send| self.carry(direction, from, send, &gets_response))
                 .and(to.shutdown(Shutdown::Both))
@@ -237,7 +238,8 @@ impl State {
             Direction::Up => self.counts.up += bytes,
             Direction::Down => self.counts.down += bytes,
         }
-        let (now, mut time) = (Instant::now(), self.delay * u32::from(is_request));
+        let now = Instant::now();
+        let mut time = self.delay * u32::from(is_request);
         if let Some((rate, taken)) = &mut self.rates[direction as usize] {
             *taken = now.max(*taken) + Duration::from_secs_f64(bytes as f64 / *rate as f64);
             time += *taken - now;
@@ -281,7 +283,8 @@ mod tests {
     #[test]
     fn requests_are_counted_delayed_and_cut() {
         let proxy = before_echo(2);
-        let (stream, begun) = (TcpStream::connect(proxy.address()).unwrap(), Instant::now());
+        let stream = TcpStream::connect(proxy.address()).unwrap();
+        let begun = Instant::now();
         proxy.fail_after(36, Outage::Cut);
         (0..3).for_each(|_| assert_eq!(&ask(&stream).unwrap(), b"twelve bytes"));
         assert!(begun.elapsed() >= 3 * DELAY);
@@ -293,7 +296,8 @@ mod tests {
 
     #[test]
     fn an_observer_hears_of_a_piece_before_the_next_is_sent() {
-        let (echo, mut sent) = (before_echo(1), 0);
+        let echo = before_echo(1);
+        let mut sent = 0;
         let ask_twice = |address| Ok(TcpStream::connect(address).and_then(|link| ask(&link).and(ask(&link)))?);
         Proxy::observe_upload(echo.address(), |bytes| sent += bytes, ask_twice).unwrap();
         assert!(matches!(sent, 12 | 24), "{sent}");
@@ -313,7 +317,8 @@ mod tests {
     fn each_direction_has_its_rate_and_a_busy_server_returns_503() {
         for direction in [Direction::Up, Direction::Down] {
             let proxy = before_echo(1);
-            let (stream, begun) = (TcpStream::connect(proxy.address()).unwrap(), Instant::now());
+            let stream = TcpStream::connect(proxy.address()).unwrap();
+            let begun = Instant::now();
             proxy.limit(direction, 120);
             ask(&stream).unwrap();
             assert!(begun.elapsed() >= Duration::from_millis(100));

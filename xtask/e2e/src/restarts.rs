@@ -55,7 +55,8 @@ impl Restarts {
         let token = members.blockraft(["token", "add", "proxy", "--scope", "admin"])?;
 
         // API and gateway each get a process, so that the manual's names can stay.
-        let (mut daemons, mut clients) = (Vec::new(), Vec::new());
+        let mut daemons = Vec::new();
+        let mut clients = Vec::new();
         for (proxy, program) in proxies {
             let addresses = [free_address()?, free_address()?];
             for (server, address) in [API, GATEWAY].into_iter().zip(addresses) {
@@ -93,7 +94,8 @@ impl Restarts {
 
 /// Follows the manual's steps for one node of a rolling restart.
 fn restart(members: &mut Members, index: usize, signal: Signal) -> Result<()> {
-    let (node, seconds) = ((index + 1).to_string(), TIMEOUT.as_secs().to_string());
+    let node = (index + 1).to_string();
+    let seconds = TIMEOUT.as_secs().to_string();
     members.blockraft(["members", "can-stop", &node, "--wait", &seconds])?;
     let begun = Instant::now();
     members.node(index).context("the node doesn't run")?.signal(signal)?;

@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn names_survive_the_way_through_text_and_sort_alike() {
-        let (left, right) = (block(1, 1, 100), block(1, 2, 100));
+        let left = block(1, 1, 100);
+        let right = block(1, 2, 100);
         assert_eq!(multihash(&key(left.multihash())), Some(*left.multihash()));
         assert_eq!(key(left.multihash()) < key(right.multihash()), left.multihash() < right.multihash());
         for not_a_name in ["", "12", "122", "zz20", "ää"] {

@@ -70,7 +70,8 @@ async fn store_files(
     ended: mpsc::Sender<Operation>,
 ) -> Result<()> {
     loop {
-        let (tree, next_file) = (Arc::clone(&tree), Arc::clone(&next_file));
+        let tree = Arc::clone(&tree);
+        let next_file = Arc::clone(&next_file);
         let reading = tokio::task::spawn_blocking(move || next_batch(&tree, &next_file));
         let batch = reading.await.context("reading files panicked")??;
         if batch.is_empty() {
@@ -122,7 +123,8 @@ async fn watch(mut operations: mpsc::Receiver<Operation>, history: &HistoryWrite
     let history = history.sender();
     let mut tally = Tally::default();
     let mut gaps = Gaps::of_at_least(GAP_NS_MIN);
-    let (mut blocks, mut bytes) = (0, 0);
+    let mut blocks = 0;
+    let mut bytes = 0;
     let mut told_ns = 0;
     while let Some(operation) = operations.recv().await {
         tally.count(&operation);
@@ -165,10 +167,13 @@ pub async fn compare(config: ClientConfig, options: CompareOptions) -> Result<()
     let tree = Tree::walk(&options.tree, options.bytes_max)?;
     let client = RecordedClient::connect(config, 0, Reach::Only(NodeId(options.node)), clock).await?;
     Event::Started { bytes: tree.bytes }.tell();
-    let (mut blocks_read, mut bytes) = (0, 0);
-    let (tree, next_file) = (Arc::new(tree), Arc::new(AtomicUsize::new(0)));
+    let mut blocks_read = 0;
+    let mut bytes = 0;
+    let tree = Arc::new(tree);
+    let next_file = Arc::new(AtomicUsize::new(0));
     loop {
-        let (tree, next_file) = (Arc::clone(&tree), Arc::clone(&next_file));
+        let tree = Arc::clone(&tree);
+        let next_file = Arc::clone(&next_file);
         let reading = tokio::task::spawn_blocking(move || next_batch(&tree, &next_file));
         let expected = reading.await.context("reading files panicked")??;
         if expected.is_empty() {

@@ -19,13 +19,15 @@ use crate::car::Leaves;
 /// # Errors
 /// The file can't be written.
 pub fn write(file: &mut impl Write, leaves: Leaves, version: u32) -> Result<Cid> {
-    let (mut top, mut blocks) = (DirectoryBuilder::new(Profile::KUBO_CID_V1), Vec::new());
+    let mut top = DirectoryBuilder::new(Profile::KUBO_CID_V1);
+    let mut blocks = Vec::new();
     for first in (0..leaves.blocks).take(DIRECTORIES) {
         let mut dir = DirectoryBuilder::new(Profile::KUBO_CID_V1);
         for number in (first..leaves.blocks).step_by(DIRECTORIES) {
             let content = if number == 0 { leaves.blocks + u64::from(version) } else { number };
             let block = material::block(leaves.seed, content, leaves.block_bytes);
-            let (cid, total_size) = (block.cid(Codec::RAW), leaves.block_bytes as u64);
+            let cid = block.cid(Codec::RAW);
+            let total_size = leaves.block_bytes as u64;
             dir.add(Entry { name: format!("f{number}").into(), cid: cid.clone(), total_size })?;
             blocks.extend((version == 0 || number == 0).then_some(NamedBlock { cid, block }));
         }

@@ -125,7 +125,9 @@ impl Socket {
         if self.0.fill_buf().await?.is_empty() {
             return Ok(None);
         }
-        let (tag, key_bytes, body_bytes) = (self.0.read_u8().await?, self.0.read_u8().await?, self.0.read_u32().await?);
+        let tag = self.0.read_u8().await?;
+        let key_bytes = self.0.read_u8().await?;
+        let body_bytes = self.0.read_u32().await?;
         ensure!(body_bytes <= BODY_BYTES_MAX, "a frame of {body_bytes} bytes is too long");
         Ok(Some((tag, self.read(key_bytes.into()).await?, self.read(body_bytes as usize).await?)))
     }

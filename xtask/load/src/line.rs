@@ -57,7 +57,8 @@ impl Line {
     /// Creates an empty line.
     #[must_use]
     pub fn new(options: LineOptions) -> Self {
-        let (rng, now) = (ChaCha8Rng::seed_from_u64(options.seed), Instant::now());
+        let rng = ChaCha8Rng::seed_from_u64(options.seed);
+        let now = Instant::now();
         Self { options, rng, free_at: now, last_at: now }
     }
 

@@ -17,7 +17,9 @@ use crate::measure::LoadOptions;
 /// # Errors
 /// An upload failed.
 pub async fn run(api: SocketAddr, command: &str, options: LoadOptions) -> Result<()> {
-    let (rpc, count, begun) = (HttpClient::new(api), AtomicU64::new(0), Instant::now());
+    let rpc = HttpClient::new(api);
+    let count = AtomicU64::new(0);
+    let begun = Instant::now();
     let count_max = options.bytes_max / options.block_bytes.max(1) as u64;
     let client = async |_| {
         while begun.elapsed() < options.time && count.load(Ordering::Relaxed) < count_max {

@@ -38,7 +38,8 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
         println!("Built the program of {name}.md, without C++ or libclang, in {} s.", started.elapsed().as_secs());
     }
 
-    let (manifest, commit) = (repository.read("Cargo.toml")?, repository.commit()?);
+    let manifest = repository.read("Cargo.toml")?;
+    let commit = repository.commit()?;
     let builds = Builds::prepare(&manifest, programs::target(workspace)?, scratch.path(), &commit)?;
     // Without the workspace's configuration, cargo would compile RocksDB again.
     let config = workspace.root().join(".cargo/config.toml");

@@ -23,7 +23,8 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let mut targets = vec!["--workspace"];
     targets.extend(selection.integration_targets().into_iter().flat_map(|target| ["--test", target]));
 
-    let (mut tests, mut output) = (workspace.cargo(), String::new());
+    let mut tests = workspace.cargo();
+    let mut output = String::new();
     tests.args(["test", "--locked", "--no-fail-fast", "--lib"]).args(&targets).arg("--").args(selection.names());
     mutated_build::build_with(&mut tests, workspace)?;
     process::run_watched(tests.env(RECORD, records.path()), LIMIT, |line| output.push_str(line))?;

@@ -30,7 +30,8 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
 pub(crate) fn pack(workspace: &Workspace, root: &Path, scratch: &Path) -> Result<Vec<(String, PathBuf)>> {
     let names: Vec<String> =
         workspace.members()?.into_iter().filter(|member| member.published).map(|member| member.name).collect();
-    let (mut cargo, target) = (process::cargo(), scratch.join("packed"));
+    let mut cargo = process::cargo();
+    let target = scratch.join("packed");
     cargo.current_dir(root).args(["package", "--quiet", "--no-verify", "--locked", "--allow-dirty"]);
     cargo.env("CARGO_TARGET_DIR", &target).env("CARGO_BUILD_BUILD_DIR", &target);
     process::run(cargo.args(names.iter().flat_map(|name| ["--package", name])), Duration::from_secs(10 * 60))?;
@@ -70,7 +71,8 @@ mod tests {
     #[test]
     fn an_absent_or_different_text_and_a_symbolic_link_are_found() {
         let [root, package] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let (root, package) = (root.path(), package.path());
+        let root = root.path();
+        let package = package.path();
         for directory in [root, package] {
             for file in ["LICENSE-APACHE", "LICENSE-MIT"] {
                 fs::write(directory.join(file), file).unwrap();

@@ -207,7 +207,8 @@ fn test(workspace: &Workspace, options: &[&str]) -> Result<()> {
 fn tutorial(workspace: &Workspace) -> Result<()> {
     const NAME: &str = "the_tutorial_works_as_written";
     let Some(ipfs) = kubo::install()? else { bail!(Skipped(kubo::LACKING.to_owned())) };
-    let (mut cargo, mut output) = (workspace.cargo(), String::new());
+    let mut cargo = workspace.cargo();
+    let mut output = String::new();
     // With the whole workspace, the binary is that of the step `test`.
     cargo.env("TEST_IPFS", ipfs).args(["test", "--locked", "--workspace", "--test=cli", "--", NAME]);
     process::run_watched(&mut cargo, minutes(30), |line| output.push_str(line))?;

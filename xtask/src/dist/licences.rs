@@ -154,7 +154,8 @@ mod tests {
     use super::{Package, licence_files};
 
     fn package(license: &str) -> Package {
-        let (name, version) = ("a".to_owned(), "1.0.0".to_owned());
+        let name = "a".to_owned();
+        let version = "1.0.0".to_owned();
         let license = Some(license.to_owned());
         Package { name, version, license, authors: vec!["Ada".to_owned()], manifest_path: "a".into(), source: None }
     }

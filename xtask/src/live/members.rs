@@ -182,7 +182,8 @@ impl Members {
 
     /// As [`configure`](Self::configure), with a free address for each of the `servers`: [`API`] or [`GATEWAY`].
     pub fn configure_http(&mut self, index: usize, servers: &[&'static str], text: &str) -> Result<()> {
-        let (mut address, mut lines) = (self.address(index).context("no such node")?, String::new());
+        let mut address = self.address(index).context("no such node")?;
+        let mut lines = String::new();
         for server in servers {
             address.set_port(free_address()?.port());
             self.listeners.insert((server, index), address);
@@ -242,7 +243,8 @@ impl Members {
 
     /// Makes a learner a voter, after waiting until the learner has caught up.
     pub fn promote(&self, index: usize, limit: Duration) -> Result<()> {
-        let (node, limit) = ((index + 1).to_string(), limit.as_secs().to_string());
+        let node = (index + 1).to_string();
+        let limit = limit.as_secs().to_string();
         self.blockraft(["members", "promote", &node, "--timeout", &limit]).map(drop)
     }
 
@@ -318,7 +320,8 @@ impl Members {
 
     /// What a node has logged since its last start.
     pub fn output(&self, index: usize) -> String {
-        let (log, start) = (fs::read(self.log(index)).unwrap_or_default(), self.log_starts.get(&index));
+        let log = fs::read(self.log(index)).unwrap_or_default();
+        let start = self.log_starts.get(&index);
         String::from_utf8_lossy(start.and_then(|start| log.get(*start..)).unwrap_or_default()).into_owned()
     }
 

@@ -39,7 +39,8 @@ fn reserve_block() -> Option<(UdpSocket, Range<u16>)> {
     let blocks = (PORTS.start..end - BLOCK).step_by(BLOCK.into());
     // Each process begins elsewhere, because the nodes of the previous one may still be dialling its ports.
     blocks.clone().cycle().skip(std::process::id() as usize % blocks.len()).take(blocks.len()).find_map(|first| {
-        let (guard, ports) = (UdpSocket::bind(loopback(first)).ok()?, first + 1..first + BLOCK);
+        let guard = UdpSocket::bind(loopback(first)).ok()?;
+        let ports = first + 1..first + BLOCK;
         ports.clone().all(is_free).then_some((guard, ports))
     })
 }

@@ -111,7 +111,8 @@ pub fn file_form(bytes: &[u8]) -> Vec<u8> {
 
 /// The body of a request with the header [`FORM`]. Each part has a file name, an optional content type, and bytes.
 pub fn form<'a>(parts: impl IntoIterator<Item = (String, Option<&'a str>, &'a [u8])>) -> Vec<u8> {
-    let (mut body, boundary) = (Vec::new(), FORM.rsplit('=').next().unwrap_or_default());
+    let mut body = Vec::new();
+    let boundary = FORM.rsplit('=').next().unwrap_or_default();
     for (name, kind, bytes) in parts {
         let head = format!("--{boundary}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"{name}\"\r\n");
         let kind = kind.map(|kind| format!("Content-Type: {kind}\r\n")).unwrap_or_default();

@@ -94,7 +94,8 @@ impl<'a> Item<'a> {
 }
 
 pub(crate) fn items(text: &str) -> Vec<Item<'_>> {
-    let (mut items, mut item) = (Vec::new(), Item::default());
+    let mut items = Vec::new();
+    let mut item = Item::default();
     for (number, code) in text.lines().map(str::trim).enumerate() {
         if code.starts_with("#[cfg(") && code.contains("mutations") && !code.contains("not(mutations") {
             item.needs_mutations = true;

@@ -31,7 +31,8 @@ pub(crate) fn copy(workspace: &Workspace, selection: &Selection, target: &Path) 
 
 /// All mistakes of the list.
 pub(crate) fn listed_mutations(workspace: &Workspace) -> Result<Vec<Mutation>> {
-    let (files, mut lists) = (workspace.files()?, Vec::new());
+    let files = workspace.files()?;
+    let mut lists = Vec::new();
     for path in files.iter().filter_map(|path| path.to_str()).filter(|path| mutations::is_listed(path)) {
         let text = fs::read_to_string(workspace.root().join(path)).with_context(|| format!("can't read {path}"))?;
         lists.push((path, text));

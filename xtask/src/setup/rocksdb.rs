@@ -83,7 +83,8 @@ fn compiler_flags() -> String {
 fn build(workspace: &Workspace, config: &LocalConfig, dir: &Path) -> Result<()> {
     let version = workspace.locked_version("rocksdb")?.context("librocksdb-sys is locked, rocksdb is not")?;
     let work = beside(dir, "build");
-    let (lock, flags) = (workspace.root().join("Cargo.lock"), compiler_flags());
+    let lock = workspace.root().join("Cargo.lock");
+    let flags = compiler_flags();
     let build = Build { work: &work, version: &version, lock: &lock, config, flags: &flags };
     let alone = Sources::Single { jobs: memory::compilers(SOURCE_BYTES).unwrap_or(1) };
     let out = match memory::compilers(grouped_sources::COMPILER_BYTES) {

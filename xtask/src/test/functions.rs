@@ -27,7 +27,8 @@ pub(crate) enum Seeds {
 
 /// The test functions of all crates of the workspace, except those whose names come from a macro.
 pub(crate) fn all(workspace: &Workspace, seeds: Seeds) -> Result<Vec<TestFunction>> {
-    let (members, mut functions) = (workspace.members()?, Vec::new());
+    let members = workspace.members()?;
+    let mut functions = Vec::new();
     for file in workspace.files()?.iter().filter(|file| file.extension().is_some_and(|extension| extension == "rs")) {
         let directory = file.ancestors().find(|directory| workspace.root().join(directory).join("Cargo.toml").exists());
         if let Some(member) = members.iter().find(|member| Some(member.dir.as_path()) == directory) {
@@ -46,13 +47,16 @@ pub(crate) fn all(workspace: &Workspace, seeds: Seeds) -> Result<Vec<TestFunctio
 fn of_file(package: &str, file: &Path, text: &str, seeds: Seeds) -> Result<Vec<TestFunction>> {
     let mut functions: Vec<TestFunction> = Vec::new();
     // The configuration of a `proptest!` block stands before its tests. All later tests of the file count as sized.
-    let (mut is_in_test, mut has_sized_config) = (false, false);
+    let mut is_in_test = false;
+    let mut has_sized_config = false;
     for item in items(text) {
         if ITEM_STARTS.iter().any(|start| item.code.starts_with(start)) {
             let name = item.name_after("fn").filter(|name| item.test.is_some() && !name.starts_with('$'));
             is_in_test = name.is_some();
             if let Some(name) = name {
-                let (package, file, name) = (package.to_owned(), file.to_owned(), name.to_owned());
+                let package = package.to_owned();
+                let file = file.to_owned();
+                let name = name.to_owned();
                 functions.push(TestFunction { package, file, name, is_sized: has_sized_config });
             }
         }

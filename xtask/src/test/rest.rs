@@ -24,7 +24,8 @@ pub(crate) fn check(workspace: &Workspace, runner: &Runner<'_>, seeds: Seeds) ->
     for selection in fast_suite::selections() {
         fast.extend(runner.list(&selection)?);
     }
-    let (rest, all) = (runner.list(&selection(workspace, seeds)?)?, runner.list(&["--workspace".to_owned()])?);
+    let rest = runner.list(&selection(workspace, seeds)?)?;
+    let all = runner.list(&["--workspace".to_owned()])?;
     let mut functions = functions::all(workspace, seeds)?;
     let for_mutations = Selection::find(workspace)?;
     functions.retain(|function| !for_mutations.names().any(|name| *name == function.name));
@@ -38,7 +39,8 @@ pub(crate) fn check(workspace: &Workspace, runner: &Runner<'_>, seeds: Seeds) ->
     }
     errors.extend(fast_suite::unused_names(&all).iter().map(|name| format!("`{name}` in fast_suite.rs names no test")));
     ensure!(errors.is_empty(), "the fast suite and the rest don't add up:\n  {}", errors.join("\n  "));
-    let (repeated, others) = (rest.intersection(&fast).count(), rest.difference(&fast).count());
+    let repeated = rest.intersection(&fast).count();
+    let others = rest.difference(&fast).count();
     println!(
         "Of {} tests, the fast suite has {} and the rest {others}. {repeated} ran again at full size.",
         all.len(),
@@ -99,7 +101,8 @@ mod tests {
 
     #[test]
     fn each_test_must_run_exactly_once_at_its_full_size() {
-        let (all, functions) = (tests("quick slow sized"), [function("a", "sized"), function("a", "quick")]);
+        let all = tests("quick slow sized");
+        let functions = [function("a", "sized"), function("a", "quick")];
         let errors = |fast, rest| overlaps_and_gaps(&tests(fast), &tests(rest), &all, &functions).join(", ");
         assert_eq!(errors("quick sized", "slow sized"), "");
         assert_eq!(errors("quick", "slow sized"), "");

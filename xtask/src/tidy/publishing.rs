@@ -118,7 +118,8 @@ mod tests {
     #[test]
     fn exactly_the_internal_crates_say_so() {
         let internal = MANIFEST.replace("A log", INTERNAL);
-        let (listed, later) = ("\n## Internal crates\n| `a` |", "\n## Internal crates\n## Others\n| `a` |");
+        let listed = "\n## Internal crates\n| `a` |";
+        let later = "\n## Internal crates\n## Others\n| `a` |";
         assert_eq!([listed, later].map(|table| findings(&internal, "", table)), [0, 1]);
         assert_eq!([listed, later].map(|table| findings(MANIFEST, "", table)), [1, 0]);
     }

@@ -56,7 +56,10 @@ impl ActiveSegment {
         entries: &[FooterEntry],
     ) -> Self {
         let staged = StagedBytes::default();
-        let (staged_from, synced, written_back, allocated) = (tail, tail, tail, tail);
+        let staged_from = tail;
+        let synced = tail;
+        let written_back = tail;
+        let allocated = tail;
         Self {
             number,
             mark,
@@ -123,7 +126,8 @@ impl ActiveSegment {
             Ok(()) => self.allocated += more,
             Err(error) if is_full(&error) => {
                 // A failed reservation may keep all the space that it found, which other writers need.
-                let (end, allocated) = (self.staged_from, self.allocated);
+                let end = self.staged_from;
+                let allocated = self.allocated;
                 self.release()?;
                 if end < allocated && self.file.allocate(end, allocated - end).is_ok() {
                     self.allocated = allocated;
@@ -185,7 +189,8 @@ impl ActiveSegment {
     pub(crate) fn sync(&mut self) -> Result<u64, StoreFailure> {
         let written = self.write_staged()?;
         self.file.sync_data().map_err(StoreFailure::to(|| format!("sync segment {}", self.number)))?;
-        (self.synced, self.written_back) = (self.tail, self.tail);
+        self.synced = self.tail;
+        self.written_back = self.tail;
         Ok(written)
     }
 

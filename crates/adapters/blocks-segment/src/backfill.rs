@@ -25,7 +25,8 @@ pub(crate) fn backfill(
         let is_earlier = |at: BlockLocation| (at.segment, at.offset) < (segment, offset);
         match kind {
             RecordKind::Block(multihash) => {
-                let (here, known) = (BlockLocation { segment, offset, length }, batch.locate(&multihash)?);
+                let here = BlockLocation { segment, offset, length };
+                let known = batch.locate(&multihash)?;
                 if tracking == DeadRecordTracking::Unread
                     && known.is_none_or(is_earlier)
                     && batch.dead_records(&multihash)?.tombstone <= Some(segment)

@@ -31,7 +31,8 @@ type RowChanges<T> = IndexMap<Multihash, (T, T), RandomState>;
 
 impl IndexBatch {
     pub(crate) fn new(index: &BlockIndex) -> Self {
-        let (locations, dead_record_rows) = (RowChanges::default(), RowChanges::default());
+        let locations = RowChanges::default();
+        let dead_record_rows = RowChanges::default();
         Self { index: index.clone(), locations, dead_record_rows, tombstone_bytes: BTreeMap::new(), tracking: None }
     }
 

@@ -166,7 +166,8 @@ impl Segments {
 
     /// The segment with the largest share of dead bytes, if the share is large enough.
     fn worth_emptying(&self, threshold: CompactionThreshold) -> Option<u64> {
-        let (live_bytes, file_bytes) = (self.space.live_bytes(), self.file_bytes());
+        let live_bytes = self.space.live_bytes();
+        let file_bytes = self.file_bytes();
         let least_percent = match (threshold, self.size_limit) {
             (CompactionThreshold::Thorough, _) => THOROUGH_PERCENT,
             (CompactionThreshold::Lazy, Some(size_limit)) if size_limit.is_pressing(live_bytes, file_bytes) => {

@@ -165,7 +165,9 @@ impl StoreRecovery {
             }
         };
         let reader = Arc::new(SegmentReader::new(index.clone(), SegmentFiles::new(disk.clone(), files.segments)));
-        let (space, damaged, recovered) = (SpaceAccounting::default(), Vec::new(), RecoveryReport::default());
+        let space = SpaceAccounting::default();
+        let damaged = Vec::new();
+        let recovered = RecoveryReport::default();
         Ok(Self {
             disk,
             index,

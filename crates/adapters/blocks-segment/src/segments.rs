@@ -301,7 +301,8 @@ impl Segments {
 
     /// Seals the active segment and begins the next. While too many files are open, only `more_files` changes.
     pub(crate) fn roll(&mut self) -> Result<(), StoreFailure> {
-        let (last, next) = (self.active.number(), self.active.number() + 1);
+        let last = self.active.number();
+        let next = self.active.number() + 1;
         // The file is created first, since too many files may be open. Without a header the file is not a segment yet;
         // the header follows once the last segment is sealed.
         let file = match self.reader.files().create_after(last) {

@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn short_and_long_pieces_keep_their_order() {
-        let (mut staged, mut expected) = (StagedBytes::default(), Vec::new());
+        let mut staged = StagedBytes::default();
+        let mut expected = Vec::new();
         let long = COPIED_BYTES_MAX + 1;
         for (byte, length) in (1..).zip([long, long, 0, 5, COPIED_BYTES_MAX, long, 3, long]) {
             staged.push(&Bytes::from(vec![byte; length]));

@@ -142,7 +142,8 @@ impl SegmentStore {
     pub(crate) fn run(segments: Segments, rebuilder: Option<IndexRebuilder>) -> Result<Self, OpenError> {
         let can_rebuild = rebuilder.is_some();
         let reserve_bytes = segments.options.reserve_bytes;
-        let (reader, recovered) = (CurrentReader::new(segments.reader()), segments.recovered().clone());
+        let reader = CurrentReader::new(segments.reader());
+        let recovered = segments.recovered().clone();
         let status = Arc::new(Mutex::new(segments.status()));
         let (requests, received) = mpsc::channel();
         let writer = WriterThread::new(segments, reader.clone(), rebuilder, received, status.clone());
@@ -156,7 +157,8 @@ impl SegmentStore {
         let threads = thread::available_parallelism().map_or(1, usize::from).clamp(READ_THREADS_MIN, READ_THREADS_MAX);
         let mut readers = Vec::with_capacity(threads);
         for number in 0..threads {
-            let (reader, received) = (reader.clone(), received.clone());
+            let reader = reader.clone();
+            let received = received.clone();
             readers.push(spawn(format!("blocks-read-{number}"), Box::new(move || read_jobs(&reader, &received)))?);
         }
         Ok(Self {

@@ -88,7 +88,8 @@ impl Group {
     fn new(directory: &str, block_bytes: &str) -> Result<Self> {
         let sockets = (0..4).map(|_| UdpSocket::bind("127.0.0.1:0")).collect::<io::Result<Vec<_>>>()?;
         let addresses = sockets.iter().map(|socket| Ok(socket.local_addr()?.to_string())).collect::<Result<_>>()?;
-        let (block_bytes, directory) = (block_bytes.to_owned(), tempfile::tempdir_in(directory)?);
+        let block_bytes = block_bytes.to_owned();
+        let directory = tempfile::tempdir_in(directory)?;
         Ok(Self { running: Vec::new(), addresses, block_bytes, blocks: 0, directory })
     }
 
@@ -168,12 +169,14 @@ fn size(path: &Path) -> io::Result<u64> {
 async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<()> {
     ensure!(bytes >= 8, "a block needs 8 bytes for its number");
     tracing_subscriber::fmt().with_max_level(LevelFilter::WARN).with_writer(io::stderr).init();
-    let (store, directory) = (Flatfs::open(format!("store-{id}"))?, PathBuf::from(format!("raft-{id}")));
+    let store = Flatfs::open(format!("store-{id}"))?;
+    let directory = PathBuf::from(format!("raft-{id}"));
     let blocks = CidBlocks::on_disk(Computing(store.clone()), RedbTable::open(directory.join("blocks.redb"))?)?;
     let builder = RaftNode::builder(id, blocks).members(members).bootstrap();
     let node = builder.on_disk(&directory, FileLog::opener()).transport(quic).start().await?;
     let largest = Arc::new(AtomicU64::new(0));
-    let (measured, watched) = (Arc::clone(&largest), directory.clone());
+    let measured = Arc::clone(&largest);
+    let watched = directory.clone();
     thread::spawn(move || {
         while let Ok(bytes) = size(&watched) {
             measured.fetch_max(bytes, Relaxed);
@@ -225,7 +228,8 @@ async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<(
                 let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
                 let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap_or("unknown").trim();
                 let [log, list] = ["log", "blocks.redb"].map(|name| size(&directory.join(name)).unwrap_or(0) >> 20);
-                let (stats, largest) = (node.stats(), largest.load(Relaxed) >> 20);
+                let stats = node.stats();
+                let largest = largest.load(Relaxed) >> 20;
                 let role = format!("{:?} in term {}", stats.state, stats.term.0);
                 format!(
                     "{role}, peak memory {peak}, log {log} MiB, list {list} MiB, Raft directory at most {largest} MiB"
@@ -245,7 +249,8 @@ async fn cpu_time_per_block(node: &Node, blocks: u64, put: impl Future<Output = 
         let fields = fs::read_to_string("/proc/self/stat")?;
         fields.split(' ').skip(13).take(2).map(|field| Ok(field.parse::<u64>()?)).sum()
     };
-    let (before, text) = (ticks()?, put.await?);
+    let before = ticks()?;
+    let text = put.await?;
     node.snapshot().await?;
     Ok(format!("{text}, {:.1} µs of CPU time per put", (ticks()? - before) as f64 * 1e4 / blocks as f64))
 }
@@ -258,20 +263,25 @@ async fn load(
     numbers: Range<u64>,
     stop: impl Future<Output = Result<(), Error>>,
 ) -> Result<String> {
-    let (begun, first, numbers) = (Instant::now(), numbers.start, Arc::new(Mutex::new(numbers)));
+    let begun = Instant::now();
+    let first = numbers.start;
+    let numbers = Arc::new(Mutex::new(numbers));
     let caller = |_| tokio::spawn(put_all(node.clone(), bytes, Arc::clone(&numbers))).map(|joined| joined?);
     let stop = async { Ok(stop.await.map(|()| numbers.lock().end = 0)?) };
     let (slowest, ()) = try_join(try_join_all((0..callers).map(caller)), stop).await?;
     let (puts, seconds) = (numbers.lock().start - first, begun.elapsed().as_secs_f64());
-    let (rate, slowest) = (puts as f64 / seconds, slowest.into_iter().max().unwrap_or_default());
+    let rate = puts as f64 / seconds;
+    let slowest = slowest.into_iter().max().unwrap_or_default();
     Ok(format!("{seconds:.2} s, {puts} puts, {rate:.0} puts/s, slowest put {slowest:.2?}"))
 }
 
 /// Returns the time of the slowest put, including its retries.
 async fn put_all(node: Node, bytes: usize, numbers: Arc<Mutex<Range<u64>>>) -> Result<Duration> {
-    let (next, mut slowest) = (|| numbers.lock().next(), Duration::ZERO);
+    let next = || numbers.lock().next();
+    let mut slowest = Duration::ZERO;
     while let Some(number) = next() {
-        let (begun, (cid, bytes)) = (Instant::now(), block(number, bytes));
+        let begun = Instant::now();
+        let (cid, bytes) = block(number, bytes);
         let put = CidCommand::put(cid, bytes)?;
         while let Err(error) = node.append_entry(put.clone()).await {
             let may_pass = matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown);

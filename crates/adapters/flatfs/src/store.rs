@@ -140,7 +140,8 @@ impl Flatfs {
     }
 
     fn put(&self, paths: &BlockPaths, bytes: &[u8], space: &mut SpaceBudget) -> io::Result<()> {
-        let (directory, length) = (&self.shared.directory, bytes.len() as u64);
+        let directory = &self.shared.directory;
+        let length = bytes.len() as u64;
         if length > BLOCK_BYTES_MAX {
             return Err(io::Error::new(ErrorKind::InvalidInput, format!("{length} bytes are too many for a block")));
         }
@@ -187,7 +188,8 @@ impl CidStore for Flatfs {
         if let Ok(runtime) = Handle::try_current()
             && let Ok(permit) = Arc::clone(&self.shared.reads).acquire_owned().await
         {
-            let (store, cid) = (self.clone(), *cid);
+            let store = self.clone();
+            let cid = *cid;
             // The closure holds the permit, because the read continues if this future is dropped.
             let read = move || {
                 let _permit = permit;

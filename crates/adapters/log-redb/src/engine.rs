@@ -63,9 +63,11 @@ impl Engine {
 
     /// Verifies all rows and pieces. Returns the groups, and the number of the last transaction.
     pub(crate) fn load(&self) -> Result<(BTreeMap<GroupId, LogState>, u64), redb::Error> {
-        let (mut groups, mut transactions) = (BTreeMap::new(), 0);
+        let mut groups = BTreeMap::new();
+        let mut transactions = 0;
         let transaction = self.database.begin_read()?;
-        let (table, mut joiner) = (transaction.open_table(ROWS)?, EntryJoiner::new(&transaction));
+        let table = transaction.open_table(ROWS)?;
+        let mut joiner = EntryJoiner::new(&transaction);
         let mut rows = table.iter()?;
         while let Some((key, row)) = rows.next().transpose()? {
             let group = GroupId(key.value().0);
@@ -120,11 +122,13 @@ impl LogReader for Engine {
         };
         let record = row(RECORD)?.ok_or(ReadError::UnknownGroup { group })?;
         let record = GroupRecord::decode(group, record.value()).ok_or_else(|| damaged(group, LogIndex(RECORD)))?;
-        let (anchor, last) = (record.anchor.position, last.min(record.last));
+        let anchor = record.anchor.position;
+        let last = last.min(record.last);
         if first <= anchor.index {
             return Err(ReadError::Compacted { group, first, anchor });
         }
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         if last < first {
             return Ok(entries);
         }

@@ -18,7 +18,9 @@ pub(crate) type PieceLayout = fn(usize, usize, usize) -> Vec<usize>;
 /// The [`PieceLayout`] of every log outside tests.
 pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes: usize) -> Vec<usize> {
     let leaf_bytes = |rest: usize| ROW_OVERHEAD_BYTES + head_bytes + rest;
-    let (mut pieces, mut rest, mut pages_bytes) = (Vec::new(), body_bytes, 0);
+    let mut pieces = Vec::new();
+    let mut rest = body_bytes;
+    let mut pages_bytes = 0;
     let whole = leaf_bytes(body_bytes);
     if transaction_bytes < TRANSACTION_BYTES_MIN || whole.next_power_of_two() - whole <= whole / WASTE_DIVISOR {
         return pieces;

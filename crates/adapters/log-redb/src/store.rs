@@ -155,7 +155,8 @@ impl LogStore for RedbLog {
             return Ok(Vec::new());
         }
         let bodies = batches.iter().flat_map(|batch| &batch.entries).map(|entry| entry.body.len()).sum();
-        let (mut bytes, layout) = (0, self.layout);
+        let mut bytes = 0;
+        let layout = self.layout;
         let written = self.write(self.admit(&batches)?, |writer| {
             for batch in &batches {
                 if let Some(from) = batch.truncate_from {

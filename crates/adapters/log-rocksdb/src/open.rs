@@ -345,7 +345,8 @@ fn confront(
 /// The database is in its current or in an earlier state: replay may end early, but never skips a record. Term and vote
 /// are in the watermark before the node answers with them, so no acknowledged vote is lost with the end of the log.
 fn confront_one(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) -> Result<(), OpenError> {
-    let (acknowledged, found) = (mark.hard_state, state.hard_state);
+    let acknowledged = mark.hard_state;
+    let found = state.hard_state;
     let is_older = found.term < acknowledged.term || found == HardState { voted_for: None, ..acknowledged };
     let mut is_cut = is_older && found != acknowledged;
     if is_older {

@@ -156,7 +156,8 @@ fn copy(
     mark: Option<WatermarkRecord>,
     log: &mut RocksLog,
 ) -> Result<(), CopyFailure> {
-    let (group, last) = (old.group, run.last.position);
+    let group = old.group;
+    let last = run.last.position;
     // A reset to the applied position would make the log forget a loss of an earlier term.
     let least = HardState { term: last.term.max(applied_term), voted_for: None };
     let recorded = newest(least, record.map(|record| record.hard_state));
@@ -194,7 +195,8 @@ impl SalvageBatches {
         self.number += 1;
         self.bytes = 0;
         let ticket = PersistTicket::new(self.group, PersistNumber(self.number));
-        let (hard_state, entries) = (self.hard_state.take(), core::mem::take(&mut self.entries));
+        let hard_state = self.hard_state.take();
+        let entries = core::mem::take(&mut self.entries);
         let batch = Batch { hard_state, entries, ..Batch::new(ticket) };
         log.persist(vec![batch]).map(drop).map_err(|error| CopyFailure::Write(error.into()))
     }

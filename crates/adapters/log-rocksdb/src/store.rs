@@ -230,7 +230,8 @@ impl RocksLog {
     /// Raises the watermark to the group's state, which is durable by now.
     fn raise_mark(&mut self, group: GroupId) -> io::Result<()> {
         let member = self.members.get_mut(&group).expect("the caller wrote this member");
-        let (mark, seen) = (member.watermark.mark(), open::seen(&member.state));
+        let mark = member.watermark.mark();
+        let seen = open::seen(&member.state);
         let written = if seen == mark {
             return Ok(());
         } else if seen == (WatermarkRecord { position: seen.position, ..mark }) {
@@ -343,7 +344,8 @@ impl LogStore for RocksLog {
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
         self.alive(CompactError::Poisoned)?;
         let member = self.members.get(&group).ok_or(CompactError::UnknownGroup { group })?;
-        let (anchor, last) = (member.state.anchor, member.state.last.position);
+        let anchor = member.state.anchor;
+        let last = member.state.last.position;
         if last.index < through {
             return Err(CompactError::BeyondEnd { group, through, last });
         }

@@ -14,7 +14,8 @@ pub(crate) fn encrypt(encryptor: Encryptor, mut object: Vec<u8>) -> io::Result<V
     // Ciphertext waits here until the plaintext in its place has been read.
     let pending = RefCell::new(Vec::new());
     let mut writer = encryptor.wrap_output(PendingBytes(&pending))?;
-    let (mut read, mut written) = (0, 0);
+    let mut read = 0;
+    let mut written = 0;
     while read < object.len() {
         let end = object.len().min(read + CHUNK_BYTES as usize);
         writer.write_all(&object[read..end])?;
@@ -55,7 +56,8 @@ fn stored_length(header: &AgeHeader) -> u64 {
 
 /// Overwrites the `chunks` in the [`stored_range`] of `range` with its plaintext. `None` if a chunk isn't authentic.
 pub(crate) fn decrypt(key: &EncryptionKey, header: &AgeHeader, chunks: Vec<u8>, range: &Range<u64>) -> Option<Vec<u8>> {
-    let (object, offset) = (RefCell::new(chunks), stored_range(header, range).start);
+    let object = RefCell::new(chunks);
+    let offset = stored_range(header, range).start;
     let file = PartialFile { header: &header.bytes, chunks: &object, offset, position: 0 };
     let mut reader = Decryptor::new_buffered(BufReader::with_capacity(header.bytes.len(), file))
         .ok()?

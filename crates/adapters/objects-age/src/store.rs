@@ -138,7 +138,8 @@ impl ObjectStore for EncryptedObjects {
                 format!("can't encrypt {name}: the limits are {NAME_BYTES_MAX} bytes per name and 4 GiB per object");
             return Err(ObjectError::new(ErrorKind::Refused, message));
         };
-        let (key, label) = (self.key.clone(), name.to_owned());
+        let key = self.key.clone();
+        let label = name.to_owned();
         let encrypting = spawn_blocking(move || {
             let encryptor = encryptor(&key, &label, length).map_err(|_| io::Error::other("age rejects the key"))?;
             encrypt(encryptor, bytes.into())

@@ -40,7 +40,8 @@ async fn the_store_passes_the_conformance_suite() {
 #[tokio::test]
 async fn lengths_and_ranges_are_exact_at_the_ends_of_chunks() {
     for length in [1, 700, CHUNK - 1, CHUNK, CHUNK + 1, 2 * CHUNK, 2 * CHUNK + 9] {
-        let (inner, content) = (MemoryObjects::new(), content(length));
+        let inner = MemoryObjects::new();
+        let content = content(length);
         opened(&inner).put("x", content.clone()).await.unwrap();
         assert_eq!(only_object(&opened(&inner)).await, ObjectInfo::new("x", length));
         for range in [0..length, length - 1..length, CHUNK - 1..CHUNK + 1, CHUNK..2 * CHUNK] {
@@ -53,7 +54,8 @@ async fn lengths_and_ranges_are_exact_at_the_ends_of_chunks() {
 
 #[tokio::test]
 async fn damage_affects_only_its_chunk() {
-    let (inner, content) = (MemoryObjects::new(), content(2 * CHUNK + 9));
+    let inner = MemoryObjects::new();
+    let content = content(2 * CHUNK + 9);
     opened(&inner).put("x", content.clone()).await.unwrap();
     let stored = stored_bytes(&inner).await;
     let mut flipped = stored.to_vec();
@@ -82,7 +84,8 @@ async fn an_object_that_another_writer_replaced_is_not_damaged() {
 
 #[tokio::test]
 async fn only_an_object_with_the_right_key_and_name_is_read() {
-    let (inner, other) = (MemoryObjects::new(), MemoryObjects::new());
+    let inner = MemoryObjects::new();
+    let other = MemoryObjects::new();
     inner.put("packs/golden.age", LABELLED.into()).await.unwrap();
     assert_eq!(opened(&inner).get("packs/golden", 0..15).await.unwrap(), "golden content\n");
 

@@ -17,7 +17,8 @@ use crate::settings::{CredentialSource, ResolvedSettings, S3Settings};
 
 pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<ObjectStoreAdapter, ObjectError> {
     let ResolvedSettings { endpoint, identity, options, region, ca_bundle } = settings.check()?;
-    let (url, endpoint) = (url(name, prefix), options.endpoint(endpoint, name)?);
+    let url = url(name, prefix);
+    let endpoint = options.endpoint(endpoint, name)?;
     let base = endpoint.as_str().trim_end_matches('/');
     let mut server = ServerInfo::new(base.to_owned());
     server.uses_role = matches!(identity, CredentialSource::Role(_));

@@ -79,7 +79,8 @@ impl Connection {
                 refused(format!("can't set up HTTPS ({cause}): install CA certificates, or name some in AWS_CA_BUNDLE"))
             })
         };
-        let (downloads, uploads) = (build(Client::builder().read_timeout(PAUSE_MAX))?, build(Client::builder())?);
+        let downloads = build(Client::builder().read_timeout(PAUSE_MAX))?;
+        let uploads = build(Client::builder())?;
         Ok(Self { downloads, uploads, endpoint: endpoint.clone(), server })
     }
 
@@ -108,7 +109,9 @@ impl HttpService for Connection {
         if request.headers().get(AUTHORIZATION).is_some_and(|value| value.is_empty()) {
             request.headers_mut().remove(AUTHORIZATION);
         }
-        let (start, length, mut seconds) = (Instant::now(), request.body().content_length() as u64, 0);
+        let start = Instant::now();
+        let length = request.body().content_length() as u64;
+        let mut seconds = 0;
         // The second attempt allows for a proxy that takes the whole upload at once, and passes it on slowly.
         // TCP's keep-alive and user timeout, which reqwest sets, notice a dead server sooner.
         for buffered in [length.min(BUFFERED_BYTES), length] {

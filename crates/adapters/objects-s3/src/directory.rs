@@ -57,7 +57,9 @@ impl DirectoryStore {
         key: &str,
         work: W,
     ) -> impl Future<Output = Result<T, ObjectError>> + use<T, W> {
-        let (site, root, key) = (StoreLocation::Directory(self.root.clone()), self.root.clone(), key.to_owned());
+        let site = StoreLocation::Directory(self.root.clone());
+        let root = self.root.clone();
+        let key = key.to_owned();
         async move {
             let below = String::from(prefix_path(&key)?);
             let done = tokio::task::spawn_blocking(move || fs::metadata(&root).and_then(|_| work(&root, &below))).await;
@@ -80,7 +82,8 @@ impl ObjectStore for DirectoryStore {
     fn list(&self, dir: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
         let opened = self.on_disk("list", dir, DirectoryWalk::new);
         let pages = |walk| stream::try_unfold(walk, next_page);
-        let (site, dir) = (StoreLocation::Directory(self.root.clone()), dir.to_owned());
+        let site = StoreLocation::Directory(self.root.clone());
+        let dir = dir.to_owned();
         let pages = opened.map_ok(move |walk| pages(walk).map_err(move |error| site.explain("list", &dir, &error)));
         pages.try_flatten_stream().map_ok(|page| stream::iter(page).map(Ok)).try_flatten().boxed()
     }

@@ -98,7 +98,8 @@ impl ObjectStore for ObjectStoreAdapter {
             Ok(path) => path,
             Err(error) => return stream::iter([Err(error)]).boxed(),
         };
-        let (site, prefix) = (self.site.clone(), prefix.to_owned());
+        let site = self.site.clone();
+        let prefix = prefix.to_owned();
         self.inner
             .list(Some(&path))
             // Web consoles mark a folder with an empty object of the folder's name.

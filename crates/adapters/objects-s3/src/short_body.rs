@@ -11,7 +11,8 @@ pub(crate) async fn read<E>(pieces: impl Stream<Item = Result<Bytes, E>>) -> Res
 }
 
 pub(crate) async fn read_up_to<E>(pieces: impl Stream<Item = Result<Bytes, E>>, limit: usize) -> Result<Bytes, E> {
-    let (mut pieces, mut body) = (pin!(pieces), Vec::new());
+    let mut pieces = pin!(pieces);
+    let mut body = Vec::new();
     while body.len() < limit
         && let Some(piece) = pieces.next().await
     {

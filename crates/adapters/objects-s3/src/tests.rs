@@ -131,7 +131,8 @@ async fn a_directory_passes_the_suite_and_is_private() {
 
 #[tokio::test]
 async fn a_missing_directory_is_not_an_empty_store() {
-    let (parent, none) = (tempfile::tempdir().unwrap(), S3Settings::new());
+    let parent = tempfile::tempdir().unwrap();
+    let none = S3Settings::new();
     let root = parent.path().join("root");
     is_refused(target(&root).open(&none), "doesn't exist");
     is_refused(target(&root.join("below")).create(&none), "parent folder");
@@ -165,8 +166,10 @@ async fn only_staging_files_below_the_directory_are_removed() {
 
 #[tokio::test]
 async fn odd_names_and_links_stop_no_listing() {
-    let (root, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (store, dir) = (target(root.path()).open(&S3Settings::new()).unwrap(), root.path().join("a"));
+    let root = tempfile::tempdir().unwrap();
+    let elsewhere = tempfile::tempdir().unwrap();
+    let store = target(root.path()).open(&S3Settings::new()).unwrap();
+    let dir = root.path().join("a");
     store.put("a/x", "1".into()).await.unwrap();
     for name in [&b"caf\xe9"[..], b"Icon\r", b"a\tb"] {
         fs::write(dir.join(OsStr::from_bytes(name)), "").unwrap();

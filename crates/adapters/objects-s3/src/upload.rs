@@ -26,7 +26,8 @@ pub(crate) async fn send(
             Body::wrap_stream(pieces(HttpResponseBody::new(body).bytes().await?, moved).map(Ok::<_, Infallible>));
         let request = client.request(head.method, head.uri.to_string()).headers(head.headers).body(body);
         let http_response = request.send().await.map_err(failure)?;
-        let (status, headers) = (http_response.status(), http_response.headers().clone());
+        let status = http_response.status();
+        let headers = http_response.headers().clone();
         let mut response =
             HttpResponse::new(short_body::read(http_response.bytes_stream()).await.map_err(failure)?.into());
         (*response.status_mut(), *response.headers_mut()) = (status, headers);
@@ -48,7 +49,8 @@ pub(crate) async fn while_moving<T>(
     moved_at: watch::Receiver<Instant>,
     pause_max: Duration,
 ) -> Option<T> {
-    let (mut work, start) = (pin!(work), Instant::now());
+    let mut work = pin!(work);
+    let start = Instant::now();
     loop {
         let last = *moved_at.borrow();
         // Buffers drain unseen, and a link that was slow so far needs longer for that.

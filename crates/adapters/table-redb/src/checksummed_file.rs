@@ -125,7 +125,8 @@ fn runs(offset: u64, length: usize) -> Result<impl Iterator<Item = (u64, usize)>
     if offset == 0 || !offset.is_multiple_of(PAGE_BYTES) || !length.is_multiple_of(PAGE_BYTES) {
         return Err(unaligned());
     }
-    let (mut next, end) = (offset / PAGE_BYTES, offset / PAGE_BYTES + length / PAGE_BYTES);
+    let mut next = offset / PAGE_BYTES;
+    let end = offset / PAGE_BYTES + length / PAGE_BYTES;
     Ok(iter::from_fn(move || {
         let first = next;
         next = end.min((first + 1).next_multiple_of(GROUP_PAGES));

@@ -151,7 +151,8 @@ impl WriteBuffer {
         keys: impl IntoIterator<Item = &'a [u8]>,
         sets_max: usize,
     ) -> Vec<BufferedChange> {
-        let (mut found, mut sets) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut sets = 0;
         for key in keys {
             if sets == sets_max {
                 break;

@@ -49,7 +49,9 @@ impl View for BufferedView<'_> {
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
-        let (mut found, mut first, mut page) = (Vec::new(), range.first.to_vec(), limit);
+        let mut found = Vec::new();
+        let mut first = range.first.to_vec();
+        let mut page = limit;
         while found.len() < limit && first.as_slice() < range.end {
             let below = self.below.scan(KeyRange { first: &first, end: range.end }, page)?;
             // More keys may follow a full page.
@@ -68,7 +70,8 @@ impl View for BufferedView<'_> {
             merged.extend(changed);
             found.extend(merged.into_iter().filter_map(|(key, value)| Some((key, value?))).take(wanted));
             // Growing pages get past many removed keys with few scans.
-            (first, page) = (end, page.saturating_mul(2));
+            page = page.saturating_mul(2);
+            first = end;
         }
         Ok(found)
     }

@@ -126,7 +126,8 @@ impl RocksTable {
         set_perf_stats(PerfStatsLevel::EnableCount);
         let counters = PerfContext::default();
         let skipped = || counters.metric(PerfMetric::InternalDeleteSkippedCount);
-        let (skipped_max, mut next) = (skipped() + SKIPPED_KEYS_MAX, None);
+        let skipped_max = skipped() + SKIPPED_KEYS_MAX;
+        let mut next = None;
         let mut rows = self.database.raw_iterator_opt(options);
         rows.seek(prefixed(self.prefix, first));
         while let Some(key) = rows.key().and_then(|key| key.strip_prefix(self.prefix.as_slice())) {

@@ -60,7 +60,8 @@ fn a_filter_in_one_piece_stays_in_the_cache_too() {
 #[test]
 fn no_more_files_are_open_than_asked_for() {
     let temp_dir = tempfile::tempdir().unwrap();
-    let (file, path) = (temp_dir.path().join("row"), temp_dir.path().join("table"));
+    let file = temp_dir.path().join("row");
+    let path = temp_dir.path().join("table");
     let options = Options { open_files_max: 20, ..Options::default() };
     let table = RocksTable::open(&path, &options, IfMissing::Made).unwrap();
     for number in 0..30 {

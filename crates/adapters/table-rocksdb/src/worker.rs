@@ -23,7 +23,8 @@ struct JoinOnDrop(Option<JoinHandle<()>>);
 impl WriterThread {
     /// `None` if no thread can be started.
     pub(crate) fn start(job: impl Fn() -> Result<(), WriteError> + Send + 'static) -> Option<Self> {
-        let ((requests, requested), (done, results)) = (sync_channel(1), sync_channel(1));
+        let (requests, requested) = sync_channel(1);
+        let (done, results) = sync_channel(1);
         let serve = move || while requested.recv().is_ok() && done.send(job()).is_ok() {};
         let thread = Builder::new().name("table-write".into()).spawn(serve).ok()?;
         Some(Self { requests, results, is_running: false, _thread: JoinOnDrop(Some(thread)) })

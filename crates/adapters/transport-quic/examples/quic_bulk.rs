@@ -24,7 +24,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let senders = numbers.next().transpose()?.unwrap_or(16);
 
     let authority = Authority::generate(CLUSTER)?;
-    let (source, target) = (Arc::new(node(&authority, 1)?), Arc::new(node(&authority, 2)?));
+    let source = Arc::new(node(&authority, 1)?);
+    let target = Arc::new(node(&authority, 2)?);
     source.set_peer(NodeId(2), Some(target.local_address().into()));
     let Some(Incoming::Connected(_)) = source.receive().await else { return Err("no connection".into()) };
     let taking = Arc::clone(&target);
@@ -57,7 +58,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 async fn send(source: &Arc<QuicTransport>, body: &Bytes, blocks: usize, senders: usize) {
     let mut sending = JoinSet::new();
     for sender in 0..senders {
-        let (source, body) = (Arc::clone(source), body.clone());
+        let source = Arc::clone(source);
+        let body = body.clone();
         let share = blocks / senders + usize::from(sender < blocks % senders);
         sending.spawn(async move {
             for _ in 0..share {
@@ -70,7 +72,8 @@ async fn send(source: &Arc<QuicTransport>, body: &Bytes, blocks: usize, senders:
 }
 
 fn node(authority: &Authority, id: u64) -> Result<QuicTransport, Box<dyn Error>> {
-    let (node, incarnation) = (NodeId(id), Incarnation::from_bytes([id as u8; 16]));
+    let node = NodeId(id);
+    let incarnation = Incarnation::from_bytes([id as u8; 16]);
     let (transport, _clients) = QuicTransport::bind(QuicConfig {
         listen: ([127, 0, 0, 1], 0).into(),
         credentials: authority.issue(&Subject::Node { cluster: CLUSTER, node, incarnation })?,

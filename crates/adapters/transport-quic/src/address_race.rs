@@ -25,7 +25,8 @@ pub(crate) async fn race<T, E, F: Future<Output = Result<T, E>>>(
     attempt: impl Fn(SocketAddr) -> F,
 ) -> Result<T, Vec<E>> {
     let mut untried = addresses.into_iter();
-    let (mut running, mut errors) = (Vec::<Pin<Box<F>>>::new(), Vec::new());
+    let mut running = Vec::<Pin<Box<F>>>::new();
+    let mut errors = Vec::new();
     let mut delay = pin!(sleep(ATTEMPT_DELAY));
     loop {
         running.extend(untried.next().map(|address| Box::pin(attempt(address))));

@@ -62,7 +62,8 @@ impl Hello {
     #[must_use]
     pub fn new(cluster: ClusterId, peer: Peer, lane: Lane, dial: u64, wire_versions: &RangeInclusive<u16>) -> Self {
         let Peer { node, incarnation, boot } = peer;
-        let (wire_version_min, wire_version_max) = (*wire_versions.start(), *wire_versions.end());
+        let wire_version_min = *wire_versions.start();
+        let wire_version_max = *wire_versions.end();
         Self { magic: MAGIC, cluster, node, incarnation, boot, lane, dial, wire_version_min, wire_version_max }
     }
 

@@ -47,7 +47,8 @@
 //! let cluster = ClusterId::from_bytes([7; 16]);
 //! let authority = Authority::generate(cluster)?;
 //! let node = |id: u64| {
-//!     let (node, incarnation) = (NodeId(id), Incarnation::from_bytes([id as u8; 16]));
+//!     let node = NodeId(id);
+//!     let incarnation = Incarnation::from_bytes([id as u8; 16]);
 //!     QuicTransport::bind(QuicConfig {
 //!         listen: ([127, 0, 0, 1], 0).into(),
 //!         credentials: authority.issue(&Subject::Node { cluster, node, incarnation }).expect("a fresh certificate"),
@@ -61,7 +62,8 @@
 //!         limits: QuicLimits::default(),
 //!     })
 //! };
-//! let ((one, _clients), (two, _)) = (node(1)?, node(2)?);
+//! let (one, _clients) = node(1)?;
+//! let (two, _) = node(2)?;
 //! one.set_peer(NodeId(2), Some(two.local_address().into()));
 //! let Some(Incoming::Connected(Peer { node, .. })) = two.receive().await else { panic!("nobody came") };
 //! assert_eq!(node, NodeId(1));

@@ -207,7 +207,8 @@ impl QuicTransport {
     ///
     /// Never resolves while the transport works, nor once it is gone. Cancel-safe.
     pub fn failed(&self) -> impl Future<Output = SocketFailed> + Send + use<> {
-        let (mut is_deaf, listen) = (self.shared.is_deaf.subscribe(), self.shared.local);
+        let mut is_deaf = self.shared.is_deaf.subscribe();
+        let listen = self.shared.local;
         async move {
             if is_deaf.wait_for(|is_deaf| *is_deaf).await.is_err() {
                 core::future::pending::<()>().await;
@@ -520,7 +521,8 @@ impl TransportShared {
         let remote = pair.control.connection.remote_address();
         tracing::info!(node = %peer.node, boot = %peer.boot, %remote, "peer_connected");
         let budget = self.bulks.budget(peer);
-        let (limits, revoked_keys) = (self.limits, self.identity.revoked_keys.clone());
+        let limits = self.limits;
+        let revoked_keys = self.identity.revoked_keys.clone();
         self.tasks.spawn(async move {
             let why = link::carry(link, pair, budget, &limits, &revoked_keys).await;
             tracing::info!(node = %peer.node, boot = %peer.boot, %remote, why, "peer_disconnected");

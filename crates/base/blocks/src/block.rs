@@ -184,7 +184,8 @@ mod tests {
 
     #[test]
     fn a_copy_needs_the_bytes_and_the_checksum_of_the_block() {
-        let (block, other) = (Block::hash(HashCode::Sha2_256, "right"), Block::hash(HashCode::Sha2_256, "wrong"));
+        let block = Block::hash(HashCode::Sha2_256, "right");
+        let other = Block::hash(HashCode::Sha2_256, "wrong");
         let copy = Bytes::copy_from_slice(b"right");
         let copied = block.with_copy(copy.clone()).unwrap();
         assert!(copied == block && copied.bytes().as_ptr() == copy.as_ptr());

@@ -171,7 +171,8 @@ impl PartialEq for Multihash {
     /// Compares short pieces, which needs no call to the C library. The bytes determine the length.
     #[inline]
     fn eq(&self, other: &Self) -> bool {
-        let ((ours, our_rest), (theirs, their_rest)) = (self.bytes.as_chunks::<16>(), other.bytes.as_chunks::<16>());
+        let (ours, our_rest) = self.bytes.as_chunks::<16>();
+        let (theirs, their_rest) = other.bytes.as_chunks::<16>();
         ours.iter().zip(theirs).all(|(ours, theirs)| ours == theirs) && our_rest == their_rest
     }
 }

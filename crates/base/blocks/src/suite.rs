@@ -185,7 +185,8 @@ async fn nothing_is_there_before_it_was_put<F: StoreFactory>(factory: &F) -> Che
 
 async fn a_deleted_block_is_gone<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
-    let (gone, kept) = (numbered(1), numbered(2));
+    let gone = numbered(1);
+    let kept = numbered(2);
     store.put_many(&[gone.clone(), kept.clone()]).await?;
     for _ in 0..3 {
         same("delete", store.delete(*gone.multihash()).await?, DeleteOutcome::Deleted)?;
@@ -202,10 +203,13 @@ async fn a_deleted_block_is_gone<F: StoreFactory>(factory: &F) -> CheckResult {
 
 async fn results_come_in_request_order<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
-    let (a, b, absent) = (numbered(1), numbered(2), *numbered(3).multihash());
+    let a = numbered(1);
+    let b = numbered(2);
+    let absent = *numbered(3).multihash();
     let put = store.put_many(&[b.clone(), a.clone(), b.clone()]).await?;
     same("put_many", put, vec![PutOutcome::Created, PutOutcome::Created, PutOutcome::AlreadyPresent])?;
-    let (a_name, b_name) = (*a.multihash(), *b.multihash());
+    let a_name = *a.multihash();
+    let b_name = *b.multihash();
     let got = store.get_many(&[a_name, absent, b_name, a_name]).await?;
     let expected = vec![Lookup::Present(a.clone()), Lookup::Absent, Lookup::Present(b), Lookup::Present(a)];
     same("get_many", got, expected)?;
@@ -458,7 +462,8 @@ async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, shutdown_m
     for round in 0..4 {
         let store = factory.open(&place).await?;
         for earlier in 0..round {
-            let (kept, gone) = (numbered(2 * earlier), numbered(2 * earlier + 1));
+            let kept = numbered(2 * earlier);
+            let gone = numbered(2 * earlier + 1);
             same("a kept block", store.get(*kept.multihash()).await?, Lookup::Present(kept))?;
             same("a deleted block", store.get(*gone.multihash()).await?, Lookup::Absent)?;
         }

@@ -25,9 +25,11 @@ impl<T: Display> Display for Escaped<T> {
 
 /// Replaces control characters, marks of direction and invisible characters, except where a script or an emoji needs them.
 pub fn replace_hidden(text: &str, replacement: impl Fn(char) -> String) -> String {
-    let (mut shown, mut rest) = (String::with_capacity(text.len()), text.chars());
+    let mut shown = String::with_capacity(text.len());
+    let mut rest = text.chars();
     while let Some(letter) = rest.next() {
-        let (before, after) = (shown.chars().next_back(), rest.clone().next());
+        let before = shown.chars().next_back();
+        let after = rest.clone().next();
         if is_hidden(letter) && !is_needed(before.unwrap_or(' '), letter, after.unwrap_or(' ')) {
             shown += &replacement(letter);
             continue;

@@ -235,7 +235,8 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
     }
 
     fn reader(&self) -> Arc<dyn LogReader> {
-        let (faults, poisoned) = (self.faults.clone(), Arc::clone(&self.poisoned));
+        let faults = self.faults.clone();
+        let poisoned = Arc::clone(&self.poisoned);
         Arc::new(FaultyReader { inner: self.inner.reader(), faults, poisoned })
     }
 

@@ -225,7 +225,8 @@ impl LogStore for MemoryLog {
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
         let mut contents = self.view.live().map_err(|DiskDetached| CompactError::Poisoned)?;
         let log = contents.groups.get_mut(&group).ok_or(CompactError::UnknownGroup { group })?;
-        let (anchor, last) = (log.state.anchor, log.state.last.position);
+        let anchor = log.state.anchor;
+        let last = log.state.last.position;
         if last.index < through {
             return Err(CompactError::BeyondEnd { group, through, last });
         }
@@ -327,7 +328,8 @@ impl GroupLog {
             return;
         }
         *self = older;
-        (self.state.hard_state, self.state.lost_tail) = (hard_state, lost_tail);
+        self.state.hard_state = hard_state;
+        self.state.lost_tail = lost_tail;
         self.state.lose_tail(last.position.index);
     }
 

@@ -175,7 +175,8 @@ impl LogState {
     /// [`InvalidChange::OutOfOrder`], [`InvalidChange::BreaksChain`] and [`InvalidChange::ForeignBody`].
     pub fn append(&mut self, entry: &Entry) -> Result<(), InvalidChange> {
         let head = &entry.head;
-        let (position, last) = (head.position, self.last.position);
+        let position = head.position;
+        let last = self.last.position;
         let in_order = last.index < position.index && position.index == last.index.next() && last.term <= position.term;
         if !in_order {
             return Err(InvalidChange::OutOfOrder { position, last });

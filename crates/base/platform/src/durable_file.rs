@@ -152,7 +152,8 @@ mod tests {
         let file = dir.path().join("addresses.toml");
         replace(&file, b"first").unwrap();
         replace(&file, b"second").unwrap();
-        let (made, dir) = (fs::metadata(&file).unwrap(), fs::metadata(dir.path()).unwrap());
+        let made = fs::metadata(&file).unwrap();
+        let dir = fs::metadata(dir.path()).unwrap();
         assert_eq!((made.uid(), made.mode() & 0o777), (dir.uid(), 0o600));
         assert_eq!(fs::read(&file).unwrap(), b"second");
     }

@@ -189,7 +189,8 @@ impl<R: Clone> Connections<R> {
             let _credit = flight.credit().await;
             give(flight.route.clone(), transfer).await
         };
-        let (mut giving, mut ended) = (pin!(giving), pin!(flight.ended.cancelled()));
+        let mut giving = pin!(giving);
+        let mut ended = pin!(flight.ended.cancelled());
         let given = poll_fn(|context| {
             if ended.as_mut().poll(context).is_ready() {
                 return Poll::Ready(Err(BulkError::Lost { peer: to }));

@@ -18,7 +18,8 @@
 //! # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
 //! let peer = |id| Peer { node: NodeId(id), incarnation: Incarnation::from_bytes([id as u8; 16]), boot: BootNonce(7) };
 //! let network = Network::new();
-//! let (one, two) = (network.endpoint(peer(1)), network.endpoint(peer(2)));
+//! let one = network.endpoint(peer(1));
+//! let two = network.endpoint(peer(2));
 //! one.set_peer(NodeId(2), Some(network.address()));
 //!
 //! assert_eq!(two.receive().await, Some(Incoming::Connected(peer(1))));

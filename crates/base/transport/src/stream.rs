@@ -69,7 +69,9 @@ pub async fn carry_frames<R>(
         }
         Ok(())
     };
-    let (mut incoming, mut outgoing, mut ended) = (pin!(incoming), pin!(outgoing), pin!(connection.ended()));
+    let mut incoming = pin!(incoming);
+    let mut outgoing = pin!(outgoing);
+    let mut ended = pin!(connection.ended());
     poll_fn(|context| {
         if ended.as_mut().poll(context).is_ready() {
             return Poll::Ready(Ok(()));

@@ -131,7 +131,8 @@ impl Membership {
             membership.removed_through = Some(NodeId(take_u64(&mut rest)?)).filter(|node| *node != NodeId(0));
         }
         while !rest.is_empty() {
-            let (node, length) = (NodeId(take_u64(&mut rest)?), take_u64(&mut rest)?);
+            let node = NodeId(take_u64(&mut rest)?);
+            let length = take_u64(&mut rest)?;
             let length = usize::try_from(length).map_err(|_| DecodeMembershipError)?;
             let (address, left) = rest.split_at_checked(length).ok_or(DecodeMembershipError)?;
             let address = core::str::from_utf8(address).map_err(|_| DecodeMembershipError)?;

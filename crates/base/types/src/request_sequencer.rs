@@ -11,7 +11,8 @@ use crate::session::{PENDING_COMMANDS_MAX, RequestId, Sequence, SessionId};
 /// use blockraft_types::{LogIndex, Sequence, SessionId, RequestSequencer};
 ///
 /// let mut turns = RequestSequencer::new(SessionId { opened: LogIndex(7), number: 0 });
-/// let (first, second) = (turns.begin(1).unwrap(), turns.begin(1).unwrap());
+/// let first = turns.begin(1).unwrap();
+/// let second = turns.begin(1).unwrap();
 /// turns.end(second);
 /// assert_eq!(turns.request_id(first).first_unanswered, first);
 /// turns.end(first);

@@ -64,7 +64,8 @@ fn a_ticket_becomes_the_receipt_of_its_own_batch() {
 
 #[test]
 fn the_chain_digest_covers_the_parts_of_an_entry_in_order() {
-    let (members, body) = (membership(3), BodyDigest::of(b"body"));
+    let members = membership(3);
+    let body = BodyDigest::of(b"body");
     let before = ChainDigest::genesis(ClusterId::from_bytes([0; 16]), GroupId(0), &members);
     let position = Position { term: Term(5), index: LogIndex(6) };
     let digest = members.digest();
@@ -74,7 +75,9 @@ fn the_chain_digest_covers_the_parts_of_an_entry_in_order() {
         (EntryKind::Membership(Box::new(members)), &[2], digest.as_bytes()),
     ];
     for (kind, tag, membership) in kinds {
-        let (term, index, bytes) = (5_u64.to_le_bytes(), 6_u64.to_le_bytes(), 4_u32.to_le_bytes());
+        let term = 5_u64.to_le_bytes();
+        let index = 6_u64.to_le_bytes();
+        let bytes = 4_u32.to_le_bytes();
         let parts = [before.as_bytes().as_slice(), &term, &index, tag, membership, &bytes, body.as_bytes()].concat();
         let expected = xxhash_rust::xxh3::xxh3_128(&parts).to_le_bytes();
         assert_eq!(before.extended(position, &kind, 4, body).as_bytes(), &expected, "{kind:?}");

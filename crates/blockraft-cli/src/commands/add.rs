@@ -162,7 +162,8 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Co
     print(&entries, &arguments, output)?;
     if let Some(client) = client {
         client.close().await;
-        let (created, present) = (written.created, written.present);
+        let created = written.created;
+        let present = written.present;
         if written.blocks() > 1 && !arguments.quiet {
             let all = size::human(written.bytes);
             output.remark(format_args!(

@@ -144,7 +144,8 @@ fn print(measured: &BenchResult, output: &mut Output) -> Result<(), CommandError
         BenchOperation::Put => "put",
         BenchOperation::Get => "get",
     };
-    let (rate, bytes) = (measured.rate(), measured.rate() * measured.block_bytes as f64);
+    let rate = measured.rate();
+    let bytes = measured.rate() * measured.block_bytes as f64;
     let [median, slowest] = [0.5, 0.99].map(|share| ms(measured.times.quantile(share)));
     let failed = measured.failed;
     let failures = if failed == 0 { String::new() } else { format!(", {failed} failed") };

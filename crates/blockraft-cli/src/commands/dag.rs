@@ -142,7 +142,8 @@ async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<Exit, Co
     let value = codec::decode(arguments.input_codec, &bytes).map_err(|error| CommandError::failed(&attempt, &error))?;
     let body = codec::encode(arguments.store_codec, &value).map_err(|error| CommandError::failed(&attempt, &error))?;
     let block = Block::hash(HashCode::Sha2_256, body);
-    let (cid, bytes) = (block.cid(arguments.store_codec), block.bytes().len());
+    let cid = block.cid(arguments.store_codec);
+    let bytes = block.bytes().len();
     let client = arguments.connection.connect().await?;
     client.put_blocks(vec![block]).await.map_err(|error| file_failure(&attempt, &error))?;
     client.close().await;

@@ -37,7 +37,8 @@ pub(crate) struct DevArguments {
 
 pub(crate) async fn run(arguments: &DevArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let listen = |kind| signal(kind).map_err(|error| CommandError::failed("listening for signals", &error));
-    let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
+    let mut interrupt = listen(SignalKind::interrupt())?;
+    let mut terminate = listen(SignalKind::terminate())?;
     terminate_at_hang_up()?;
     let mut signalled = async || {
         tokio::select! {

@@ -77,18 +77,28 @@ async fn look(access: &ClientAccess, entry: &Entry) -> Result<Content, OpenError
 }
 
 fn print(entry: &Entry, content: Result<Content, OpenError>, output: &mut Output) -> Result<Exit, CommandError> {
-    let (cid, name) = (&entry.cid, String::from_utf8_lossy(&entry.name));
-    let (mut kind, mut bytes, mut target, mut error, mut exit) = ("unknown", None, None, None, Exit::Done);
+    let cid = &entry.cid;
+    let name = String::from_utf8_lossy(&entry.name);
+    let mut kind = "unknown";
+    let mut bytes = None;
+    let mut target = None;
+    let mut error = None;
+    let mut exit = Exit::Done;
     match content {
-        Ok(Content::File { bytes: length }) => (kind, bytes) = ("file", Some(length)),
+        Ok(Content::File { bytes: length }) => {
+            kind = "file";
+            bytes = Some(length);
+        }
         Ok(Content::Directory) => kind = "folder",
         Ok(Content::Symlink { target: to }) => {
-            (kind, target) = ("link", Some(String::from_utf8_lossy(&to).into_owned()));
+            target = Some(String::from_utf8_lossy(&to).into_owned());
+            kind = "link";
         }
         Err(failed) => {
             let failure = file_failure(format_args!("looking at {}", escaped(&name)), &failed);
             output.complain_of(&failure);
-            (exit, error) = (failure.exit, Some(failure.message));
+            exit = failure.exit;
+            error = Some(failure.message);
         }
     }
     let length = bytes.map_or_else(|| "-".to_owned(), |bytes| bytes.to_string());

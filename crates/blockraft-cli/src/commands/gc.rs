@@ -51,7 +51,8 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
             output.remark(ABOUT_SPACE);
         }
         if spared_blocks > 0 {
-            let (length, reason) = (size::human(spared_bytes), why_spared(&client).await);
+            let length = size::human(spared_bytes);
+            let reason = why_spared(&client).await;
             output.remark(format_args!("spared: {spared_blocks}  {length}. {reason}"));
         }
         client.close().await;
@@ -91,7 +92,8 @@ async fn why_spared(client: &Client) -> String {
 
 async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<GcSweep, CommandError> {
     let mut all = GcSweep::default();
-    let (tally, mut waited_seconds) = (BlockCounter::new(output.format()), 0);
+    let tally = BlockCounter::new(output.format());
+    let mut waited_seconds = 0;
     loop {
         tally.show("removed", all.blocks, all.bytes);
         let page = client.sweep(all.next).await;
@@ -129,7 +131,8 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
 
 /// Names the first incomplete pins, and the commands that end a pause. The node's refusal names no pin.
 async fn how_to_go_on(client: &Client) -> String {
-    let (mut pins, mut found) = (client.pin_set().list(), Vec::new());
+    let mut pins = client.pin_set().list();
+    let mut found = Vec::new();
     let search = async {
         while found.len() < NAMED_PINS_MAX
             && let Ok(Some(pin)) = pins.next().await
@@ -170,7 +173,8 @@ async fn survey(client: &Client, tally: BlockCounter) -> Result<GarbageSurvey, D
 
 /// What a continuous collection does, or would do.
 fn about_continuous(survey: &GarbageSurvey) -> String {
-    let (old, length) = (survey.old_blocks, size::human(survey.old_bytes));
+    let old = survey.old_blocks;
+    let length = size::human(survey.old_bytes);
     let GarbageSurvey { grace_seconds, known_seconds, .. } = *survey;
     let (state, verb) = match survey.mode {
         GcMode::Off => ("off", "would remove"),

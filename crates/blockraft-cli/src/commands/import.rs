@@ -155,7 +155,8 @@ async fn import_all(
     };
     let stdin = [PathBuf::from("-")];
     let files = if arguments.files.is_empty() { &stdin } else { arguments.files.as_slice() };
-    let (mut parts, mut exit) = (Vec::new(), Exit::Done);
+    let mut parts = Vec::new();
+    let mut exit = Exit::Done;
     let put_all = async {
         for path in files {
             match put(client, path, options, output).await {
@@ -182,7 +183,8 @@ async fn import_all(
 /// The parts of a split file repeat the root, or name the empty identity CID in its place.
 fn keep_distinct(roots: &mut Vec<Cid>) {
     let is_placeholder = |root: &Cid| matches!(root.target(), CidTarget::Inline(bytes) if bytes.is_empty());
-    let (has_real, mut seen) = (!roots.iter().all(is_placeholder), BTreeSet::new());
+    let has_real = !roots.iter().all(is_placeholder);
+    let mut seen = BTreeSet::new();
     roots.retain(|root| !(has_real && is_placeholder(root)) && seen.insert(root.clone()));
 }
 
@@ -290,7 +292,8 @@ async fn report(
             }
         }
     }
-    let (created, present) = (written.created, written.present);
+    let created = written.created;
+    let present = written.present;
     output.remark(format_args!(
         "{} in {} blocks: {created} created, {present} already present",
         size::human(written.bytes),

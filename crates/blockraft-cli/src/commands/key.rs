@@ -187,7 +187,8 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
         return Ok(Exit::Done);
     }
     let storing = async |keys: KeySet| {
-        let (mut exit, mut skipped) = (Exit::Done, Vec::new());
+        let mut exit = Exit::Done;
+        let mut skipped = Vec::new();
         for key in &found {
             if name.is_none() && !key.is_needed(keys.list()) {
                 skipped.push(key.name.as_str());
@@ -256,7 +257,8 @@ fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, CommandError> {
 }
 
 async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<Exit, CommandError> {
-    let (list, mut exit) = (keys.list(), Exit::Done);
+    let list = keys.list();
+    let mut exit = Exit::Done;
     for name in only.map_or_else(|| list.names(), |name| vec![name]) {
         match keys.copy(name).await {
             Ok(mut copied) => {

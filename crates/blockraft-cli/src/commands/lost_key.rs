@@ -259,7 +259,8 @@ async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Com
 }
 
 async fn listed(client: &Client, output: &Output) -> Result<Vec<RevokedKeyEntry>, CommandError> {
-    let (mut keys, mut after) = (Vec::new(), None);
+    let mut keys = Vec::new();
+    let mut after = None;
     loop {
         let page = client.references(LOST_KEYS, after.as_deref(), u32::MAX, Consistency::Linearizable).await;
         let page = page.map_err(|error| failure(&error))?;

@@ -209,7 +209,8 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
             change_members(&connection, reconfigure(None, Some(id)), data_loss, None, output).await
         }
         MembersCommand::Replace(ReplaceArguments { old, with, data_loss, connection }) => {
-            let (old, with) = (connection.id_of(&old).await?, connection.id_of(&with).await?);
+            let old = connection.id_of(&old).await?;
+            let with = connection.id_of(&with).await?;
             change_members(&connection, reconfigure(Some(with), Some(old)), data_loss, None, output).await
         }
         MembersCommand::Revert(RevertArguments { connection }) => {

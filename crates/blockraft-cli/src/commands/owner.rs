@@ -81,7 +81,8 @@ async fn set(arguments: SetArguments, output: &mut Output) -> Result<Exit, Comma
     let mut update = OwnerUpdate::default();
     update.quota = (no_quota || quota.is_some()).then_some(quota);
     update.may_share = (share || no_share).then_some(share);
-    (update.grant, update.revoke) = (grant, revoke.clone());
+    update.grant = grant;
+    update.revoke = revoke.clone();
     let client = of.connection.connect().await?;
     let before = find_owner(&client, &of.owner).await.map_err(|error| pin::failure(&error))?;
     client.set_owner(of.owner.as_str(), update).await.map_err(|error| pin::failure(&error))?;
@@ -103,7 +104,8 @@ pub(crate) fn remark_on_new(owner: &Owner, quota: Option<u64>, output: &Output) 
 }
 
 async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
-    let (client, mut after) = (arguments.connection.connect().await?, None::<String>);
+    let client = arguments.connection.connect().await?;
+    let mut after = None::<String>;
     loop {
         let mut page = client.owners(after.as_deref()).await.map_err(|error| pin::failure(&error))?;
         let garbage = client.owner_garbage(&page).await.map_err(|error| pin::failure(&error))?;

@@ -177,7 +177,8 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
         PinCommand::Expire { when, overdue: true, pins } => {
             let client = pins.connection.connect().await?;
             require_owner(&client, pins.owner.as_ref()).await?;
-            let (time, now) = (when.resolve(&client).await?.map(|it| it.time), client.cluster_time().await);
+            let time = when.resolve(&client).await?.map(|it| it.time);
+            let now = client.cluster_time().await;
             let exit = renewal::renew_overdue(&pins.pin_set(&client), time, now, output).await;
             client.close().await;
             exit
@@ -226,7 +227,8 @@ enum PinOperation {
 async fn roots_of(arguments: &PinArguments, output: &mut Output) -> Result<(Client, Vec<Cid>, Exit), CommandError> {
     let paths = if arguments.cids.is_empty() { root_list::read().await? } else { arguments.cids.clone() };
     let client = arguments.connection.connect().await?;
-    let (mut roots, mut exit) = (Vec::new(), Exit::Done);
+    let mut roots = Vec::new();
+    let mut exit = Exit::Done;
     for path in paths {
         match resolved(&client, path).await {
             Ok(cid) => roots.push(cid),
@@ -248,9 +250,10 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
         PinOperation::Add(_, expiry) | PinOperation::Expire(_, expiry) => expiry.resolve(&client).await?,
         PinOperation::Edit(..) | PinOperation::Remove(_) => None,
     };
-    let (mut exit, mut is_incomplete) = (Exit::Done, false);
-    let (pins, reachability) =
-        (arguments.pin_set(&client).expiring(deadline.map(|it| it.time)), Reachability::default());
+    let mut exit = Exit::Done;
+    let mut is_incomplete = false;
+    let pins = arguments.pin_set(&client).expiring(deadline.map(|it| it.time));
+    let reachability = Reachability::default();
     let mut cids = core::pin::pin!(reachability.while_there(&roots));
     while let Some(cid) = cids.next().await {
         let mut extent = arguments.extent();
@@ -379,8 +382,10 @@ async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, 
     let client = connection.connect().await?;
     require_owner(&client, owner.as_ref()).await?;
     let pins = owner.iter().fold(client.pin_set(), |pins, owner| pins.of_owner(owner.as_str()));
-    let (mut search, mut is_first) = (PinSearch::default(), true);
-    (search.text, search.is_stuck) = (text.unwrap_or_default(), stuck);
+    let mut search = PinSearch::default();
+    let mut is_first = true;
+    search.text = text.unwrap_or_default();
+    search.is_stuck = stuck;
     let now = client.cluster_time().await;
     loop {
         let page = pins.search(&search).await.map_err(|error| failure(&error))?;
@@ -454,7 +459,8 @@ async fn list_cover(
     arguments: &PinLsArguments,
     output: &mut Output,
 ) -> Result<bool, CommandError> {
-    let (mut after, mut is_found) = (None, false);
+    let mut after = None;
+    let mut is_found = false;
     loop {
         let page = client.pin_set().covering(cid, after).await.map_err(|error| failure(&error))?;
         for found in &page.pins {

@@ -95,7 +95,9 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, C
     for (path, DataDirSurvey { cluster, remnant }, rolled_back) in &surveys {
         let reachability = remnant.reach();
         let is_furthest = Some(reachability) == furthest;
-        let (node, term, last) = (remnant.node, remnant.hard_state.term, remnant.last);
+        let node = remnant.node;
+        let term = remnant.hard_state.term;
+        let last = remnant.last;
         let Membership { voters, outgoing, learners, .. } = remnant.membership();
         let mark = if is_furthest { "  furthest" } else { "" };
         let loss =
@@ -194,7 +196,8 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
     };
     let position = succession.entry.head.position;
     let removed = ids(succession.removed);
-    let (last, committed) = (position.index.previous(), remnant.committed.min(position.index.previous()));
+    let last = position.index.previous();
+    let committed = remnant.committed.min(position.index.previous());
     output.line(
         format_args!(
             "recovered: node {node} alone votes, from entry {} of term {} on; removed for ever: {}",

@@ -132,7 +132,8 @@ async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, Co
         let page = client.references(&prefix, after.as_deref(), u32::MAX, consistency.get()).await;
         let page = page.map_err(|error| failure(&error))?;
         for reference in page.references {
-            let (name, target) = (&reference.name, &reference.current.target);
+            let name = &reference.name;
+            let target = &reference.current.target;
             if is_reserved(name) && !is_reserved(&prefix) {
                 continue;
             }
@@ -172,7 +173,8 @@ async fn get(arguments: RefGetArguments, shown: ReferenceView, output: &mut Outp
         return output.line(&current.target, || object(&name, &current)).map(|()| Exit::Done);
     };
     for setting in [current].iter().chain(&history) {
-        let (cid, time) = (&setting.target, times.get(&setting.set.index.0).copied());
+        let cid = &setting.target;
+        let time = times.get(&setting.set.index.0).copied();
         let text = if long { format!("{cid}  {}", time.map_or("-".to_owned(), utc)) } else { cid.to_string() };
         let mut object = object(&name, setting);
         if let Some(time) = time {
@@ -290,7 +292,8 @@ async fn pin_and_move(
 async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RefKeepArguments { name, versions, connection } = arguments;
     value_parsers::warn_of_label(&name, output);
-    let (client, shown) = (connection.connect().await?, escaped(&name));
+    let client = connection.connect().await?;
+    let shown = escaped(&name);
     let target = current(&client, &name).await?;
     if let Some(versions) = versions {
         let removals = PinRemovals::of_versions(&client, &name, output).await;
@@ -327,7 +330,8 @@ pub(crate) async fn warn_of_redirects(client: &Client, root: &Cid, output: &Outp
 
 async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
-    let (mut exit, mut deleted) = (Exit::Done, Vec::new());
+    let mut exit = Exit::Done;
+    let mut deleted = Vec::new();
     for name in &arguments.names {
         value_parsers::warn_of_label(name, output);
         let removals = PinRemovals::of_versions(&client, name, output).await;

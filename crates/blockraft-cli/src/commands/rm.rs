@@ -33,7 +33,8 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
     let reachability = Reachability::default();
     let deleting = reachability.while_there(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
     let mut deleting = std::pin::pin!(deleting.buffered(DELETES_AHEAD));
-    let (mut exit, mut held) = (Exit::Done, None);
+    let mut exit = Exit::Done;
+    let mut held = None;
     let mut was_postponed = false;
     while let Some((cid, deleted)) = deleting.next().await {
         let (ended, word, error) = match deleted {

@@ -51,7 +51,8 @@ pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Resul
     let catalogs = if only.is_none() { Some(catalogs.compare(&client, &members).await) } else { None };
     catalogs.iter().for_each(|catalogs| catalogs.report(&nodes, output));
     let copies = nodes.iter().filter_map(|node| of_node(&members, *node)).map(|group| group.blocks).sum();
-    let (progress, losses) = (TransferProgress::of_copies(copies, output.format()), RefCell::default());
+    let progress = TransferProgress::of_copies(copies, output.format());
+    let losses = RefCell::default();
     let passes = join_all(nodes.iter().map(|node| pass(&client, *node, &progress, &losses))).await;
     progress.finish();
     for (node, pass) in nodes.iter().zip(&passes) {
@@ -89,7 +90,9 @@ struct ScrubTotals {
 }
 
 async fn pass(client: &Client, node: NodeId, progress: &TransferProgress, losses: &RefCell<LostBlocks>) -> ScrubTotals {
-    let (mut pass, mut cursor, mut retries) = (ScrubTotals::default(), None, 0);
+    let mut pass = ScrubTotals::default();
+    let mut cursor = None;
+    let mut retries = 0;
     loop {
         let page = match client.scrub(node, cursor).await {
             Ok(page) => page,
@@ -107,7 +110,8 @@ async fn pass(client: &Client, node: NodeId, progress: &TransferProgress, losses
         pass.repaired += page.repaired;
         pass.unrepairable += page.unrepairable.len();
         losses.borrow_mut().note(node, &page.unrepairable);
-        (cursor, retries) = (page.next, 0);
+        cursor = page.next;
+        retries = 0;
         if cursor.is_none() {
             return pass;
         }
@@ -150,7 +154,8 @@ async fn remark_on_bucket(client: &Client, node: NodeId, output: &mut Output) {
 
 fn print_losses(losses: &LostBlocks, members: usize, output: &mut Output) -> Result<(), CommandError> {
     for (name, loss) in &losses.blocks {
-        let (cid, is_lost) = (Cid::v1(Codec::RAW, *name).to_string(), loss.nodes.len() == members);
+        let cid = Cid::v1(Codec::RAW, *name).to_string();
+        let is_lost = loss.nodes.len() == members;
         let nodes: Vec<_> = loss.nodes.iter().map(|node| format!("node {node}")).collect();
         let location = if is_lost { "any member".to_owned() } else { nodes.join(", ") };
         let mut lines = vec![format!("{cid}  no good copy at {location}")];

@@ -29,7 +29,8 @@ pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<Ex
         Some(ca) => ClusterSecret::of(CaDirectory::open(ca).map_err(|error| CommandError::certificate(&error))?),
         None => ClusterSecret::generate().map_err(|error| CommandError::failed("making a secret", &error))?,
     };
-    let (cluster, text) = (secret.cluster().to_string(), secret.to_text());
+    let cluster = secret.cluster().to_string();
+    let text = secret.to_text();
     match &arguments.out {
         None => {
             key_file::restrict_stdout()?;

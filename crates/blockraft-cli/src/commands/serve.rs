@@ -196,7 +196,8 @@ fn fitted(advice: &str, has_plan: bool) -> String {
 
 /// Runs the node, and starts it again after it has stopped for a rebuild of its catalog.
 async fn serve_through_rebuilds(mut start: StartOptions, output: &mut Output) -> Result<(), anyhow::Error> {
-    let (mut rebuilds, mut signals) = (0, Vec::new());
+    let mut rebuilds = 0;
+    let mut signals = Vec::new();
     loop {
         let ready = |server: &Server| {
             if rebuilds == 0 {

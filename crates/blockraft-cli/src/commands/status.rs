@@ -281,7 +281,8 @@ fn far(group: &GroupStatus) -> Option<Vec<u64>> {
 }
 
 fn object(member: &MemberAddress, status: &Result<NodeStatus, StatusError>, commit_max: u64) -> Value {
-    let (node, address) = (member.node.0, member.address.to_string());
+    let node = member.node.0;
+    let address = member.address.to_string();
     let status = match status {
         Ok(status) => status,
         Err(error) => {

@@ -94,7 +94,8 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
     let client = connection.connect().await?;
     let end = expires.unwrap_or(Expiry::Never).resolve(&client).await?.map(|it| it.time / 1_000);
     let mut grant = TokenGrant::new(scope);
-    (grant.quota, grant.end) = (quota, end);
+    grant.quota = quota;
+    grant.end = end;
     let text = if let Some(owner) = &owner {
         let mut update = OwnerUpdate::default();
         (update.grant, update.may_share) = (references, share.then_some(true));
@@ -129,7 +130,8 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
 
 async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
-    let (mut exit, mut tokens) = (Exit::Done, http_tokens::list(&client));
+    let mut exit = Exit::Done;
+    let mut tokens = http_tokens::list(&client);
     while let Some(listed) = tokens.next().await {
         if let Err(error @ HttpTokenError::Foreign(_)) = listed {
             output.complain(error);

@@ -39,9 +39,11 @@ impl Fixture {
 
     /// The output takes up to `direct_max` bytes of each line without blocking.
     fn accepting(direct_max: usize, bytes_max: usize) -> Self {
-        let ((results, awaited), (told, events)) = (channel(), channel());
+        let (results, awaited) = channel();
+        let (told, events) = channel();
         let lost = Arc::new(AtomicU64::new(0));
-        let (counted, output) = (Arc::clone(&lost), Gated { results: awaited, events: told.clone() });
+        let counted = Arc::clone(&lost);
+        let output = Gated { results: awaited, events: told.clone() };
         let direct = told.clone();
         let try_write = Box::new(move |line: &[u8]| {
             let accepted = &line[..line.len().min(direct_max)];

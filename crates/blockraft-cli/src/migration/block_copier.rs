@@ -62,7 +62,8 @@ impl RunMode {
 
 impl<'a> BlockCopier<'a> {
     pub(crate) fn new(client: &'a Client, effect: RunMode, block_max: usize, format: OutputFormat) -> Self {
-        let (progress, output) = (TransferProgress::new(None, format), Output::new(format));
+        let progress = TransferProgress::new(None, format);
+        let output = Output::new(format);
         Self { client, effect, block_max, progress, output, done: Mutex::default(), left_out: Mutex::default() }
     }
 

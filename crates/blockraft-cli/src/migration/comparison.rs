@@ -86,7 +86,8 @@ async fn check_cluster(
     expiries.sort_unstable_by_key(|(key, expiry)| (*key, Reverse(*expiry)));
     expiries.dedup_by_key(|(key, _)| *key);
 
-    let (mut found, mut search) = (DifferenceCounts::default(), PinSearch::default());
+    let mut found = DifferenceCounts::default();
+    let mut search = PinSearch::default();
     loop {
         let page = copier.client.pin_set().search(&search).await.map_err(|error| failure(&error))?;
         for pin in page.pins.iter().filter(|pin| pin.reference.is_none()) {
@@ -123,7 +124,8 @@ async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> R
     };
     let now = client.cluster_time().await.now();
     let mut looks = stream::iter(pins.read()?).map(look).buffered(LOOKS_MAX);
-    let (mut equal, mut lacking) = (0_u64, 0);
+    let mut equal = 0_u64;
+    let mut lacking = 0;
     while let Some((pin, found)) = looks.try_next().await? {
         if found.has_nameless && found.is_equal && pin.line.is_some() {
             let direct = if pin.kind == ForeignPinKind::Direct { " --direct" } else { "" };
@@ -182,7 +184,8 @@ fn pin_key(hasher: &RandomState, root: &Cid, extent: PinExtent, name: &str) -> u
 
 impl ClusterPinMatch {
     pub(crate) async fn find(client: &Client, root: &Cid, options: &PinOptions) -> Result<Self, CommandError> {
-        let (mut found, mut after) = (Self::default(), None);
+        let mut found = Self::default();
+        let mut after = None;
         loop {
             let page = client.pin_set().covering(root, after).await.map_err(|error| failure(&error))?;
             for CoveringPin { pin, meta, .. } in page.pins {

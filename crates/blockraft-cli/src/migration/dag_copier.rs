@@ -56,7 +56,8 @@ impl<'a> DagCopier<'a> {
         extent: PinExtent,
         search: &BlockSearch,
     ) -> Result<Option<String>, CopyError> {
-        let (mut walk, mut seen) = (PinWalk { wanted, extent, search, obstacle: None }, BTreeSet::new());
+        let mut walk = PinWalk { wanted, extent, search, obstacle: None };
+        let mut seen = BTreeSet::new();
         while !walk.wanted.is_empty() {
             if seen.len() > SEEN_MAX {
                 seen.clear();
@@ -113,7 +114,8 @@ impl<'a> DagCopier<'a> {
                 }
             }
         }
-        let (search, mut blocks) = (walk.search, Vec::new());
+        let search = walk.search;
+        let mut blocks = Vec::new();
         let ask = |(name, cid): (Multihash, Cid)| async move { (self.sources.block(&cid, search).await, name, cid) };
         let mut responses = stream::iter(absent).map(ask).buffer_unordered(REQUESTS_MAX);
         while let Some((response, name, cid)) = responses.next().await {

@@ -46,7 +46,8 @@ async fn take_all(
     output: &mut Output,
 ) -> Result<Exit, CommandError> {
     let source = escaped(dir.display()).to_string();
-    let (mut present, mut skipped) = (0_u64, 0_u64);
+    let mut present = 0_u64;
+    let mut skipped = 0_u64;
     let mut list = KeepList::default();
     let failed = |error: io::Error| CommandError::failed(format_args!("reading {source}"), &error);
     for shard in Entries::of_root(dir).and_then(sorted).map_err(failed)? {
@@ -77,7 +78,8 @@ async fn take_all(
     }
     copier.progress.finish();
     let pin = pin_all(copier, list, output).await?;
-    let (blockraft_files::WriteProgress { blocks, bytes }, effect) = (copier.done(), copier.effect);
+    let blockraft_files::WriteProgress { blocks, bytes } = copier.done();
+    let effect = copier.effect;
     let left_out = copier.left_out() as u64 + skipped;
     if output.format() == OutputFormat::Json {
         let mut sums =
@@ -168,7 +170,8 @@ fn name_of(key: &str) -> Option<Multihash> {
 /// Puts the blocks that the cluster lacks, and returns the number of the others.
 async fn take_over(copier: &BlockCopier<'_>, files: &[(Multihash, PathBuf)]) -> Result<u64, CommandError> {
     let names: Vec<Multihash> = files.iter().map(|(name, _)| *name).collect();
-    let (mut present, mut blocks) = (0, Vec::new());
+    let mut present = 0;
+    let mut blocks = Vec::new();
     for ((name, file), is_present) in files.iter().zip(copier.has(&names).await?) {
         if is_present {
             present += 1;

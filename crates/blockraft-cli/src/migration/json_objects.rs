@@ -40,8 +40,11 @@ impl<'a> JsonObjects<'a> {
                 Some(first) => break first,
             }
         };
-        let (line, mut text) = (self.line, vec![first]);
-        let (mut depth, mut is_quoted, mut is_escaped) = (1_u64, false, false);
+        let line = self.line;
+        let mut text = vec![first];
+        let mut depth = 1_u64;
+        let mut is_quoted = false;
+        let mut is_escaped = false;
         while depth > 0
             && let Some(byte) = self.byte()?
         {

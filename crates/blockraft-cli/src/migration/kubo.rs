@@ -81,7 +81,8 @@ pub(crate) async fn run(
         PinSource::Kubo(rpc) => (listed(rpc).await?, rpc.address.clone()),
         PinSource::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
     };
-    let (client, mut counts) = (copier.client, OutcomeCounts::default());
+    let client = copier.client;
+    let mut counts = OutcomeCounts::default();
     let owned = if copier.effect == RunMode::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
     let dag_copier = DagCopier::new(KuboSources::new(rpcs, copier.block_max), copier);
     let checks_existing_pins = copier.effect == RunMode::DryRun && Box::pin(has_lost_blocks(client)).await;
@@ -99,7 +100,8 @@ pub(crate) async fn run(
     output.flush()?;
     not_migrated::of_kubos(rpcs, matches!(from, PinSource::Pinset(_)).then_some(&mut pins), keys, output).await?;
 
-    let (done, OutcomeCounts { pinned, present, skipped, failed, paths_left }) = (copier.done(), counts);
+    let done = copier.done();
+    let OutcomeCounts { pinned, present, skipped, failed, paths_left } = counts;
     let amount = format!("{} in {} blocks", size::human(done.bytes), done.blocks);
     output.remark(match copier.effect {
         RunMode::Move => format!("{pinned} pins taken over, {present} were there already, {failed} failed; {amount} fetched"),
@@ -156,7 +158,8 @@ impl KuboMigration<'_> {
         counts: &mut OutcomeCounts,
         output: &mut Output,
     ) -> Result<(), CommandError> {
-        let (mut postponed, mut changes) = (PinList::new()?, self.dag_copier.sources.changes());
+        let mut postponed = PinList::new()?;
+        let mut changes = self.dag_copier.sources.changes();
         for extent in [PinExtent::Direct, PinExtent::Recursive] {
             let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
             // A dry run stores nothing, so a second attempt at a pin would count its blocks again.
@@ -220,7 +223,8 @@ impl KuboMigration<'_> {
         if output.format() == OutputFormat::Text && (word != "pinned" || effect == RunMode::DryRun) {
             return Ok(());
         }
-        let (gap, kind) = (if name.is_empty() { "" } else { "  " }, extent_name(pin.extent()));
+        let gap = if name.is_empty() { "" } else { "  " };
+        let kind = extent_name(pin.extent());
         output.line(escaped(format_args!("{cid}{gap}{name}")), || {
             effect.marked(json!({ "cid": cid, "type": kind, "name": name, "outcome": word, "error": error }))
         })
@@ -253,7 +257,8 @@ impl KuboMigration<'_> {
             return Ok(obstacle.map_or(MigrationOutcome::Pinned, MigrationOutcome::Failed));
         }
         let pins = self.client.pin_set().expiring(pin.expires).dated(pin.created);
-        let (mut wanted, mut missed) = (vec![root.clone()], Vec::new());
+        let mut wanted = vec![root.clone()];
+        let mut missed = Vec::new();
         loop {
             let _told_by_the_pin = self.dag_copier.fetch(wanted, options.extent, search).await?;
             let missing = match pins.add(&root, &options).await {
@@ -316,7 +321,8 @@ impl KuboMigration<'_> {
     }
 
     async fn merge_mfs(&self, root: Cid) -> Result<MergeResult, CommandError> {
-        let (client, effect) = (self.client, self.copier.effect);
+        let client = self.client;
+        let effect = self.copier.effect;
         let mut barred = admin_refusal(client).await;
         if barred.is_none() && effect == RunMode::Move {
             let probe = client.pin_set().add(&root, &PinOptions::default().named(MFS_PIN)).await;

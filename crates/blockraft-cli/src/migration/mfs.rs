@@ -117,7 +117,8 @@ async fn take(
             Ok(reference) => reference.map(|reference| reference.current.target),
             Err(error) => return Ok((Vec::new(), Err(error))),
         };
-        let (mut draft, mut taken) = (MfsDraft::new(blocks, before.clone()), Vec::new());
+        let mut draft = MfsDraft::new(blocks, before.clone());
+        let mut taken = Vec::new();
         for item in batch {
             taken.push(
                 merge_item(blocks, &mut draft, item).await.unwrap_or_else(|error| MergeOutcome::Failed(failed(&error))),
@@ -140,7 +141,8 @@ async fn merge_item<'a>(
     draft: &mut MfsDraft<'a>,
     item: &MfsItem,
 ) -> Result<MergeOutcome, MfsError> {
-    let (MfsItem { path, cid, is_whole }, theirs) = (item, MfsStat::read(blocks, &item.cid).await?);
+    let MfsItem { path, cid, is_whole } = item;
+    let theirs = MfsStat::read(blocks, &item.cid).await?;
     match draft.stat(path).await {
         Ok(ours) if ours.cid == theirs.cid => Ok(MergeOutcome::Present),
         Ok(ours) if ours.kind != EntryKind::Directory || theirs.kind != EntryKind::Directory => {
@@ -155,7 +157,8 @@ async fn merge_item<'a>(
         }
         Ok(_) => Ok(MergeOutcome::ByEntries),
         Err(MfsError::Absent) if *is_whole => {
-            let (kind, from) = (theirs.kind, CopySource::Content(theirs));
+            let kind = theirs.kind;
+            let from = CopySource::Content(theirs);
             draft.apply(&Change::Copy { from, to: path.clone(), parents: false, force: false }).await?;
             Ok(MergeOutcome::Added(kind))
         }

@@ -51,7 +51,8 @@ async fn of_kubo(
     keys: KeyReporting,
     output: &Output,
 ) -> Result<(), String> {
-    let (source, told) = (&rpc.address, |error: RpcError| causes(&error));
+    let source = &rpc.address;
+    let told = |error: RpcError| causes(&error);
     let asking = async { tokio::join!(rpc.json("key/list"), rpc.json("config?arg=Import")) };
     let (listed, settings) = timeout(RESPONSE_TIMEOUT, asking).await.map_err(|_| "it doesn't answer")?;
     let listed = listed.map(|listed| {
@@ -95,7 +96,8 @@ pub(crate) fn of_restrictions(repository: &Path, output: &Output) {
 /// Warns of what stays in the repository around a folder of blocks. Returns whether it may have blocks elsewhere.
 pub(crate) fn of_repository(repository: &Path, keys: KeyReporting, output: &Output) -> bool {
     of_restrictions(repository, output);
-    let (source, mut has_filestore) = (escaped(repository.display()).to_string(), false);
+    let source = escaped(repository.display()).to_string();
+    let mut has_filestore = false;
     let mut check = || -> io::Result<()> {
         let config = text::read(File::open(repository.join("config"))?, text::BYTES_MAX)?;
         let config: Value = serde_json::from_str(&config)?;

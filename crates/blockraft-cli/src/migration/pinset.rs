@@ -44,8 +44,12 @@ pub(crate) async fn read(path: &Path) -> Result<PinList, CommandError> {
 fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
     let failed = |error: io::Error| CommandError::failed(attempt, &error);
     let mut objects = JsonObjects::new(source).map_err(failed)?;
-    let (mut pins, mut has_pin, mut count) = (PinList::new()?, false, 0);
-    let (mut banner_end, mut first_flaw, mut dropped) = (None, None, BTreeSet::<String>::new());
+    let mut pins = PinList::new()?;
+    let mut has_pin = false;
+    let mut count = 0;
+    let mut banner_end = None;
+    let mut first_flaw = None;
+    let mut dropped = BTreeSet::<String>::new();
     while let Some((line, text)) = objects.next().map_err(failed)? {
         if count == 0 && is_banner(&text) {
             banner_end = Some(line);

@@ -22,7 +22,8 @@ impl BlockAccess for DryRunAccess<'_> {
     }
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        let (mut blocks, search) = (self.client.get_blocks(names).await?, BlockSearch::new(OnSilence::Wait));
+        let mut blocks = self.client.get_blocks(names).await?;
+        let search = BlockSearch::new(OnSilence::Wait);
         for (name, block) in names.iter().zip(&mut blocks) {
             if block.is_none() {
                 *block = match self.sources.block(&Cid::v1(Codec::RAW, *name), &search).await {

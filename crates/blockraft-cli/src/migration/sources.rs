@@ -96,7 +96,8 @@ impl KuboSources {
     }
 
     pub(crate) async fn block(&self, cid: &Cid, search: &BlockSearch) -> Result<Block, FetchFailure> {
-        let (mut reasons, mut silent) = (Vec::new(), FuturesUnordered::new());
+        let mut reasons = Vec::new();
+        let mut silent = FuturesUnordered::new();
         for (index, source) in self.order(search) {
             let response =
                 if self.all.len() == 1 { Some(source.ask(cid).await) } else { source.ask_briefly(cid).await };
@@ -154,7 +155,8 @@ impl KuboSource {
         if self.state() == SourceState::Responding {
             *self.state.lock() = SourceState::Silent;
             // One request stays, to learn whether the source comes back.
-            let (source, cid) = (Arc::clone(self), cid.clone());
+            let source = Arc::clone(self);
+            let cid = cid.clone();
             tokio::spawn(async move { drop(source.ask(&cid).await) });
         }
         None
@@ -164,7 +166,9 @@ impl KuboSource {
         if let SourceState::Gone(reason) = self.state() {
             return Err(reason);
         }
-        let (heard, start, _under_way) = (self.rpc.heard(), Instant::now(), Arc::clone(&self.requests));
+        let heard = self.rpc.heard();
+        let start = Instant::now();
+        let _under_way = Arc::clone(&self.requests);
         let response = match self.rpc.block(cid, self.block_max).await {
             // The server may have closed an idle connection just then.
             Err(RpcError::Unreachable { .. } | RpcError::Broken(_)) => self.rpc.block(cid, self.block_max).await,

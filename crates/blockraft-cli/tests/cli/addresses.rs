@@ -24,7 +24,8 @@ impl Load {
     /// Starts one long-lived client, and a loop with a new client per put. Both panic at the first failed put.
     fn start(dir: &Path) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
-        let (over, work_dir) = (Arc::clone(&is_over), dir.to_owned());
+        let over = Arc::clone(&is_over);
+        let work_dir = dir.to_owned();
         let lasting = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
             runtime.block_on(async {
@@ -40,7 +41,8 @@ impl Load {
                 puts
             })
         });
-        let (over, work_dir) = (Arc::clone(&is_over), dir.to_owned());
+        let over = Arc::clone(&is_over);
+        let work_dir = dir.to_owned();
         let passing = std::thread::spawn(move || {
             let mut puts = 0_u64;
             while !over.load(Ordering::Relaxed) {

@@ -31,7 +31,8 @@ async fn only_the_administrator_changes_reserved_references() {
     let node = SingleNode::start();
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     let connect = |dir| Client::connect(ClientConfig::load(&node.dir().join(dir)).unwrap());
-    let (guest, admin) = (connect("guest").await.unwrap(), connect("blockraft-data/client").await.unwrap());
+    let guest = connect("guest").await.unwrap();
+    let admin = connect("blockraft-data/client").await.unwrap();
     let root: Cid = node.put(b"root").parse().unwrap();
     guest.pin_set().add(&root, &PinOptions::default()).await.unwrap();
     let create = |name: &str| ReferenceChange { name: name.to_owned(), expected: None, target: Some(root.clone()) };

@@ -57,6 +57,7 @@ fn a_flag_turns_the_request_log_on() {
 
 /// The fields of an event's lines.
 fn lines(node: &SingleNode, event: &str) -> Vec<String> {
-    let (log, event) = (node.traces(), format!(": {event} "));
+    let log = node.traces();
+    let event = format!(": {event} ");
     log.lines().filter_map(|line| Some(line.split_once(&event)?.1.to_owned())).collect()
 }

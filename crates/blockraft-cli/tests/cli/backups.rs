@@ -50,7 +50,8 @@ fn a_restored_node_has_the_whole_state_and_grows() {
     let mut trio = Trio::start();
     let root = fill(&trio);
     let reader = trio.run(&["token", "add", "metrics", "--scope", "read"]).text().trim().to_owned();
-    let (before, tokens) = (state(&trio, &root), trio.done(&["token", "ls"]));
+    let before = state(&trio, &root);
+    let tokens = trio.done(&["token", "ls"]);
     let metrics = |trio: &Trio| trio.http(1).with_token(&reader).request("GET /metrics", None).text().to_owned();
     assert!(!metrics(&trio).contains("\nblockraft_backup_timestamp_seconds "));
     let first = trio.done(&["backup", "create", "safe"]).remove(0);
@@ -89,7 +90,9 @@ fn a_restored_node_has_the_whole_state_and_grows() {
 #[test]
 fn backups_under_writes_gc_and_a_killed_leader_have_the_state_of_their_position() {
     let mut trio = Trio::start();
-    let (dir, rounds, is_over) = (trio.dir().to_owned(), AtomicU64::new(0), AtomicBool::new(false));
+    let dir = trio.dir().to_owned();
+    let rounds = AtomicU64::new(0);
+    let is_over = AtomicBool::new(false);
     let content = |round: usize| format!("{round:08}").repeat(10_000);
     let done = |arguments: &[&str]| {
         let run = run_in(&dir, &[arguments, &["--json"]].concat(), b"");
@@ -97,7 +100,8 @@ fn backups_under_writes_gc_and_a_killed_leader_have_the_state_of_their_position(
         run.objects()
     };
     // A collection that the leader's death interrupts reports an unknown outcome, so the two take turns.
-    let (collecting, mut running) = (parking_lot::Mutex::new(()), vec![1, 2, 3]);
+    let collecting = parking_lot::Mutex::new(());
+    let mut running = vec![1, 2, 3];
     let (settings, backups) = thread::scope(|scope| {
         let writer = scope.spawn(|| {
             let mut settings: Vec<Value> = Vec::new();
@@ -182,7 +186,8 @@ fn a_deleted_root_returns_with_its_pins() {
 
 #[test]
 fn the_pin_of_an_identity_cid_is_listed_and_restored() {
-    let (trio, root) = (Trio::start(), "bafkqaatine");
+    let trio = Trio::start();
+    let root = "bafkqaatine";
     trio.done(&["pin", "add", "--name", "inlined", root]);
     let pins = trio.done(&["pin", "ls"]);
     let id = text(&trio.done(&["backup", "create", "safe"])[0]["id"]);

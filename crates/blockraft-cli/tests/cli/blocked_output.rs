@@ -39,7 +39,8 @@ fn queued_audit_lines_appear_when_the_log_is_read_again() {
 
 #[test]
 fn a_node_with_a_blocked_standard_output_serves_and_stops_on_sigterm() {
-    let ((stdout, _unread), mut fixture) = (blocked_stream(), Fixture::new(tempfile::tempdir().unwrap()));
+    let (stdout, _unread) = blocked_stream();
+    let mut fixture = Fixture::new(tempfile::tempdir().unwrap());
     let settings = fixture.dir().join("settings.toml");
     std::fs::write(&settings, crate::http_client::HTTP_API).unwrap();
     let mut serve = program(fixture.dir());

@@ -16,7 +16,8 @@ fn a_bucket_is_attached_filled_purged_and_detached() {
     let node = SingleNode::start();
     let bucket = new_bucket(node.dir());
     let secret = b"a block that has to go for good. ".repeat(1_000);
-    let (gone, kept) = (node.put(&secret), node.put(&vec![7; 100_000]));
+    let gone = node.put(&secret);
+    let kept = node.put(&vec![7; 100_000]);
     assert_eq!(node.run(&["bucket", "status"]).text(), "the cluster has no bucket\n");
     assert!(!node.run(&["status"]).text().contains("bucket"));
     assert_eq!(node.done(&["status"])[0].get("bucket"), None);
@@ -60,7 +61,8 @@ fn a_bucket_is_attached_filled_purged_and_detached() {
 #[test]
 fn a_move_takes_the_address_of_the_copy_and_tells_when_nothing_moved() {
     let mut node = SingleNode::start();
-    let (bucket, other) = (new_bucket(node.dir()), node.dir().join("other").display().to_string());
+    let bucket = new_bucket(node.dir());
+    let other = node.dir().join("other").display().to_string();
     let copy = node.run(&["bucket", "attach", &bucket]).text().trim().replace(&bucket, &other);
     node.done(&["bucket", "checkpoint"]);
     assert_refused(&node.run(&["bucket", "move", &copy]), 1, "nothing was changed");
@@ -120,7 +122,8 @@ fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
     assert_eq!(trio.done(&["bucket", "detach", "--no-wait"])[0]["outcome"], json!("under way"));
 
     begin(&mut trio, &["bucket", "detach"], "node 3");
-    let (end, said) = (trio.end_by(COMMAND, Signal::Interrupt), trio.traces(COMMAND));
+    let end = trio.end_by(COMMAND, Signal::Interrupt);
+    let said = trio.traces(COMMAND);
     assert!(end.signal() == Some(2) && said.contains("the detachment goes on"), "{said}");
     assert_eq!(status(&trio)["phase"], json!("detaching"));
 

@@ -110,10 +110,13 @@ fn a_node_that_may_renews_its_certificate_by_itself() {
 #[test]
 fn a_successor_takes_the_place_of_the_authority_while_puts_go_on() {
     let mut trio = Trio::start();
-    let (dir, renewed, idle) = (trio.dir().to_owned(), "blockraft-data/client", "idle");
+    let dir = trio.dir().to_owned();
+    let renewed = "blockraft-data/client";
+    let idle = "idle";
     ClientConfig::load(&dir.join(renewed)).unwrap().save(&dir.join(idle)).unwrap();
     let before = days(&trio);
-    let (retired, done) = (AtomicBool::new(false), AtomicBool::new(false));
+    let retired = AtomicBool::new(false);
+    let done = AtomicBool::new(false);
     let still_needed_by = |trio: &Trio, who: &str| {
         let refused = trio.run(&["authority", "retire"]);
         assert_eq!(refused.code, 1, "{}", refused.stderr);
@@ -330,7 +333,8 @@ fn a_cluster_whose_authority_has_ended_works_and_gets_a_successor() {
 
 #[test]
 fn a_client_of_another_authority_is_told_to_get_a_current_directory() {
-    let (node, other) = (SingleNode::start(), SingleNode::start());
+    let node = SingleNode::start();
+    let other = SingleNode::start();
     let file = other.dir().join("blockraft-data/client/client.toml");
     let [from, to] = [&other, &node].map(|node| node.announced["address"].as_str().unwrap());
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(from, to)).unwrap();

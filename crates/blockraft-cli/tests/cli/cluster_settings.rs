@@ -99,7 +99,8 @@ fn sites_are_added_and_removed_one_at_a_time() {
     let node = SingleNode::start();
     let site = |line: &str| node.run(&["site"].into_iter().chain(line.split(' ')).collect::<Vec<_>>());
     node.done(&["ref", "set", "a", &node.put(b"page")]);
-    let (first, second) = (site("add a.localhost a"), site("add b.localhost b"));
+    let first = site("add a.localhost a");
+    let second = site("add b.localhost b");
     assert_eq!((first.text(), first.stderr.as_str()), ("a.localhost  added\n", ""));
     assert!(second.code == 0 && second.stderr.contains("doesn't exist yet"), "{}", second.stderr);
     for wrong in ["add a.localhost b", "add c.localhost c,d.localhost=d", "rm http://a.localhost"] {

@@ -45,7 +45,8 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
         status.cold_bytes <= status.traffic.evicted_bytes
     });
     assert!(done(&["bucket", "status"]).text().contains(" of 1 B, 2.0 MiB evicted"));
-    (policy.local_bytes, policy.beat) = (Some(1 << 30), Duration::from_millis(10));
+    policy.local_bytes = Some(1 << 30);
+    policy.beat = Duration::from_millis(10);
     server.node().set_cold_policy(policy);
     let local = Block::hash(HashCode::Blake3, vec![1; 10_000]);
     server.node().put(local.clone()).await.unwrap();
@@ -56,7 +57,8 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
     let readers = [&["get", &file][..], &["cat", &file], &["export", &file], &["backup", "create", "backups"]];
     std::thread::scope(|scope| {
         for line in readers {
-            let (run, bucket) = (&run, &bucket);
+            let run = &run;
+            let bucket = &bucket;
             scope.spawn(move || {
                 let failed = run(&[line, &["--timeout", "5"]].concat());
                 let (_, cause) = failed.stderr.split_once("can't be read from the bucket: ").unwrap_or_default();

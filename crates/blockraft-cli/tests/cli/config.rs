@@ -57,7 +57,8 @@ fn check_tries_settings_and_their_files_beside_a_running_node() {
 fn stray_characters_lead_to_the_one_directory_that_exists() {
     for typed in ["vol ", "vol\r", "vol\n", "\"vol\"", "'vol'"] {
         let directory = tempfile::tempdir().unwrap();
-        let (clean, stray) = (directory.path().join("vol"), directory.path().join(typed));
+        let clean = directory.path().join("vol");
+        let stray = directory.path().join(typed);
         let show = |typed| run(directory.path(), "config show --new", &[("DATA", typed)]);
         fs::create_dir(&clean).unwrap();
         fs::write(clean.join("blockraft.toml"), "heartbeat_ms = 7").unwrap();

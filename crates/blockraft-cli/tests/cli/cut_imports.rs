@@ -46,7 +46,8 @@ enum Victim {
 
 #[test]
 fn kills_during_an_import_leave_all_or_nothing_and_the_same_command_resumes() {
-    let (source, mut trio) = (SingleNode::start(), Trio::start());
+    let source = SingleNode::start();
+    let mut trio = Trio::start();
     for (seed, victim) in [(1_u32, Victim::Leader), (2, Victim::Command), (3, Victim::Both), (4, Victim::BothAtTheEnd)]
     {
         let bytes: Vec<u8> = (0..900_000_u32).flat_map(|number| (number + (seed << 24)).to_le_bytes()).collect();
@@ -55,7 +56,8 @@ fn kills_during_an_import_leave_all_or_nothing_and_the_same_command_resumes() {
         let first_leaf = Block::hash(HashCode::Sha2_256, bytes[..1 << 18].to_vec()).cid(Codec::RAW).to_string();
         let offset: usize = StdRng::seed_from_u64(u64::from(seed)).random_range(START_BYTES..car.len());
         let offset = if victim == Victim::BothAtTheEnd { car.len() } else { offset };
-        let (case, name) = (format!("{victim:?} at byte {offset}"), format!("site-{seed}"));
+        let case = format!("{victim:?} at byte {offset}");
+        let name = format!("site-{seed}");
         let arguments = ["import", "--json", "--ref", name.as_str()];
 
         let mut command = program(trio.dir());

@@ -113,7 +113,8 @@ impl Deployment {
     }
 
     pub(crate) fn compose_with_tls() -> Self {
-        let (mut deployment, file) = (Self::compose(), load("compose.tls.yaml"));
+        let mut deployment = Self::compose();
+        let file = load("compose.tls.yaml");
         for container in &mut deployment.containers {
             let service = &file[0]["services"][container.host.as_str()];
             let mount = text(&service["<<"]["volumes"][0]).split(':').nth(1).unwrap().to_owned();
@@ -128,7 +129,8 @@ impl Deployment {
 
     pub(crate) fn kubernetes_with_tls() -> Self {
         let patch = YamlLoader::load_from_str(&text(&load("kustomization.yaml")[0]["patches"][0]["patch"])).unwrap();
-        let (mut deployment, pod) = (Self::kubernetes(), &patch[0]["spec"]["template"]["spec"]);
+        let mut deployment = Self::kubernetes();
+        let pod = &patch[0]["spec"]["template"]["spec"];
         let template = &pod["containers"][0];
         let mount = text(&template["volumeMounts"][0]["mountPath"]);
         for container in &mut deployment.containers {
@@ -209,7 +211,8 @@ impl Deployment {
 
     /// Starts a further container with the name of `original`, on another address and an empty volume. Returns the address.
     pub(crate) fn start_namesake(&mut self, original: usize) -> String {
-        let (mut namesake, address) = (self.containers[original].clone(), free_addresses(1).remove(0));
+        let mut namesake = self.containers[original].clone();
+        let address = free_addresses(1).remove(0);
         namesake.variables.push(("BLOCKRAFT_LISTEN".to_owned(), address.clone()));
         self.containers.push(namesake);
         self.addresses.push(address.clone());

@@ -53,7 +53,8 @@ fn are_free(first: u16) -> bool {
 
 #[test]
 fn no_node_outlives_an_interrupt_a_failed_start_or_a_kill() {
-    let (dir, port) = (tempfile::tempdir().unwrap(), free_ports());
+    let dir = tempfile::tempdir().unwrap();
+    let port = free_ports();
     let refusal = |arguments: &[&str]| {
         let run = run_in(dir.path(), arguments, b"");
         assert_ne!(run.code, 0);
@@ -79,7 +80,8 @@ fn no_node_outlives_an_interrupt_a_failed_start_or_a_kill() {
 
 #[test]
 fn a_lost_quorum_is_reported_at_once_and_a_removed_node_prevents_no_restart() {
-    let (dir, port) = (tempfile::tempdir().unwrap(), free_ports());
+    let dir = tempfile::tempdir().unwrap();
+    let port = free_ports();
     let code = |script| {
         let mut bash = shell(dir.path());
         bash.env("BLOCKRAFT_CLIENT", "blockraft-dev/client").args(["-ec", script]).status().unwrap().code()

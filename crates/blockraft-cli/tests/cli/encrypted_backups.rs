@@ -25,7 +25,9 @@ fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 #[test]
 fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
     let node = SingleNode::start();
-    let (content, pin_name, token_name) = ("the confidential minutes", "board-meeting", "build-robot");
+    let content = "the confidential minutes";
+    let pin_name = "board-meeting";
+    let token_name = "build-robot";
     let cid = node.put(content.as_bytes());
     node.done(&["pin", "add", &cid, "--name", pin_name]);
     node.done(&["token", "add", token_name, "--scope", "read"]);
@@ -38,7 +40,8 @@ fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
     node.done(&["backup", "create", "clear"]);
     node.done(&["backup", "create", "safe", "--encryption-key", "key"]);
 
-    let (clear, encrypted) = (files(&node.dir().join("clear")), files(&node.dir().join("safe")));
+    let clear = files(&node.dir().join("clear"));
+    let encrypted = files(&node.dir().join("safe"));
     let hash = Multihash::of(HashCode::Sha2_256, content.as_bytes());
     for secret in [content.as_bytes(), pin_name.as_bytes(), token_name.as_bytes(), hash.digest()] {
         let holds = |bytes: &Vec<u8>| bytes.windows(secret.len()).any(|window| window == secret);

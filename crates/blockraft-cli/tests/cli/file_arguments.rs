@@ -108,7 +108,8 @@ fn no_command_overwrites_a_file_without_force() {
 #[test]
 fn get_tells_of_skipped_modes() {
     let node = SingleNode::start();
-    let (plain, with_mode) = (put_directory(&node, Vec::new(), None), put_directory(&node, Vec::new(), Some(0o2700)));
+    let plain = put_directory(&node, Vec::new(), None);
+    let with_mode = put_directory(&node, Vec::new(), Some(0o2700));
     assert_eq!(node.run(&["get", &node.put(b"raw")]).stderr, "");
     assert!(node.run(&["cat", &plain]).stderr.contains("`blockraft get CID`"));
     let tells = |cid| node.run(&["get", &format!("{cid}/")]).stderr.contains("modes");

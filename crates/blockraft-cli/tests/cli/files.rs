@@ -26,7 +26,8 @@ fn make_tree(tree: &Path) -> Vec<u8> {
 #[test]
 fn a_cache_outlasts_a_gc_and_a_broken_copy_is_completed() {
     let node = SingleNode::start();
-    let (long, copy) = (make_tree(&node.dir().join("tree")), node.dir().join("copy"));
+    let long = make_tree(&node.dir().join("tree"));
+    let copy = node.dir().join("copy");
     let root = node.run(&["add", "-Q", "--no-pin", "--cache", "tree/.cache", "tree"]).text().trim().to_owned();
     assert_eq!(node.run(&["gc", "--remove"]).code, 0);
     let again = node.run(&["add", "--cache", "tree/.cache", "tree"]);
@@ -232,7 +233,8 @@ fn make_directory(node: &SingleNode, names: &[&str]) -> String {
 
 #[test]
 fn a_dag_is_exported_and_imported_by_another_node() {
-    let (source, target) = (SingleNode::start(), SingleNode::start());
+    let source = SingleNode::start();
+    let target = SingleNode::start();
     make_tree(&source.dir().join("tree"));
     let root = source.run(&["add", "--quiet", "tree"]).text().trim().to_owned();
     let exported = source.run(&["export", &root]);

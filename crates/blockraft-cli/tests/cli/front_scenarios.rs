@@ -85,7 +85,8 @@ impl FrontFixture {
         // Not `www`: a site keeps its content under a rule of its own.
         node.done(&["site", "add", "site.example", "site"]);
         let address = |key: &str| node.announced[key].as_str().unwrap().parse::<SocketAddr>().unwrap();
-        let (api, gateway) = (address("http_api"), address("http_gateway"));
+        let api = address("http_api");
+        let gateway = address("http_gateway");
         Self { node, api, gateway, operator_token: None, tenant_token: None, counter: 0, wrong_cells: Vec::new() }
     }
 

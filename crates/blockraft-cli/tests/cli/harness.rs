@@ -81,7 +81,8 @@ impl SingleNode {
         command.args(["serve", "--json", "--listen", "127.0.0.1:0"]).args(arguments).stdout(Stdio::piped());
         let process = self.fixture.spawn(1, &mut command, stderr);
         self.announced = serde_json::from_str(&process.read_until("\n").unwrap()).unwrap();
-        (process.child.stdout, process.child.stderr) = (None, None);
+        process.child.stdout = None;
+        process.child.stderr = None;
     }
 
     /// The node's standard error since its last start.

@@ -82,7 +82,8 @@ fn a_scrub_repairs_a_copy_and_fails_for_a_member_that_is_away() {
 #[test]
 fn a_start_repairs_a_truncated_segment_and_an_older_copy_of_the_blocks() {
     let mut trio = Trio::start();
-    let (blocks, older) = (trio.dir().join("blockraft-data/node-3/blocks"), trio.dir().join("older"));
+    let blocks = trio.dir().join("blockraft-data/node-3/blocks");
+    let older = trio.dir().join("older");
     let settings = "log_seconds_max = 1\nscrub_period_seconds = 0\ndisk_reserve_bytes = 0\n\
                     election_min_ms = 600\nelection_max_ms = 1200\n";
     fs::write(trio.dir().join("short-log.toml"), [settings, HTTP_API].concat()).unwrap();
@@ -124,7 +125,8 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
         let added = node.done(&["add", "--wrap-with-directory", name]);
         added.last().unwrap()["cid"].as_str().unwrap().to_owned()
     };
-    let (root, intact) = (add("hit"), add("sound"));
+    let root = add("hit");
+    let intact = add("sound");
     node.done(&["pin", "add", "--name", "photos", &root]);
     node.done(&["ref", "set", "--no-pin", "site", &root]);
     node.done(&["ref", "set", "other", &intact]);

@@ -91,7 +91,8 @@ fn a_failed_deployment_unpins_nothing_and_other_changes_name_the_unpinned_versio
     assert_eq!(node.done(&["ref", "keep", "data"])[0]["keep"], 3);
     assert_eq!(survivors(&node, &files), [true; 3]);
 
-    let ([one, two, three], four) = (&files, &node.put(b"four"));
+    let [one, two, three] = &files;
+    let four = &node.put(b"four");
     for (command, version) in [
         (format!("blockraft ref set data {four}").as_str(), one),
         ("printf four | blockraft add --ref data --keep 2", two),

@@ -13,7 +13,8 @@ fn a_leader_outlives_an_old_copy_of_its_data_directory_from_the_same_term() {
     let members = trio.done(&["members", "list"]);
     let leader = members.iter().find(|member| member["leads"] == json!(true)).unwrap()["node"].as_u64().unwrap();
     // A stop would end the term, so the idle leader is copied while it runs. `cp` fails if a file is renamed meanwhile.
-    let (data, copy) = (format!("blockraft-data/node-{leader}"), format!("copy-of-node-{leader}"));
+    let data = format!("blockraft-data/node-{leader}");
+    let copy = format!("copy-of-node-{leader}");
     trio.wait_until("copying the leader", |trio| {
         let _missing_at_first = fs::remove_dir_all(trio.dir().join(&copy));
         Command::new("cp").current_dir(trio.dir()).arg("-a").args([&data, &copy]).status().unwrap().success()

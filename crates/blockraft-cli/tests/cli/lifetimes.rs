@@ -136,7 +136,8 @@ fn a_root_restore_sets_only_one_owners_missing_pins_and_publishes_on_request() {
 fn a_root_restore_does_not_take_a_stuck_pin_for_a_restored_one() {
     let (node, http) = SingleNode::start_with_http();
     let token = node.run(&["token", "add", "laptop", "--owner", "alice"]);
-    let (cid, alice) = (node.put(&[7; 5_000]), HttpClient::at(http.address).with_token(token.text().trim()));
+    let cid = node.put(&[7; 5_000]);
+    let alice = HttpClient::at(http.address).with_token(token.text().trim());
     node.done(&["pin", "add", "--owner", "alice", "--name", "file", &cid]);
     node.done(&["backup", "create", "safe"]);
     node.done(&["pin", "rm", "--owner", "alice", &cid]);

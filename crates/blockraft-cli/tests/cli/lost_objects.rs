@@ -203,14 +203,17 @@ fn a_restore_to_a_time_warns_of_states_from_the_future() {
     let mut ahead =
         blockraft_server::backup::repository::BackupManifest::decode(&id, &fs::read(manifests.join(&id)).unwrap())
             .unwrap();
-    (ahead.id, ahead.time) = ("30000101T000000Z-00000000".to_owned(), 32_503_680_000);
+    ahead.id = "30000101T000000Z-00000000".to_owned();
+    ahead.time = 32_503_680_000;
     fs::write(manifests.join(&ahead.id), ahead.encode()).unwrap();
     assert!(warns());
 }
 
 /// Returns the distinct outcomes: the number of restored blocks, or `None` for a failure.
 fn lose_each_object(node: &SingleNode, target: &str) -> Vec<Option<u64>> {
-    let (states, away, mut outcomes) = (states(node, target), node.dir().join("away"), Vec::new());
+    let states = states(node, target);
+    let away = node.dir().join("away");
+    let mut outcomes = Vec::new();
     for object in objects(&node.dir().join(target)) {
         fs::rename(&object, &away).unwrap();
         let restored = restore(node, target, &[]);

@@ -58,7 +58,8 @@ fn the_manual_for_operators_works_from_start_to_end() {
     assert!(fences.len() > 10, "{} fences", fences.len());
     let script = fences.join("\n");
     assert!(!script.contains("127.0.0.1:"), "the manual names an address that this test doesn't replace");
-    let (addresses, port) = (free_addresses(3).join(" --address "), free_ports());
+    let addresses = free_addresses(3).join(" --address ");
+    let port = free_ports();
     let init = format!("blockraft init --http --address {addresses} --api-port {port} --gateway-port {}\n", port + 3);
     assert!(script.starts_with("blockraft init --http\n"), "the manual begins with a cluster on one machine");
     run(&script.replacen("blockraft init --http\n", &init, 1));
@@ -70,7 +71,8 @@ fn the_commands_for_certificates_work_in_a_cluster_with_a_secret() {
     let lines = page.lines().map(str::trim_start);
     let typed: Vec<_> = lines.filter_map(|line| line.strip_prefix("$ ").or_else(|| line.strip_prefix("# "))).collect();
     assert!(typed.len() > 10, "{typed:?}");
-    let (typed, address) = (typed.join("\n").replace("/var/lib/blockraft", "volume"), free_addresses(1).remove(0));
+    let typed = typed.join("\n").replace("/var/lib/blockraft", "volume");
+    let address = free_addresses(1).remove(0);
     // The functions stand in for the commands that need root.
     run(&format!(
         "start() {{
@@ -97,8 +99,10 @@ fn the_commands_that_take_data_from_kubo_work() {
     assert_eq!(script.matches("://").count(), script.matches(KUBO).count(), "an unknown address in {script}");
 
     // Another node stands in for Kubo. Each command is the only way for one block.
-    let ((kubo, address), node) = (serve_rpc(), SingleNode::start());
-    let (pinned, exported) = (kubo.put(b"pinned"), kubo.put(b"exported"));
+    let (kubo, address) = serve_rpc();
+    let node = SingleNode::start();
+    let pinned = kubo.put(b"pinned");
+    let exported = kubo.put(b"exported");
     assert_eq!(kubo.run(&["pin", "add", &pinned]).code, 0);
     fs::write(node.dir().join(format!("dag-export-{exported}")), kubo.run(&["export", &exported]).stdout).unwrap();
     let on_disk = Block::hash(HashCode::Sha2_256, "on the disk");
@@ -133,7 +137,8 @@ fn the_replacements_for_ipfs_cluster_ctl_work() {
         fs::write(node.dir().join("site.car"), node.run(&["export", &archived]).stdout).unwrap();
         let pins = || node.done(&["pin", "ls", "--long"]);
         for (theirs, ours) in rows.iter().map(|row| (row[1], row[column])).filter(|(_, ours)| !ours.is_empty()) {
-            let (before, variables) = (pins().len(), [("API", &api), ("CID", &cid), ("BLOCK", &block)]);
+            let before = pins().len();
+            let variables = [("API", &api), ("CID", &cid), ("BLOCK", &block)];
             let ran = shell(node.dir()).envs(variables).args(["-uc", ours]).output().unwrap();
             assert!(ran.status.success(), "{ours}: {ran:?}");
             let has_effect = match theirs.split(' ').collect::<Vec<_>>()[..] {

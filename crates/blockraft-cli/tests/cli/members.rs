@@ -92,7 +92,8 @@ fn a_member_moves_to_another_address() {
 
 #[test]
 fn an_unknown_node_is_not_moved_into_the_cluster() {
-    let (trio, other) = (Trio::start(), Trio::start());
+    let trio = Trio::start();
+    let other = Trio::start();
     let data = other.dir().join("blockraft-data/node-2");
     let address = free_addresses(1).remove(0);
     let refused = trio.run(&["members", "move", "--data", data.to_str().unwrap(), "--address", &address]);
@@ -228,7 +229,8 @@ fn a_node_outlives_whoever_serves_an_old_copy_of_its_data_directory() {
         let cid = trio.put(bytes);
         trio.done(&["stat", &cid, "--node", &node.to_string(), "--consistency", "linearizable"]);
     }
-    let (copy, listen) = (9, free_addresses(1).remove(0));
+    let copy = 9;
+    let listen = free_addresses(1).remove(0);
     trio.serve_with(copy, node, &["--listen", &listen]);
     let (code, said) = trio.end(copy);
     assert_eq!(code, Some(1), "{said}");

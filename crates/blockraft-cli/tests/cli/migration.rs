@@ -26,7 +26,8 @@ pub(crate) fn sums(run: &Run, code: i32) -> Value {
 
 #[test]
 fn pins_move_with_their_names_and_blocks_and_nothing_is_fetched_twice() {
-    let ((source, address), target) = (serve_rpc(), SingleNode::start());
+    let (source, address) = serve_rpc();
+    let target = SingleNode::start();
     let long: Vec<u8> = (0..700_000_u32).flat_map(u32::to_le_bytes).collect();
     fs::create_dir(source.dir().join("tree")).unwrap();
     fs::write(source.dir().join("tree/long"), &long).unwrap();
@@ -72,11 +73,14 @@ pub(crate) struct Mock {
 impl Mock {
     pub(crate) fn start(response: impl Fn(&str) -> (u16, Vec<u8>) + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (address, asked) = (listener.local_addr().unwrap(), Arc::<Mutex<Vec<String>>>::default());
-        let (heard, response) = (Arc::clone(&asked), Arc::new(response));
+        let address = listener.local_addr().unwrap();
+        let asked = Arc::<Mutex<Vec<String>>>::default();
+        let heard = Arc::clone(&asked);
+        let response = Arc::new(response);
         std::thread::spawn(move || {
             for stream in listener.incoming() {
-                let (heard, response) = (Arc::clone(&heard), Arc::clone(&response));
+                let heard = Arc::clone(&heard);
+                let response = Arc::clone(&response);
                 std::thread::spawn(move || serve(stream.unwrap(), &heard, &*response));
             }
         });
@@ -102,7 +106,10 @@ pub(crate) fn raw(bytes: &[u8]) -> Cid {
 
 #[test]
 fn what_cannot_be_taken_over_is_named_and_the_rest_moves() {
-    let (good, long, wrong, absent) = (raw(b"good"), raw(&[7; 5_000]), raw(b"wrong"), raw(b"absent"));
+    let good = raw(b"good");
+    let long = raw(&[7; 5_000]);
+    let wrong = raw(b"wrong");
+    let absent = raw(b"absent");
     let cids = [&good, &long, &wrong, &absent].map(ToString::to_string);
     let lines: String =
         cids.iter().map(|cid| format!("{{\"Cid\":\"{cid}\",\"Type\":\"recursive\",\"Name\":\"\"}}\n")).collect();
@@ -337,7 +344,8 @@ fn the_denylists_of_a_repository_are_migrated_and_no_repetition_lifts_a_takedown
 
 #[test]
 fn neither_a_dry_nor_a_real_import_relies_on_the_pin_of_an_owner() {
-    let ((source, address), target) = (serve_rpc(), SingleNode::start());
+    let (source, address) = serve_rpc();
+    let target = SingleNode::start();
     let cid = source.put(b"handed over");
     source.done(&["pin", "add", "--name", "docs", &cid]);
     target.done(&["import", "--from", &address]);
@@ -359,7 +367,8 @@ fn a_pin_on_the_denylist_of_the_source_fails_with_that_cause() {
         }
         _ => (200, Vec::new()),
     });
-    let (node, url) = (SingleNode::start(), format!("http://{}", kubo.address));
+    let node = SingleNode::start();
+    let url = format!("http://{}", kubo.address);
     for command in [&["import", "--dry-run"][..], &["import"]] {
         let run = node.run(&[command, &["--from", &url]].concat());
         assert!(run.code == 1 && run.stderr.contains("Kubo's denylist blocks"), "{}", run.stderr);

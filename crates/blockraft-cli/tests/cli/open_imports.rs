@@ -12,7 +12,8 @@ use crate::uploads::{START_BYTES, file};
 
 #[test]
 fn sigint_and_sigterm_end_the_import_of_add_and_of_import() {
-    let (node, (bytes, first_leaf)) = (SingleNode::start(), file(1));
+    let node = SingleNode::start();
+    let (bytes, first_leaf) = file(1);
     let car = car_of(&node, &bytes);
     for (command, input) in [("add", &bytes), ("import", &car)] {
         for signal in [SIGINT, SIGTERM] {
@@ -25,7 +26,8 @@ fn sigint_and_sigterm_end_the_import_of_add_and_of_import() {
 
 #[test]
 fn a_broken_upload_ends_its_import() {
-    let ((node, http), (bytes, first_leaf)) = (SingleNode::start_with_http(), file(1));
+    let (node, http) = SingleNode::start_with_http();
+    let (bytes, first_leaf) = file(1);
     let car = car_of(&node, &bytes);
     for (command, input) in [("add?cid-version=1", &bytes), ("dag/import", &car)] {
         let mut upload = http.begin_upload(command, input.len());
@@ -41,7 +43,8 @@ fn a_broken_upload_ends_its_import() {
 
 #[test]
 fn gc_names_the_import_of_a_killed_add_and_the_operator_ends_the_import() {
-    let (node, (bytes, first_leaf)) = (SingleNode::start(), file(1));
+    let node = SingleNode::start();
+    let (bytes, first_leaf) = file(1);
     node.done(&["gc", "--remove"]);
     let older = node.run_with(&["add", "--quiet"], b"an older file").text().trim().to_owned();
     interrupt(&node, "add", &bytes, &first_leaf, SIGKILL);
@@ -55,7 +58,8 @@ fn gc_names_the_import_of_a_killed_add_and_the_operator_ends_the_import() {
     assert_eq!(import["holder"], "client");
     assert!(held.stderr.contains(&format!("since import {id} began")), "{}", held.stderr);
     let sums = node.done(&["gc", "--remove"]).remove(0);
-    let (blocks, bytes) = (sums["spared_blocks"].as_u64().unwrap(), sums["spared_bytes"].as_u64().unwrap());
+    let blocks = sums["spared_blocks"].as_u64().unwrap();
+    let bytes = sums["spared_bytes"].as_u64().unwrap();
     assert_eq!(bytes, ((blocks - 1) << 18) + 13, "whole chunks, and the older file");
 
     assert_eq!(node.run(&["imports", "end", id]).text(), format!("{id}  ended\n"));
@@ -65,7 +69,8 @@ fn gc_names_the_import_of_a_killed_add_and_the_operator_ends_the_import() {
 
 #[test]
 fn a_first_gc_that_an_import_holds_up_says_how_to_end_the_import() {
-    let (node, (bytes, first_leaf)) = (SingleNode::start(), file(1));
+    let node = SingleNode::start();
+    let (bytes, first_leaf) = file(1);
     interrupt(&node, "add", &bytes, &first_leaf, SIGKILL);
     let held = node.run(&["gc", "--remove", "--wait", "0"]);
     assert!(held.stderr.contains("blockraft imports end"), "{}", held.stderr);

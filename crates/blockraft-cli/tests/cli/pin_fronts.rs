@@ -101,7 +101,9 @@ pub(crate) struct NodeFront {
 
 impl NodeFront {
     pub(crate) fn start(rules: Rules) -> Self {
-        let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(1));
+        let node = NodeId(1);
+        let incarnation = Incarnation::from_bytes([1; 16]);
+        let boot = BootNonce(1);
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let config = NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]));
         let runtime = Runtime::new().unwrap();

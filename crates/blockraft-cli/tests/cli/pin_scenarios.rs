@@ -65,7 +65,8 @@ struct PinFixture<'front> {
 
 impl<'front> PinFixture<'front> {
     fn new(front: &'front dyn Front, rules: Rules, title: &str) -> Self {
-        let (mut blocks, mut cids) = (BTreeMap::new(), BTreeMap::<Name, Cid>::new());
+        let mut blocks = BTreeMap::new();
+        let mut cids = BTreeMap::<Name, Cid>::new();
         for &(name, children) in DAG {
             let (codec, bytes) = if children.is_empty() {
                 (Codec::RAW, format!("{title}: {name:?}").into_bytes())

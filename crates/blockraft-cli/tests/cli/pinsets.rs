@@ -39,7 +39,9 @@ fn responder(blocks: Vec<Block>) -> impl Fn(&str) -> (u16, Vec<u8>) {
 
 /// As [`kubo`], but the first request for the block `text` gets no answer.
 fn kubo_silent_once(blocks: impl IntoIterator<Item = Block>, text: &str) -> Mock {
-    let (response, cid, was_asked) = (responder(blocks.into_iter().collect()), cid(text), AtomicBool::new(false));
+    let response = responder(blocks.into_iter().collect());
+    let cid = cid(text);
+    let was_asked = AtomicBool::new(false);
     Mock::start(move |command| {
         if command.contains(&cid) && !was_asked.swap(true, Ordering::Relaxed) {
             std::thread::park();
@@ -74,7 +76,8 @@ fn counts(run: &Run, code: i32) -> [u64; 5] {
 #[test]
 fn a_pinset_moves_as_its_dry_run_says_and_a_removal_frees_the_blocks() {
     let (node, http) = SingleNode::start_with_http();
-    let (tree, alone) = (list_of(&[raw(b"one"), raw(b"two")]), list_of(&[raw(b"absent")]));
+    let tree = list_of(&[raw(b"one"), raw(b"two")]);
+    let alone = list_of(&[raw(b"absent")]);
     let [root, direct] = [&tree, &alone].map(|block| block.cid(Codec::DAG_JSON).to_string());
     let kubos = [kubo([tree, leaf("one"), leaf("own")]), kubo([alone, leaf("two"), leaf("nameless"), leaf("wide")])];
     let closed = free_address().unwrap();
@@ -127,7 +130,8 @@ fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
     let pins: Vec<Value> = texts.iter().map(|text| json!({ "cid": cid(text), "name": text })).collect();
     // More pins wait than are worked on at a time.
     let [first, last] = [&texts[..40], &texts[40..]].map(|texts| texts.iter().map(|text| leaf(text)));
-    let (first, last) = (kubo(first), kubo_silent_once(last, "49"));
+    let first = kubo(first);
+    let last = kubo_silent_once(last, "49");
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let import = command(&node, &pins, &[silent.local_addr().unwrap(), last.address]);
     let mut moving = Daemon::spawn(program(node.dir()).args(import.split(' ')).stdout(Stdio::null())).unwrap();
@@ -141,7 +145,8 @@ fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
 
 #[test]
 fn blocks_count_once_although_their_kubo_falls_silent_in_between() {
-    let (node, tree) = (SingleNode::start(), list_of(&[raw(b"one"), raw(b"two")]));
+    let node = SingleNode::start();
+    let tree = list_of(&[raw(b"one"), raw(b"two")]);
     let pins = [json!({ "cid": tree.cid(Codec::DAG_JSON).to_string() })];
     for option in [" --dry-run", ""] {
         let kubos = [kubo([]), kubo_silent_once([tree.clone(), leaf("one"), leaf("two")], "two")];
@@ -152,7 +157,8 @@ fn blocks_count_once_although_their_kubo_falls_silent_in_between() {
 
 #[test]
 fn a_wrong_port_is_not_reported_as_missing_blocks_and_dropped_fields_are_named() {
-    let (node, gateway) = (SingleNode::start(), Mock::start(|_| (404, b"404 page not found".to_vec())));
+    let node = SingleNode::start();
+    let gateway = Mock::start(|_| (404, b"404 page not found".to_vec()));
     let empty = Mock::start(|_| (500, br#"{"Message":"block was not found locally"}"#.to_vec()));
     let pins = [json!({ "cid": cid("own"), "origins": ["/dns/a.test"], "meta": { "customer": "7" } })];
     for sources in [&[gateway.address][..], &[gateway.address, empty.address]] {
@@ -164,7 +170,8 @@ fn a_wrong_port_is_not_reported_as_missing_blocks_and_dropped_fields_are_named()
 
 #[test]
 fn a_block_of_many_pins_is_fetched_once() {
-    let (node, kubo) = (SingleNode::start(), kubo([leaf("own")]));
+    let node = SingleNode::start();
+    let kubo = kubo([leaf("own")]);
     let pins = ["a", "b", "c"].map(|name| json!({ "cid": cid("own"), "name": name }));
     let moved = run(&node, &command(&node, &pins, &[kubo.address]));
     assert!(counts(&moved, 0)[0] == 3 && !moved.stderr.contains("isn't in the pinset"), "{}", moved.stderr);
@@ -173,7 +180,8 @@ fn a_block_of_many_pins_is_fetched_once() {
 
 #[test]
 fn the_comparison_finds_a_pin_that_kubo_got_during_the_move() {
-    let (node, was_listed) = (SingleNode::start(), AtomicBool::new(false));
+    let node = SingleNode::start();
+    let was_listed = AtomicBool::new(false);
     let kubo = Mock::start(move |command| {
         if command.contains("type=recursive") && was_listed.swap(true, Ordering::Relaxed) {
             return (200, json!({ "Cid": cid("late"), "Type": "recursive" }).to_string().into_bytes());
@@ -189,7 +197,8 @@ fn the_comparison_finds_a_pin_that_kubo_got_during_the_move() {
 
 #[test]
 fn the_comparison_names_pins_that_the_source_removed_renamed_or_gave_an_expiry() {
-    let (node, kubo) = (SingleNode::start(), kubo(["removed", "renamed", "expiring", "own"].map(leaf)));
+    let node = SingleNode::start();
+    let kubo = kubo(["removed", "renamed", "expiring", "own"].map(leaf));
     let same = json!({ "cid": cid("own"), "expire_at": "2200-01-01T00:00:00.5Z" });
     let [removed, renamed, expiring] = ["removed", "renamed", "expiring"].map(|text| json!({ "cid": cid(text) }));
     let first = run(&node, &command(&node, &[same.clone(), removed, renamed, expiring], &[kubo.address]));

@@ -30,7 +30,8 @@ fn one_of_three_goes_on_alone_and_grows_again() {
     assert!(surveys.iter().all(|survey| survey["voters"] == json!([1, 2, 3])), "{surveys:?}");
     let furthest = surveys.iter().find(|survey| survey["furthest"] == json!(true)).unwrap();
     let survivor = furthest["node"].as_u64().unwrap();
-    let (data, last) = (directories[survivor as usize - 1].as_str(), furthest["last_index"].as_u64().unwrap());
+    let data = directories[survivor as usize - 1].as_str();
+    let last = furthest["last_index"].as_u64().unwrap();
     let lost: Vec<u64> = (1..=3).filter(|node| *node != survivor).collect();
     let ids = format!("{},{}", lost[0], lost[1]);
 
@@ -181,7 +182,8 @@ fn a_single_node_with_a_damaged_watermark_names_the_way_out_and_keeps_all() {
 fn a_short_log_with_a_newer_catalog_is_further_than_a_whole_log() {
     let mut node = SingleNode::start();
     let dir = node.dir().to_owned();
-    let (data, db) = ("blockraft-data/node-1", "blockraft-data/node-1/log/db");
+    let data = "blockraft-data/node-1";
+    let db = "blockraft-data/node-1/log/db";
     for (from, to) in [(db, "oldest-db"), (data, "whole")] {
         node.put(to.as_bytes());
         assert!(node.terminate().success());

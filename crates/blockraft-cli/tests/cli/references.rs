@@ -8,7 +8,8 @@ use crate::harness::SingleNode;
 #[test]
 fn a_reference_stays_while_its_cid_changes() {
     let node = SingleNode::start();
-    let (one, two) = (node.put(b"one"), node.put(b"two"));
+    let one = node.put(b"one");
+    let two = node.put(b"two");
     let absent = node.run(&["ref", "get", "site"]);
     assert_eq!((absent.code, absent.text()), (3, ""), "{}", absent.stderr);
 
@@ -54,7 +55,8 @@ fn a_reference_keeps_its_content_without_any_other_pin() {
 #[test]
 fn a_reference_that_isnt_as_expected_stays() {
     let node = SingleNode::start();
-    let (one, two) = (node.put(b"one"), node.put(b"two"));
+    let one = node.put(b"one");
+    let two = node.put(b"two");
     let missing = node.run(&["ref", "set", "site", &two, "--expect", &one]);
     assert_eq!(missing.code, 1);
     assert!(missing.stderr.contains("doesn't exist"), "{}", missing.stderr);
@@ -134,11 +136,14 @@ fn a_reference_gets_what_is_added_and_imported() {
 fn each_change_has_a_time_that_is_deleted_with_the_reference() {
     let (node, http) = SingleNode::start_with_http();
     let now = || UNIX_EPOCH.elapsed().unwrap().as_secs();
-    let (began, one, two) = (now(), node.put(b"one"), node.put(b"two"));
+    let began = now();
+    let one = node.put(b"one");
+    let two = node.put(b"two");
     node.done(&["ref", "set", "--no-pin", "site", &one]);
     node.done(&["ref", "set", "site", &two]);
     assert_eq!(http.request(&format!("PUT /references/site?cid={one}"), None).status, 200);
-    let (log, long) = (node.done(&["ref", "log", "site"]), node.run(&["ref", "log", "site", "--long"]));
+    let log = node.done(&["ref", "log", "site"]);
+    let long = node.run(&["ref", "log", "site", "--long"]);
     assert_eq!((log.len(), long.text().lines().count()), (3, 3));
     for (entry, line) in log.iter().zip(long.text().lines()) {
         assert!((began..=now()).contains(&entry["time"].as_u64().unwrap()), "{entry}");

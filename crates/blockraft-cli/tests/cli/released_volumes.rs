@@ -166,7 +166,8 @@ impl Archive {
         self.runtime.block_on(server.node().count(Consistency::Linearizable)).unwrap();
         let run = |line: &str| self.run(&format!("{line} --client restored/client"));
         assert_eq!(run("ls --quiet").text().lines().count(), blocks, "{source}");
-        let (listed, state) = (run("pin ls"), self.text("state.txt"));
+        let listed = run("pin ls");
+        let state = self.text("state.txt");
         assert_eq!(listed.text().lines().count(), pins, "{source}");
         assert!(listed.text().lines().all(|pin| state.contains(pin)), "{source}: {}", listed.text());
         assert!(pins == 0 || state.contains(&exported(&run, "site")), "{source}");

@@ -26,7 +26,9 @@ const FETCHING: &str = "swarm_fetch = true\nswarm_allow = \"127.0.0.0/8\"\n";
 
 #[test]
 fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
-    let ((origin, address), node, absent) = (origin(), SingleNode::start_with_settings(FETCHING), absent());
+    let (origin, address) = origin();
+    let node = SingleNode::start_with_settings(FETCHING);
+    let absent = absent();
     let bytes: Vec<u8> = (0..300_000_u32).flat_map(u32::to_le_bytes).collect();
     fs::write(origin.dir().join("file"), &bytes).unwrap();
     let root = origin.run(&["add", "--quiet", "file"]).text().trim().to_owned();
@@ -52,8 +54,8 @@ fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
 
 #[test]
 fn a_failed_fetch_tells_its_reason() {
-    let (node, absent) =
-        (SingleNode::start_with_settings(&format!("{FETCHING}swarm_fetch_timeout_seconds = 1\n")), absent());
+    let node = SingleNode::start_with_settings(&format!("{FETCHING}swarm_fetch_timeout_seconds = 1\n"));
+    let absent = absent();
     let failed = node.run_with(&["pin", "add", "--fetch", "--direct"], absent.as_bytes());
     assert!(failed.code == 3 && failed.stderr.contains("no progress for 1 s"), "{}", failed.stderr);
     assert!(!failed.stderr.contains("continues"), "{}", failed.stderr);
@@ -71,7 +73,8 @@ fn a_failed_fetch_tells_its_reason() {
 
 #[test]
 fn a_node_without_a_swarm_names_the_settings() {
-    let (node, absent) = (SingleNode::start(), absent());
+    let node = SingleNode::start();
+    let absent = absent();
     for (arguments, code, said) in [
         (&["pin", "add", &absent][..], 3, "--fetch"),
         (&["pin", "add", "--fetch", &absent], 1, "swarm_fetch = true"),
@@ -113,7 +116,8 @@ fn a_key_travels_in_files_that_only_their_owner_reads() {
 #[test]
 fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_request() {
     let mut node = SingleNode::start_with_settings(FETCHING);
-    let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
+    let cid = node.put(b"site");
+    let id = node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned();
     node.done(&["ref", "set", "www", &cid]);
     node.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
     let keys = node.done(&["key", "list"]);
@@ -199,7 +203,8 @@ fn keys_and_a_peer_id_are_imported_from_a_backup_into_a_running_cluster() {
         node.done(&["key", "list", "--client", "restored/client"]).iter().map(|key| key[field].clone()).collect()
     };
     let peer = node.done(&["key", "list"])[0]["id"].clone();
-    let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].clone());
+    let cid = node.put(b"site");
+    let id = node.done(&["key", "gen", "site"])[0]["id"].clone();
     node.done(&["key", "gen", "spare"]);
     node.done(&["ref", "set", "www", &cid]);
     node.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
@@ -237,8 +242,8 @@ fn keys_and_a_peer_id_are_imported_from_a_backup_into_a_running_cluster() {
 fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
     let own = "CAESQJMHsQpH/cCdENULmnZymIqLLGBMIEacU0Hkg3D/CKfh3ALwB9EQd7WoJj87UJ4k0sZQyYfhmtIPkSlCxjS7AVU=";
     let blog = "MCAESQCmMXHqgbiIfLe/Jzgds7AbiRH0dTgf2HQv5Qdk1XQSUEtFe+1OOyZKaPpkSkSIVVM+YNVV4FChAmb+F3GXYMY4=";
-    let (node, peer_id) =
-        (SingleNode::start_with_settings(FETCHING), "12D3KooWQdCTev3PP9JCV3fnni4mJbzM4Q78P8amsaFb8ntisQvQ");
+    let node = SingleNode::start_with_settings(FETCHING);
+    let peer_id = "12D3KooWQdCTev3PP9JCV3fnni4mJbzM4Q78P8amsaFb8ntisQvQ";
     let write = |path: &str, bytes: &[u8]| fs::write(node.dir().join(path), bytes).unwrap();
     fs::create_dir_all(node.dir().join("kubo/keystore")).unwrap();
     write("kubo/config", format!(r#"{{"Identity":{{"PrivKey":"{own}"}}}}"#).as_bytes());
@@ -279,7 +284,8 @@ fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
 fn a_published_name_resolves_and_keeps_its_key() {
     let (_peer, address) = origin();
     let node = SingleNode::start_with_settings(&format!("{FETCHING}swarm_bootstrap = \"{address}\"\n"));
-    let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
+    let cid = node.put(b"site");
+    let id = node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned();
     assert_eq!(node.run(&["name", "publish", "--key", "other", "www"]).code, 3);
     assert_eq!(node.run(&["name", "publish", "--key", "site", "www"]).code, 3);
     node.done(&["ref", "set", "www", &cid]);
@@ -355,7 +361,8 @@ fn a_member_without_a_swarm_does_not_count_as_a_copy_of_a_new_key() {
 fn files_with(directory: &Path, bytes: &[u8]) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
-        let (path, kind) = (entry.path(), entry.file_type().unwrap());
+        let path = entry.path();
+        let kind = entry.file_type().unwrap();
         if kind.is_dir() {
             found.extend(files_with(&path, bytes));
         } else if kind.is_file() && fs::read(&path).unwrap().windows(bytes.len()).any(|window| window == bytes) {
@@ -395,7 +402,8 @@ fn a_key_of_the_kubo_rpc_reaches_all_members_but_no_log_and_stays_deleted() {
 #[test]
 fn the_removal_of_the_only_holder_is_refused_and_a_lost_key_degrades_the_verdict() {
     let trio = trio_with_swarms(1);
-    let (cid, id) = (trio.put(b"site"), trio.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
+    let cid = trio.put(b"site");
+    let id = trio.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned();
     trio.done(&["ref", "set", "www", &cid]);
     trio.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
     fs::rename(trio.dir().join("blockraft-data/node-1/swarm/keys/site"), trio.dir().join("site.key")).unwrap();

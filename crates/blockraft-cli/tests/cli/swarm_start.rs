@@ -15,7 +15,8 @@ fn a_node_prints_its_peer_id_and_addresses_and_keeps_the_id() {
         assert!(node.terminate().success());
         node.start_again();
         let swarm = &node.announced["swarm"];
-        let (id, address) = (swarm["id"].as_str().unwrap(), swarm["addresses"][0].as_str().unwrap());
+        let id = swarm["id"].as_str().unwrap();
+        let address = swarm["addresses"][0].as_str().unwrap();
         let port = address.strip_prefix("/ip4/127.0.0.1/tcp/").unwrap().strip_suffix(&format!("/p2p/{id}")).unwrap();
         assert_ne!(port, "0");
         id.to_owned()

@@ -25,7 +25,8 @@ fn a_wrong_command_or_output_fails_the_tutorial() {
 
 /// Runs each `sh` block, which must print the `text` block after it, or else nothing. Returns the number of steps.
 fn follow(page: &str) -> Result<usize, String> {
-    let (dir, port) = (tempfile::tempdir().unwrap(), free_ports());
+    let dir = tempfile::tempdir().unwrap();
+    let port = free_ports();
     let mut page = page.replace(HOME, dir.path().canonicalize().unwrap().to_str().unwrap());
     for (named, free) in
         [4001..=4004, 5001..=5003].into_iter().flat_map(|ports| ports.zip(port..)).chain((8080..=8083).zip(port + 3..))
@@ -34,7 +35,8 @@ fn follow(page: &str) -> Result<usize, String> {
             page = page.replace(&format!("{before}{named}"), &format!("{before}{free}"));
         }
     }
-    let (mut first_terminal, mut second_terminal) = (None, Terminal::open(dir.path()));
+    let mut first_terminal = None;
+    let mut second_terminal = Terminal::open(dir.path());
     let steps = Vec::from_iter(page.split("\n```sh\n").skip(1));
     for step in &steps {
         let (commands, rest) = step.split_once("\n```").unwrap();

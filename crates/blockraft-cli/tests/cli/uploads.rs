@@ -11,7 +11,8 @@ fn an_upload_to_a_follower_succeeds_without_a_retry_while_the_leader_is_killed()
     for seed in [1, 2] {
         let (bytes, first_leaf) = file(seed);
         let leader = trio.leader();
-        let (follower, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+        let follower = leader % 3 + 1;
+        let third = (leader + 1) % 3 + 1;
         let mut upload = trio.http(follower).begin_upload("add?cid-version=1", bytes.len());
         let (start, rest) = bytes.split_at(START_BYTES);
         upload.send(start);

@@ -35,7 +35,8 @@ fn marks_and_spaces_around_a_cid_are_no_part_of_it_but_those_of_a_name_are() {
 #[test]
 fn pins_are_set_and_removed_by_a_list() {
     let node = SingleNode::start();
-    let (one, two) = (node.put(b"one"), node.put(b"two"));
+    let one = node.put(b"one");
+    let two = node.put(b"two");
     let wrong = format!("{one}\r\nnonsense\r\n");
     for (list, said) in [(wrong.as_bytes(), "line 2"), (b"\n", "no CID"), (b"\xffb", "UTF-8")] {
         let run = node.run_with(&["pin", "add"], list);
@@ -120,7 +121,8 @@ fn mfs_is_migrated_and_replaces_nothing() {
     write(&theirs, "/notes/new", "new");
     write(&theirs, "/notes/both", "changed there");
     write(&ours, "/notes/own", "own");
-    let (before, dry) = (target.done(&["ls"]), target.run(&["import", "--dry-run", "--json", "--from", &address]));
+    let before = target.done(&["ls"]);
+    let dry = target.run(&["import", "--dry-run", "--json", "--from", &address]);
     assert!(dry.code == 1 && dry.stderr.contains("/notes/both of `ipfs files` would stay behind"), "{}", dry.stderr);
     assert_eq!(dry.objects().pop().unwrap()["paths_left"], 1, "{}", dry.stderr);
     assert_eq!(target.done(&["ls"]), before);
@@ -139,7 +141,8 @@ fn a_directory_with_an_absent_block_comes_along_in_few_steps_and_keeps_its_mode(
     for name in (0..200).map(|number: u32| number.to_string()) {
         inner.add(Entry { cid: raw(name.as_bytes()), total_size: name.len() as u64, name: name.into() }).unwrap();
     }
-    let (inner, mut top) = (inner.finish().unwrap(), DirectoryBuilder::with_unixfs_options(UnixFsOptions::default()));
+    let inner = inner.finish().unwrap();
+    let mut top = DirectoryBuilder::with_unixfs_options(UnixFsOptions::default());
     top.add(inner.clone().into_entry("inner")).unwrap();
     let top = top.finish().unwrap();
     let files =

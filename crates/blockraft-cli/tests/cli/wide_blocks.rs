@@ -27,7 +27,8 @@ fn wide_dag() -> (String, Vec<u8>) {
 
 #[test]
 fn the_rpc_pins_walks_and_exports_a_wide_block() {
-    let ((_node, http), (root, car)) = (SingleNode::start_with_http(), wide_dag());
+    let (_node, http) = SingleNode::start_with_http();
+    let (root, car) = wide_dag();
     assert_eq!(http.upload("dag/import", &car).done()[0]["Root"]["PinErrorMsg"], "");
     assert_eq!(http.rpc("repo/gc").done().len(), 0);
     assert!(http.rpc(&format!("dag/export?arg={root}")).body == car);
@@ -40,7 +41,9 @@ fn the_rpc_pins_walks_and_exports_a_wide_block() {
 
 #[test]
 fn a_wide_block_is_taken_over() {
-    let (((source, address), target), (root, car)) = ((serve_rpc(), SingleNode::start()), wide_dag());
+    let (source, address) = serve_rpc();
+    let target = SingleNode::start();
+    let (root, car) = wide_dag();
     let imported = source.run_with(&["import"], &car);
     assert_eq!(imported.code, 0, "{}", imported.stderr);
     target.done(&["import", "--from", &address]);
@@ -50,7 +53,8 @@ fn a_wide_block_is_taken_over() {
 
 #[test]
 fn three_nodes_pin_a_wide_block_and_a_backup_restores_the_pin() {
-    let (mut trio, (root, car)) = (Trio::start(), wide_dag());
+    let mut trio = Trio::start();
+    let (root, car) = wide_dag();
     fs::write(trio.dir().join("wide.car"), &car).unwrap();
     trio.done(&["import", "wide.car"]);
     trio.done(&["backup", "create", "safe"]);

@@ -41,7 +41,8 @@ async fn a_longer_limit_allows_for_slow_names_and_does_not_prolong_the_wait_for_
 async fn dials_that_fail_slowly_end_the_wait_with_their_cause() {
     // Most of these dials fail while the client waits for another member.
     for millis in (4_000..5_000).step_by(100) {
-        let (nodes, begun) = (cluster([Life::FailsAfter(Duration::from_millis(millis)); 3]), Instant::now());
+        let nodes = cluster([Life::FailsAfter(Duration::from_millis(millis)); 3]);
+        let begun = Instant::now();
         let error = nodes.client().reach(LIMIT).await.unwrap_err();
         assert!(error.members.iter().all(|member| matches!(member.failure, MemberFailureKind::Connect(_))), "{error}");
         assert!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
@@ -126,7 +127,8 @@ impl Dialer for EmptyVolumeAt {
 
 #[tokio::test(start_paused = true)]
 async fn an_empty_volume_at_the_former_ip_address_of_a_stopped_member_is_not_taken_for_that_member() {
-    let (name, former_ip) = ("db.test:4001", "192.0.2.1:4001");
+    let name = "db.test:4001";
+    let former_ip = "192.0.2.1:4001";
     let slot =
         |empty| MemberHandle::new(MemberAddress { node: NodeId(1), address: name.parse().unwrap() }, Arc::new(empty));
 

@@ -36,7 +36,9 @@ impl Setting {
         let is_cut_off = Arc::new(AtomicBool::new(false));
         let script = |node: u64| {
             let is_cut_off = Arc::clone(&is_cut_off);
-            let (leader, mut rest, mut writes) = (Arc::clone(&leader), honest(1, &[]), 0);
+            let leader = Arc::clone(&leader);
+            let mut rest = honest(1, &[]);
+            let mut writes = 0;
             move |request: &Request| {
                 writes += usize::from(is_write(request));
                 match (&request.operation, status(1, &[1, 2, 3])) {
@@ -183,7 +185,8 @@ async fn a_write_that_fails_at_the_leader_is_repeated_and_closes_the_route_for_a
     for failure in failures {
         let mut setting = Setting::new(UnlistedMembers::Learn, failure).await;
         assert_eq!(setting.puts(50).await, 1);
-        let (repeated, failed) = (setting.writes_at(1), setting.writes_at(2));
+        let repeated = setting.writes_at(1);
+        let failed = setting.writes_at(2);
         assert_eq!((repeated.len(), failed.len()), (50, 1));
         assert!(repeated.contains(&failed[0]));
         advance(Duration::from_secs(11)).await;

@@ -188,7 +188,8 @@ fn strict(request: &Request) -> Reply {
     let Operation::Put { blocks } = &request.operation else { panic!("only puts are expected") };
     match blocks.iter().position(|block| block.bytes.len() > 3) {
         Some(number) => {
-            let (number, bytes) = (number as u32, 4);
+            let number = number as u32;
+            let bytes = 4;
             refused(Refusal::GiveUp { reason: GiveUpReason::BlockTooLong { number, bytes, bytes_max: 3 } })
         }
         None => honest(1, &[])(request),

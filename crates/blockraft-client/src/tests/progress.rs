@@ -94,7 +94,8 @@ async fn announced_blocks_come_early_only_from_a_node_with_cold_reads() {
         }]);
         nodes.delivery = delivery;
         let access = ClientAccess { client: nodes.client(), consistency: Consistency::Confirmed }.reading_ahead();
-        let (begun, _held) = (Instant::now(), access.read_ahead(&names[1..2]));
+        let begun = Instant::now();
+        let _held = access.read_ahead(&names[1..2]);
         for block in &blocks[..2] {
             assert_eq!(access.get_blocks(&[*block.multihash()]).await.unwrap(), [Some(block.clone())]);
         }

@@ -104,7 +104,8 @@ async fn a_closed_port_is_known_before_the_handshake_times_out() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_does_not_wait_for_a_closed_port() {
-    let (hello, begun) = (block("hello"), Instant::now());
+    let hello = block("hello");
+    let begun = Instant::now();
     let cluster = scripted::Cluster::new([1, 2].map(|_| honest(3, std::slice::from_ref(&hello))));
     cluster.becomes(1, Life::Killed);
     let client = cluster.client();
@@ -157,7 +158,8 @@ async fn another_node_at_the_address_is_not_asked() {
 
 #[tokio::test]
 async fn credentials_of_a_node_or_of_another_cluster_are_refused_before_anything_is_sent() {
-    let (cluster, other) = (Cluster::new(1), Cluster::new(2));
+    let cluster = Cluster::new(1);
+    let other = Cluster::new(2);
     let mut config = cluster.config(&[(1, cluster.nobody())]);
     config.credentials = other.config(&[]).credentials;
     assert!(matches!(Client::connect(config).await, Err(ConnectError::WrongSubject { .. })));
@@ -171,7 +173,8 @@ async fn credentials_of_a_node_or_of_another_cluster_are_refused_before_anything
 #[tokio::test]
 async fn a_member_that_moved_is_found_where_another_one_says_that_it_listens() {
     let cluster = Cluster::new(1);
-    let ((first, of_first), (second, of_second)) = (cluster.start(1), cluster.start(2));
+    let (first, of_first) = cluster.start(1);
+    let (second, of_second) = cluster.start(2);
     let moved = first.local_address();
     let names_it = move |_: &Request| {
         let OperationResult::Status(mut status) = status(7, &[1, 2]) else { unreachable!() };

@@ -332,7 +332,8 @@ impl MemberConnection for Scripted {
 
     fn bytes_received(&self) -> u64 {
         let drowned = self.cluster.life(self.node) == Life::Drowned;
-        let (now, stall) = (self.cluster.begun.elapsed(), &self.cluster.stall);
+        let now = self.cluster.begun.elapsed();
+        let stall = &self.cluster.stall;
         let sending = if stall.contains(&now) { stall.start } else { now };
         // Ten kilobytes a second.
         if drowned { 10 * sending.as_millis() as u64 } else { 0 }

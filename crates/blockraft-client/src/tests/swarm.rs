@@ -43,7 +43,8 @@ async fn a_fetch_request_goes_to_the_member_that_fetches_also_if_that_is_far_awa
 
 #[tokio::test(start_paused = true)]
 async fn without_a_member_that_fetches_each_reason_is_told_at_once() {
-    let (nodes, begun) = (cluster(|_, _| off()), Instant::now());
+    let nodes = cluster(|_, _| off());
+    let begun = Instant::now();
     nodes.becomes(3, Life::Killed);
     let reasons = "node 1: set swarm_fetch; node 2: set swarm_fetch; node 3: nobody listens there";
     assert_eq!(request_fetch(&nodes).await.unwrap_err().to_string(), format!("no member can do this ({reasons})"));

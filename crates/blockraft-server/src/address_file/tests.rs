@@ -88,7 +88,8 @@ fn a_file_that_makes_no_sense_is_named() {
 #[test]
 fn a_client_that_is_issued_where_no_other_client_is_gets_the_host_names() {
     let (parent, _dir) = formed(["db-1:1", "db-2:1", "[::1]:1"]);
-    let (cluster, issued) = (parent.path().join("cluster"), parent.path().join("backup"));
+    let cluster = parent.path().join("cluster");
+    let issued = parent.path().join("backup");
     std::fs::remove_dir_all(cluster.join("client")).unwrap();
     CaDirectory::open(&cluster).unwrap().issue_client(&"backup".parse().unwrap(), &issued).unwrap();
     let members = ClientConfig::load(&issued).unwrap().members;

@@ -104,8 +104,9 @@ async fn a_wiped_node_under_its_old_id_is_refused_by_its_cluster() {
     let formed = form(&dir);
     wipe_and_reissue(&dir, &formed);
     let [first, second, third] = &formed.members[..] else { panic!("three were formed") };
-    let (wiped, second, third) =
-        (serve_outsider(&first.data_dir).await, serve(&second.data_dir).await, serve(&third.data_dir).await);
+    let wiped = serve_outsider(&first.data_dir).await;
+    let second = serve(&second.data_dir).await;
+    let third = serve(&third.data_dir).await;
     gets_nowhere(&wiped.node, [&second.node, &third.node]).await;
     for running in [wiped, second, third] {
         running.shutdown().await.expect("stopped");
@@ -120,7 +121,8 @@ async fn a_node_of_another_cluster_at_a_members_address_is_refused() {
     let addresses = ours.members.iter().map(|member| member.address).collect();
     let theirs = run(InitOptions { dir: parent.path().join("theirs"), addresses }).expect("formed");
     let outsider = serve_outsider(&theirs.members[0].data_dir).await;
-    let (second, third) = (serve(&ours.members[1].data_dir).await, serve(&ours.members[2].data_dir).await);
+    let second = serve(&ours.members[1].data_dir).await;
+    let third = serve(&ours.members[2].data_dir).await;
     gets_nowhere(&outsider.node, [&second.node, &third.node]).await;
     for running in [outsider, second, third] {
         running.shutdown().await.expect("stopped");

@@ -33,7 +33,8 @@ pub(super) fn write_keys(data_dir: &Path, keys: &[SwarmKey]) -> Result<(), anyho
 fn by_file_name(keys: &[SwarmKey]) -> BTreeMap<String, &SwarmKey> {
     let (mut peers, named): (Vec<&SwarmKey>, Vec<&SwarmKey>) = keys.iter().partition(|key| key.name == SELF_KEY);
     peers.sort_by_key(|key| key.holder);
-    let (mut peers, mut files) = (peers.into_iter(), BTreeMap::<String, &SwarmKey>::new());
+    let mut peers = peers.into_iter();
+    let mut files = BTreeMap::<String, &SwarmKey>::new();
     let own = peers.next();
     for key in named.into_iter().chain(peers) {
         if files.values().any(|known| known.expose() == key.expose()) {
@@ -41,7 +42,8 @@ fn by_file_name(keys: &[SwarmKey]) -> BTreeMap<String, &SwarmKey> {
         }
         let mut name = if key.name == SELF_KEY { format!("former-node-{}", key.holder) } else { key.name.clone() };
         // Members may have had different keys with the same name.
-        let (stem, mut number) = (name.chars().take(STEM_LETTERS_MAX).collect::<String>(), 1_u32);
+        let stem = name.chars().take(STEM_LETTERS_MAX).collect::<String>();
+        let mut number = 1_u32;
         while files.contains_key(&name) || (name != key.name && keys.iter().any(|other| other.name == name)) {
             number += 1;
             name = format!("{stem}-{number}");

@@ -111,7 +111,8 @@ impl NewBucket {
         let offline = Arc::new(OfflineHost::new(catalog, prefix.clone(), None));
         let tier = self.attach(&offline, rand::random()).await.context("attaching the bucket")?;
         offline.apply(RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into())?;
-        let (host, address): (&dyn TieringHost, _) = (&*offline, self.address_of(&takeover.folder));
+        let host: &dyn TieringHost = &*offline;
+        let address = self.address_of(&takeover.folder);
         let taken = prefix.take_over(&backup.id, epoch, takeover.hearing()).await;
         ensure!(
             !matches!(taken, Err(ColdError::Outdated)),
@@ -205,7 +206,8 @@ async fn backfill(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyho
 async fn record_as_damaged(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyhow::Error> {
     let mut after = None;
     loop {
-        let (mut written, mut offsets) = (BlockTotals::default(), Vec::new());
+        let mut written = BlockTotals::default();
+        let mut offsets = Vec::new();
         for block in host.rows().contents(None, after.as_ref())?.value {
             if PackUploader::is_full(&host.policy(), written, block.length) {
                 break;
@@ -217,7 +219,9 @@ async fn record_as_damaged(host: &dyn TieringHost, tier: &BucketTier) -> Result<
         if offsets.is_empty() {
             return Ok(());
         }
-        let (nonce, length, time) = (host.random(), u32::try_from(written.bytes)?, host.now().as_secs());
+        let nonce = host.random();
+        let length = u32::try_from(written.bytes)?;
+        let time = host.now().as_secs();
         let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen: tier.since, time }).await?;
         host.change(tier, ColdChange::MarkDamaged(id)).await?;
         for offsets in BlockOffsets::lists(&offsets) {

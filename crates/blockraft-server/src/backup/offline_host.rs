@@ -34,7 +34,8 @@ impl OfflineHost {
     pub(super) fn apply(&self, command: AnyCommand) -> Result<Option<AnyOutcome>, anyhow::Error> {
         let mut batch = BatchBuilder::new(BatchLimits::default());
         batch.push(Request { request_id: None, command })?;
-        let (body, mut catalog) = (batch.finish(), self.catalog.lock());
+        let body = batch.finish();
+        let mut catalog = self.catalog.lock();
         let state = catalog.state();
         let position = Position { index: state.position.index.next(), ..state.position };
         let length = u32::try_from(body.len())?;

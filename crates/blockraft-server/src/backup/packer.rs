@@ -43,7 +43,9 @@ impl RestorePacker {
 
     async fn close_pack(&self, state: &mut PackerState) -> Result<(), AccessError> {
         state.await_uploads(UPLOADS_MAX - 1).await?;
-        let (host, tier, blocks) = (Arc::clone(&self.host), self.tier.clone(), std::mem::take(&mut state.blocks));
+        let host = Arc::clone(&self.host);
+        let tier = self.tier.clone();
+        let blocks = std::mem::take(&mut state.blocks);
         state.amount = BlockTotals::default();
         state.uploads.spawn(async move { PackUploader::default().store(&*host, &tier, blocks).await });
         Ok(())
@@ -66,7 +68,8 @@ impl PackerState {
 #[async_trait]
 impl BlockAccess for RestorePacker {
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
-        let (mut state, outcomes) = (self.state.lock().await, vec![PutOutcome::Created; blocks.len()]);
+        let mut state = self.state.lock().await;
+        let outcomes = vec![PutOutcome::Created; blocks.len()];
         for block in blocks {
             let length = block.bytes().len() as u32;
             if PackUploader::is_full(&self.host.policy(), state.amount, length) {

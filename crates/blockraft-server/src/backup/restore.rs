@@ -153,8 +153,10 @@ async fn write_node(
     keys.map(|keys| names::write_keys(&dir, &keys)).transpose().context("writing the peer and IPNS keys")?;
     let last_prefix = unfinished::last_prefix(&dir)?;
     let catalog = write_catalog(repository, backup, &dir.join("catalog"), &identity, options, wrap).await?;
-    let (rows, flusher) = (catalog.reader(), catalog.flusher());
-    let (source, on_missing) = ((repository, backup), options.on_missing);
+    let rows = catalog.reader();
+    let flusher = catalog.flusher();
+    let source = (repository, backup);
+    let on_missing = options.on_missing;
     let (missing, bucket_prefix) = match bucket {
         Some(bucket) => {
             let (missing, address) = match &options.takeover {
@@ -267,7 +269,8 @@ async fn write_catalog(
     let genesis = ChainDigest::genesis(identity.cluster, GROUP, &identity.genesis());
     let table = RocksTable::create(path, &RocksTableOptions::default()).context("making the catalog")?;
     let mut catalog = RestoredCatalog::open(wrap(table), GROUP, genesis)?;
-    let (mut importer, mut pages) = (DumpImporter::new(catalog.importer()), repository.catalog(backup));
+    let mut importer = DumpImporter::new(catalog.importer());
+    let mut pages = repository.catalog(backup);
     let mut has_tokens = false;
     while let Some(page) = pages.try_next().await? {
         importer.put(&page)?;

@@ -222,14 +222,16 @@ impl<'a> RootRestore<'a> {
     }
 
     async fn pin(&self, client: &Client, report: PinReportCallback<'_>) -> Result<(), RootRestoreError> {
-        let (mut refused, time) = (Vec::new(), client.cluster_time().await);
+        let mut refused = Vec::new();
+        let time = client.cluster_time().await;
         for pin in &self.pins {
             let mut pin = pin.clone().evaluated_at(time);
             if let Some(rest) = pin.options.name.strip_prefix(SHARED_PREFIX)
                 && !self.publishes
                 && pin.existing(client).await?.is_none()
             {
-                (pin.options.name, pin.is_hidden) = (format!("{HIDDEN_PREFIX}{rest}"), true);
+                pin.options.name = format!("{HIDDEN_PREFIX}{rest}");
+                pin.is_hidden = true;
             }
             match pin.set(client).await {
                 Ok(outcome) => report(&pin, outcome),
@@ -277,7 +279,8 @@ impl RestoredPin {
     /// An existing pin keeps its expiry, which replaces the one in `self`. It is completed if necessary.
     async fn set(&mut self, client: &Client) -> Result<PinOutcome, DagError> {
         if let Some(row) = self.existing(client).await? {
-            (self.expires, self.has_expired) = (row.expires.map(|seconds| seconds.saturating_mul(1_000)), false);
+            self.expires = row.expires.map(|seconds| seconds.saturating_mul(1_000));
+            self.has_expired = false;
             if row.is_complete {
                 return Ok(PinOutcome::AlreadyPinned);
             }
@@ -293,7 +296,8 @@ impl RestoredPin {
                 && row.owner.as_deref() == self.owner.as_ref().map(Owner::as_str)
                 && root.matches(&PinRoot::for_cid(&row.cid))
         };
-        let (pins, mut search) = (self.pin_set(client), PinSearch::default());
+        let pins = self.pin_set(client);
+        let mut search = PinSearch::default();
         search.text.clone_from(&self.options.name);
         loop {
             let page = pins.search(&search).await?;
@@ -323,7 +327,8 @@ async fn newest_pins(
     (root, owner_filter): (&Cid, &OwnerFilter),
     skipped: &mut Vec<BackupError>,
 ) -> Result<Vec<DumpedPin>, RootRestoreError> {
-    let (mut newest, mut owners) = (Vec::new(), BTreeSet::new());
+    let mut newest = Vec::new();
+    let mut owners = BTreeSet::new();
     for backup in backups.iter().rev() {
         let mut pins = match pins_in(repository, backup, root).await {
             // Older backups are read only to find further owners.
@@ -355,7 +360,8 @@ async fn pins_in(
     backup: &BackupManifest,
     root: &Cid,
 ) -> Result<Vec<DumpedPin>, RootRestoreError> {
-    let (mut pins, dag_node) = (Vec::new(), PinRoot::for_cid(root).dag_node());
+    let mut pins = Vec::new();
+    let dag_node = PinRoot::for_cid(root).dag_node();
     let mut pages = repository.catalog(backup);
     while let Some(page) = pages.try_next().await? {
         pins.extend(page.pins()?.into_iter().filter(|pin| pin.root.dag_node() == dag_node));

@@ -41,7 +41,8 @@ impl UnfinishedRestore {
         store: &Arc<dyn ObjectStore>,
         address_of: impl Fn(&str) -> String,
     ) -> Result<Self, anyhow::Error> {
-        let (last, journal) = (last_prefix(dir)?.unwrap_or_default(), dir.join(JOURNAL));
+        let last = last_prefix(dir)?.unwrap_or_default();
+        let journal = dir.join(JOURNAL);
         if let Some(id) = last.rsplit('-').next().and_then(|digits| u64::from_str_radix(digits, 16).ok()) {
             let name = BucketPrefix::name(cluster, id);
             let prefix = BucketPrefix::new(Arc::clone(store), name.clone(), None);

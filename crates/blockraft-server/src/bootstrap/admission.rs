@@ -93,7 +93,8 @@ async fn change_members(
     address: Option<String>,
 ) -> Result<AdmittedMember, AdmitError> {
     let deadline = Instant::now() + config.options.request_time_max;
-    let (mut replaced, mut admitted) = (BTreeSet::new(), None);
+    let mut replaced = BTreeSet::new();
+    let mut admitted = None;
     while Instant::now() < deadline {
         let Some(running) = newest(client, config).await else {
             sleep(PAUSE).await;

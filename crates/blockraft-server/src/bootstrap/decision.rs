@@ -82,10 +82,12 @@ impl<'a> BootstrapDecider<'a> {
         let listen = listening_for(&self.plan.address);
         let mut joined = Some(listen);
         if let Some(initial_member) = members.iter_mut().find(|member| member.node == node) {
-            (initial_member.address, joined) = (listen, None);
+            initial_member.address = listen;
+            joined = None;
         }
         addresses.insert(node, self.plan.address.clone());
-        let (cluster, incarnation) = (self.plan.secret.cluster(), self.incarnation);
+        let cluster = self.plan.secret.cluster();
+        let incarnation = self.incarnation;
         BootstrapStep::Format(NodeFile { format: FORMAT, cluster, node, incarnation, joined, members }, addresses)
     }
 

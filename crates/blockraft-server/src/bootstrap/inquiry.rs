@@ -125,7 +125,9 @@ pub(crate) fn responder(
     node: &Node,
     pending_addresses: watch::Receiver<MemberAddresses>,
 ) -> impl Fn(&[u8]) -> Option<Bytes> + Send + use<> {
-    let (path, file, memberships) = (directory.path().to_owned(), directory.identity.clone(), node.memberships());
+    let path = directory.path().to_owned();
+    let file = directory.identity.clone();
+    let memberships = node.memberships();
     // An unreadable plan has stopped the start of a member that has one.
     let listed = MemberVolume::listed_around(&path).unwrap_or_default();
     move |head| {

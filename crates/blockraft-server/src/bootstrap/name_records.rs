@@ -28,14 +28,17 @@ pub async fn recorded_names(client: &Client) -> NodeNames {
 
 /// Records the names in this member's list, and keeps `shown` up to date, until the node stops.
 pub(crate) async fn keep(node: Node, data_dir: PathBuf, shown: watch::Sender<BTreeMap<NodeId, String>>) {
-    let (mut listed, mut listed_for) = (MemberNames::default(), None);
+    let mut listed = MemberNames::default();
+    let mut listed_for = None;
     loop {
         // A replacement gives a name another id.
         let membership = node.memberships().borrow().membership.clone();
         if listed_for.as_ref() != Some(&membership) {
-            let (data_dir, current) = (data_dir.clone(), membership.clone());
+            let data_dir = data_dir.clone();
+            let current = membership.clone();
             if let Ok(Ok(names)) = spawn_blocking(move || MemberNames::read(&data_dir, &current)).await {
-                (listed, listed_for) = (names, Some(membership.clone()));
+                listed = names;
+                listed_for = Some(membership.clone());
             }
         }
         if let Ok(listing) = own_references::list(&node, PREFIX, Consistency::Local).await {

@@ -102,7 +102,8 @@ impl ClusterSecret {
     /// Never: a number and texts are TOML.
     #[must_use]
     pub fn to_text(&self) -> String {
-        let (certificate, key) = (self.authority.certificate_pem().to_owned(), self.authority.key_pem());
+        let certificate = self.authority.certificate_pem().to_owned();
+        let key = self.authority.key_pem();
         let file = SecretFile { format: FORMAT, cluster: self.cluster, certificate, key };
         FIRST_LINE.to_owned() + &toml::to_string(&file).expect("a number and texts are TOML")
     }

@@ -198,7 +198,8 @@ impl MemberVolume {
 
     fn save_members(&self, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
         let path = self.0.join(ADMIN_DIR);
-        let (client, members) = (ClientConfig::load(&path)?, members(addresses));
+        let client = ClientConfig::load(&path)?;
+        let members = members(addresses);
         if client.members != members {
             client.save_members(&path, &members)?;
         }
@@ -206,7 +207,8 @@ impl MemberVolume {
     }
 
     fn renew_client_if_due(&self) -> Result<(), anyhow::Error> {
-        let (path, volume_dir) = (self.0.join(ADMIN_DIR), CaDirectory::open(&self.0)?);
+        let path = self.0.join(ADMIN_DIR);
+        let volume_dir = CaDirectory::open(&self.0)?;
         let held = ClientConfig::load(&path)?.credentials;
         let is_due = held.validity()?.days_left() < RENEWAL_DAYS || is_from_the_future(&held);
         if is_due || held.authority_pem != volume_dir.authority().certificate_pem() {
@@ -243,8 +245,10 @@ impl MemberVolume {
     pub(crate) async fn keep_client(self, node: Node, data_dir: PathBuf, file: NodeFile) {
         let mut memberships = node.memberships();
         loop {
-            let (volume, data_dir, file, membership) =
-                (self.clone(), data_dir.clone(), file.clone(), memberships.borrow_and_update().membership.clone());
+            let volume = self.clone();
+            let data_dir = data_dir.clone();
+            let file = file.clone();
+            let membership = memberships.borrow_and_update().membership.clone();
             let updating = spawn_blocking(move || {
                 // A new member first replays the configurations from before its admission.
                 if membership.incarnation(file.node).is_some() {
@@ -270,7 +274,9 @@ impl MemberVolume {
 }
 
 fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&PlanFile>) -> Result<(), anyhow::Error> {
-    let (path, found, wanted) = (directory.display(), file.cluster, plan.secret.cluster());
+    let path = directory.display();
+    let found = file.cluster;
+    let wanted = plan.secret.cluster();
     ensure!(
         found == wanted,
         "{path} belongs to cluster {found}, and the secret to cluster {wanted}: use the cluster's own secret, which \
@@ -320,12 +326,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_client_certificate_from_the_future_is_replaced_once() {
         let temporary = tempfile::tempdir().unwrap();
-        let (dir, addresses) = (temporary.path().join("volume"), vec![SocketAddr::from(([127, 0, 0, 1], 1))]);
+        let dir = temporary.path().join("volume");
+        let addresses = vec![SocketAddr::from(([127, 0, 0, 1], 1))];
         let client = init::run(InitOptions { dir: dir.clone(), addresses }).unwrap().client_dir;
         let held = || ClientConfig::load(&client).unwrap().credentials;
         let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
-        let (volume_dir, validity) =
-            (CaDirectory::open(&dir).unwrap(), Validity { from: in_days(2_200), until: in_days(4_000) });
+        let volume_dir = CaDirectory::open(&dir).unwrap();
+        let validity = Validity { from: in_days(2_200), until: in_days(4_000) };
         let early = volume_dir.authority().issue_for(&held().subject().unwrap(), validity).unwrap();
         fs::write(client.join("client.pem"), &early.certificate_pem).unwrap();
         fs::write(client.join("client.key"), &early.key_pem).unwrap();

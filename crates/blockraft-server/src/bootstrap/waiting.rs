@@ -39,11 +39,13 @@ pub(crate) async fn until_formatted(
     plan: &ClusterPlan,
     settings: &Settings,
 ) -> Result<PathBuf, ServerError> {
-    let (volume, opened) = (MemberVolume::at(dir), dir.to_owned());
+    let volume = MemberVolume::at(dir);
+    let opened = dir.to_owned();
     let unfinished = blocking(move || UnfinishedDataDir::open(&opened).or_kind(ErrorKind::Storage)).await?;
     let incarnation = unfinished.incarnation;
     let (file, addresses) = loop {
-        let (path, own_plan) = (unfinished.path.clone(), plan.clone());
+        let path = unfinished.path.clone();
+        let own_plan = plan.clone();
         let veto = blocking(move || vetoes::find(&path, &own_plan).or_kind(ErrorKind::Storage)).await?;
         let mut decider = BootstrapDecider::new(plan, incarnation);
         decider.veto.clone_from(&veto);
@@ -162,7 +164,9 @@ async fn ask_until_decided(
             }
             BootstrapStep::AwaitMembers(obstacles) => warn!(obstacles, "waiting_for_members"),
             BootstrapStep::AwaitAdmission(running) => {
-                let (written, secret, addresses) = (volume.clone(), plan.secret.clone(), running.addresses());
+                let written = volume.clone();
+                let secret = plan.secret.clone();
+                let addresses = running.addresses();
                 spawn_blocking(move || written.provide_client(&secret, &addresses)).await.or_kind(ErrorKind::Failed)?;
                 warn!(advice = advice(volume, plan, &running, &round), "waiting_for_admission");
             }

@@ -31,7 +31,8 @@ pub(crate) fn settings(
     environment: impl Fn(&str) -> Option<String> + Send + Sync + RefUnwindSafe + 'static,
 ) -> S3Settings {
     let of = move |file: KeyFile| S3Settings::from_variables(|name| file.over(name, &environment));
-    let (first, path) = (of(first), path.to_owned());
+    let first = of(first);
+    let path = path.to_owned();
     first.renewing_keys(move || {
         // A pipe can be read only once. A file that is empty for a moment mustn't bring in the environment's keys.
         let file = path.is_file().then(|| KeyFile::read(&path))?.ok()?;

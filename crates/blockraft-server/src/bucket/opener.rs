@@ -71,7 +71,8 @@ impl DefaultOpener {
             self.warned.call_once(|| warn!(advice, "bucket_key_file_ignored"));
         }
         let file = KeyFile::read(&path).map_err(refused)?;
-        let (variables, was_refused) = (file.values(&environment), self.threads.take_refusal());
+        let variables = file.values(&environment);
+        let was_refused = self.threads.take_refusal();
         let last =
             self.last.lock().take().filter(|it| !was_refused && it.target == target && it.variables == variables);
         match last.map_or_else(|| target.open(&key_file::settings(&path, file, environment)), |last| Ok(last.store)) {
@@ -91,7 +92,8 @@ impl DefaultOpener {
 #[async_trait]
 impl BucketOpener for DefaultOpener {
     async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
-        let (opener, address) = (self.clone(), address.to_owned());
+        let opener = self.clone();
+        let address = address.to_owned();
         let store =
             self.threads.run(async move { opener.open_here(&address, |name| std::env::var(name).ok()) }).await?;
         Ok(Arc::new(ThreadedObjectStore { store, threads: self.threads.clone() }))

@@ -84,12 +84,14 @@ impl BucketThreads {
 #[async_trait]
 impl ObjectStore for ThreadedObjectStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
-        let (store, key) = (Arc::clone(&self.store), key.to_owned());
+        let store = Arc::clone(&self.store);
+        let key = key.to_owned();
         self.threads.run(async move { store.put(&key, bytes).await }).await
     }
 
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
-        let (store, key) = (Arc::clone(&self.store), key.to_owned());
+        let store = Arc::clone(&self.store);
+        let key = key.to_owned();
         self.threads.run(async move { store.get(&key, range).await }).await
     }
 
@@ -99,7 +101,9 @@ impl ObjectStore for ThreadedObjectStore {
         range: Range<u64>,
         progress: &(dyn Fn(usize) + Send + Sync),
     ) -> Result<Bytes, ObjectError> {
-        let (store, key, (counter, mut count)) = (Arc::clone(&self.store), key.to_owned(), watch::channel(0));
+        let store = Arc::clone(&self.store);
+        let key = key.to_owned();
+        let (counter, mut count) = watch::channel(0);
         let add = move |bytes: usize| counter.send_modify(|count| *count += bytes);
         let read = self.threads.run(async move { store.get_watched(&key, range, &add).await });
         // Ends when the read drops the counter.
@@ -114,7 +118,9 @@ impl ObjectStore for ThreadedObjectStore {
     }
 
     fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let (store, prefix, threads) = (Arc::clone(&self.store), prefix.to_owned(), self.threads.clone());
+        let store = Arc::clone(&self.store);
+        let prefix = prefix.to_owned();
+        let threads = self.threads.clone();
         let pages = stream::once(async move { store.list(&prefix) }).flatten().ready_chunks(PAGE_OBJECTS_MAX).boxed();
         let pages = stream::try_unfold(pages, move |mut pages| {
             let threads = threads.clone();
@@ -125,17 +131,20 @@ impl ObjectStore for ThreadedObjectStore {
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {
-        let (store, key) = (Arc::clone(&self.store), key.to_owned());
+        let store = Arc::clone(&self.store);
+        let key = key.to_owned();
         self.threads.run(async move { store.delete(&key).await }).await
     }
 
     async fn remove_unfinished(&self, prefix: &str) -> Result<(), ObjectError> {
-        let (store, prefix) = (Arc::clone(&self.store), prefix.to_owned());
+        let store = Arc::clone(&self.store);
+        let prefix = prefix.to_owned();
         self.threads.run(async move { store.remove_unfinished(&prefix).await }).await
     }
 
     async fn remove_unfinished_of(&self, prefix: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
-        let (store, prefix) = (Arc::clone(&self.store), prefix.to_owned());
+        let store = Arc::clone(&self.store);
+        let prefix = prefix.to_owned();
         self.threads.run(async move { store.remove_unfinished_of(&prefix, is_own).await }).await
     }
 }

@@ -48,7 +48,8 @@ fn a_renewal_that_was_cut_short_leaves_a_key_and_a_certificate_that_fit() {
 #[test]
 fn an_authority_renews_nobody_of_another_cluster() {
     let dir = tempfile::tempdir().unwrap();
-    let (one, two) = (form(&dir.path().join("one")), form(&dir.path().join("two")));
+    let one = form(&dir.path().join("one"));
+    let two = form(&dir.path().join("two"));
     let node = two.1.renew_node(&one.0.members[0].data_dir);
     assert!(matches!(node, Err(CertificateError::OtherCluster { .. })));
     let client = two.1.renew_client(&one.0.client_dir);
@@ -62,7 +63,8 @@ fn clients_are_issued_once_renewed_often_and_listed() {
     let names = || authority.clients().unwrap().iter().map(|client| client.name.to_string()).collect::<Vec<_>>();
     assert_eq!(names(), ["admin"]);
 
-    let (name, backup) = ("backup".parse().unwrap(), dir.path().join("backup"));
+    let name = "backup".parse().unwrap();
+    let backup = dir.path().join("backup");
     authority.issue_client(&name, &backup).unwrap();
     assert_eq!(names(), ["admin", "backup"]);
     let issued = ClientConfig::load(&backup).unwrap();

@@ -42,7 +42,8 @@ impl KeyRecord {
     }
 
     pub(crate) fn of_reference(name: &str, target: &ReferenceTarget) -> Option<Self> {
-        let ((name, key), (from, until, issuer)) = (name.split_once('/')?, target.record::<StoredValidity>().ok()?);
+        let (name, key) = name.split_once('/')?;
+        let (from, until, issuer) = target.record::<StoredValidity>().ok()?;
         Self::parse(name, key, (from, until), issuer.map(KeyFingerprint::from_bytes))
     }
 
@@ -56,7 +57,8 @@ impl KeyRecord {
 pub(crate) fn encode_copy(records: &[CopiedRecord]) -> String {
     let mut text = format!("{FIRST_LINE}\n");
     for CopiedRecord { record: KeyRecord { name, key, validity, issuer }, is_revoked } in records {
-        let (from, until) = (seconds(validity.from), seconds(validity.until));
+        let from = seconds(validity.from);
+        let until = seconds(validity.until);
         let issuer = issuer.map_or_else(|| "-".to_owned(), |issuer| issuer.to_string());
         let state = if *is_revoked { "revoked" } else { "accepted" };
         writeln!(text, "{name} {key} {from} {until} {issuer} {state}").expect("memory takes all text");

@@ -108,7 +108,9 @@ impl RecordReplicator {
             Ok::<_, anyhow::Error>(Some(VolumeScan { at: Instant::now(), modified, lifetime, records, admin }))
         };
         if let Some(scan) = spawn_blocking(read).await?? {
-            (self.scan, self.copied, self.settled) = (Some(scan), None, None);
+            self.scan = Some(scan);
+            self.copied = None;
+            self.settled = None;
         }
         Ok(())
     }
@@ -177,7 +179,8 @@ pub(super) fn changes<'a>(
         .iter()
         .filter(|(name, target)| KeyRecord::of_reference(name, target).is_some_and(|it| it.validity.until < now));
     let unexpired = own.into_iter().filter(|record| now <= record.validity.until).map(KeyRecord::to_reference);
-    let (mut next, mut added) = (ReferenceChanges::default(), BTreeSet::new());
+    let mut next = ReferenceChanges::default();
+    let mut added = BTreeSet::new();
     for (name, target) in unexpired.filter(|(name, _)| !listing.contains_key(name)) {
         if added.len() >= ADDITIONS_MAX {
             break;
@@ -199,7 +202,8 @@ pub(super) fn changes<'a>(
 }
 
 fn write_copy(volume: &Path, records: &[CopiedRecord]) -> Result<(), anyhow::Error> {
-    let (path, text) = (volume.join(ISSUED).join(COPY), encode_copy(records));
+    let path = volume.join(ISSUED).join(COPY);
+    let text = encode_copy(records);
     let is_current = match fs::read(&path) {
         Ok(bytes) => bytes == text.as_bytes(),
         Err(error) => error.kind() == std::io::ErrorKind::NotFound && records.is_empty(),

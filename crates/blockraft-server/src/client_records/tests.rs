@@ -94,11 +94,13 @@ fn keep_only_the_copy(dir: &Path, records: &[KeyRecord], is_revoked: bool) {
 #[test]
 fn another_members_client_is_listed_and_holds_its_name_and_the_old_ca_until_it_is_revoked() {
     let parent = tempfile::tempdir().unwrap();
-    let (dir, laptop) = (parent.path().join("cluster"), "laptop".parse().unwrap());
+    let dir = parent.path().join("cluster");
+    let laptop = "laptop".parse().unwrap();
     init::run(InitOptions { dir: dir.clone(), addresses: vec![SocketAddr::from(([127, 0, 0, 1], 1))] }).unwrap();
     let mut authority = CaDirectory::open(&dir).unwrap();
     authority.issue_client(&laptop, &parent.path().join("laptop")).unwrap();
-    let (listed, (records, admin)) = (authority.clients().unwrap(), authority.key_records().unwrap());
+    let listed = authority.clients().unwrap();
+    let (records, admin) = authority.key_records().unwrap();
     assert_eq!(records.len(), 2);
     assert_eq!(admin, authority.keys_of(&"admin".parse().unwrap()).unwrap().first().copied());
 

@@ -54,7 +54,8 @@ impl SettingsCache {
         staged: BTreeMap<String, io::Result<File>>,
     ) -> Result<(), anyhow::Error> {
         for (key, staged) in staged {
-            let (from, path) = (data_dir.join(staged_name(&key)), data_dir.join(file_name(&key)));
+            let from = data_dir.join(staged_name(&key));
+            let path = data_dir.join(file_name(&key));
             let renamed = staged.and_then(|file| file.sync_data()).and_then(|()| durable_file::rename(&from, &path));
             durable_file::remove(&from)?;
             renamed.with_context(|| format!("writing {}", path.display()))?;
@@ -138,7 +139,8 @@ mod tests {
     #[test]
     fn a_long_denylist_has_its_own_file_until_it_is_unset() {
         let directory = tempfile::tempdir().unwrap();
-        let (dir, list) = (directory.path(), "name: ééé\n---\n/ipns/a.test\n/ipns/b.test");
+        let dir = directory.path();
+        let list = "name: ééé\n---\n/ipns/a.test\n/ipns/b.test";
         let long =
             LongDenylist::read(dir, DENYLIST, list.as_bytes().chunks(3).flat_map(|page| [page.to_vec(), Vec::new()]))
                 .unwrap();

@@ -29,7 +29,8 @@ pub async fn named_denylists(client: &Client) -> Result<Vec<String>, DagError> {
 /// # Errors
 /// See [`ClusterSettingError`].
 pub async fn denylist_blocks(client: &Client) -> Result<BTreeMap<Multihash, String>, ClusterSettingError> {
-    let (mut keys, mut blocks) = (named_denylists(client).await?, BTreeMap::new());
+    let mut keys = named_denylists(client).await?;
+    let mut blocks = BTreeMap::new();
     keys.push(DENYLIST.to_owned());
     for key in keys {
         for file in ListFile::all_in(&read_index(client, &key).await?.1) {
@@ -179,7 +180,8 @@ async fn upload(client: &Client, key: &str, file: &ListFile, blocks: Vec<Block>)
     let failed = client.put_many(blocks, OnUnknownOutcome::default()).await.into_iter().find_map(Result::err);
     let stored = match failed {
         None => {
-            let (pins, options) = (client.pin_set(), PinOptions::new(PinExtent::Recursive).named(DENYLIST_PIN));
+            let pins = client.pin_set();
+            let options = PinOptions::new(PinExtent::Recursive).named(DENYLIST_PIN);
             pins.add(&file.root, &options).await.map(|_| true).map_err(ClusterSettingError::from)
         }
         Some(PutError::BlockTooLong { .. }) => Ok(false),
@@ -204,8 +206,8 @@ async fn delete_files(client: &Client, key: &str, files: &[ListFile]) {
 }
 
 async fn try_delete_files(client: &Client, key: &str, files: &[ListFile]) -> Result<(), ClusterSettingError> {
-    let (pins, options) =
-        (client.pin_set(), UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(DENYLIST_PIN));
+    let pins = client.pin_set();
+    let options = UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(DENYLIST_PIN);
     let mut deleted = Vec::new();
     for file in files {
         pins.remove(&file.root, &options).await?;

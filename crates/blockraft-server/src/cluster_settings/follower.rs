@@ -131,8 +131,10 @@ impl SettingsFollower {
 
     /// Runs until the future is dropped.
     pub(crate) async fn run(mut self) {
-        let (node, denylist) = (self.node.clone(), self.denylist.clone());
-        let (own, unusable) = (self.known.own.unusual(), self.unusable.subscribe());
+        let node = self.node.clone();
+        let denylist = self.denylist.clone();
+        let own = self.known.own.unusual();
+        let unusable = self.unusable.subscribe();
         let reporter = SettingsReporter {
             node,
             own,
@@ -158,7 +160,10 @@ impl SettingsFollower {
 
     /// Makes one attempt to put a long denylist in force, and follows other changes meanwhile.
     async fn load(&mut self, load: &ListLoad) {
-        let (node, dir, begun, key) = (self.node.clone(), self.known.data_dir.clone(), Instant::now(), &load.key);
+        let node = self.node.clone();
+        let dir = self.known.data_dir.clone();
+        let begun = Instant::now();
+        let key = &load.key;
         // The member's copy has no checksum, so it only stands in for blocks that are unavailable, as in a bucket.
         let has_unread_copy = self.known.kept.values.contains_key(key)
             && !self.lists.contains_key(key)
@@ -197,8 +202,8 @@ impl SettingsFollower {
         else {
             return;
         };
-        let (mut kept, is_latest) =
-            (SettingsCache::clone(&self.known.kept), pending.load.placeholder == load.placeholder);
+        let mut kept = SettingsCache::clone(&self.known.kept);
+        let is_latest = pending.load.placeholder == load.placeholder;
         pending.holds_requests &= !is_latest;
         pending.problem = loaded.as_ref().err().cloned();
         if is_latest {
@@ -247,7 +252,9 @@ impl SettingsFollower {
             found = self.watch.look()?;
         }
         if self.read != Some(found.changed.0) {
-            let (mut values, mut problems, mut read) = (ClusterValues::new(), BTreeMap::new(), BTreeMap::new());
+            let mut values = ClusterValues::new();
+            let mut problems = BTreeMap::new();
+            let mut read = BTreeMap::new();
             let mut pending = BTreeMap::<String, PendingDenylist>::new();
             // In reverse, a list's index comes before the list.
             for (name, reference) in found.all.iter().rev() {
@@ -289,7 +296,10 @@ impl SettingsFollower {
             if !problems.is_empty() && self.watch.look()?.changed != found.changed {
                 return Ok(());
             }
-            (self.read, self.runs, self.pending, self.unreadable) = (Some(found.changed.0), read, pending, problems);
+            self.read = Some(found.changed.0);
+            self.runs = read;
+            self.pending = pending;
+            self.unreadable = problems;
             self.obey(SettingsCache { changed: found.changed.0, values }, None).await;
         } else if core::mem::take(&mut self.is_check_due) {
             // No request waits now. The next look reports a damaged value, which a new member couldn't read.
@@ -341,7 +351,8 @@ impl SettingsFollower {
     }
 
     async fn text(&self, key: &str, runs: &[StoredChunk]) -> Result<Option<String>, ReadError> {
-        let ((sender, mut pages), mut bytes) = (mpsc::channel::<Vec<u8>>(PAGES_MAX), Vec::new());
+        let (sender, mut pages) = mpsc::channel::<Vec<u8>>(PAGES_MAX);
+        let mut bytes = Vec::new();
         let collect = async {
             while let Some(page) = pages.recv().await {
                 bytes.extend(page);
@@ -362,7 +373,8 @@ impl SettingsFollower {
             return Ok(false);
         }
         for run in runs {
-            let (mut sent, mut after) = (0, None);
+            let mut sent = 0;
+            let mut after = None;
             loop {
                 let page = self.node.references(run.prefix(key), after, usize::MAX, Consistency::Local).await?.value;
                 let parts: Result<Vec<Vec<u8>>, _> =
@@ -383,15 +395,21 @@ impl SettingsFollower {
     }
 
     async fn obey(&mut self, kept: SettingsCache, long: Option<(String, LongDenylist)>) {
-        let (mut problems, mut untried) = (self.unreadable.clone(), BTreeSet::new());
+        let mut problems = self.unreadable.clone();
+        let mut untried = BTreeSet::new();
         for (key, pending) in &self.pending {
             problems.extend(pending.problem.clone().map(|problem| (key.clone(), problem)));
             untried.extend(pending.problem.is_none().then(|| key.clone()));
         }
-        let (before, dir) = (Arc::clone(&self.known.kept), self.known.data_dir.clone());
-        let (denylist, mut lists, is_unsaved) = (self.denylist.clone(), self.lists.clone(), self.is_unsaved);
+        let before = Arc::clone(&self.known.kept);
+        let dir = self.known.data_dir.clone();
+        let denylist = self.denylist.clone();
+        let mut lists = self.lists.clone();
+        let is_unsaved = self.is_unsaved;
         let work = spawn_blocking(move || {
-            let (mut parsed, mut staged, mut invalid) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+            let mut parsed = BTreeMap::new();
+            let mut staged = BTreeMap::new();
+            let mut invalid = BTreeMap::new();
             if let Some((key, list)) = long {
                 staged.insert(key.clone(), list.staged);
                 parsed.insert(key, list.rules);
@@ -420,7 +438,8 @@ impl SettingsFollower {
             let invalid = [(DENYLIST.to_owned(), error.to_string())].into();
             (Arc::clone(&self.known.kept), Ok(()), self.lists.clone(), invalid)
         });
-        (self.lists, self.is_unsaved) = (lists, written.is_err());
+        self.is_unsaved = written.is_err();
+        self.lists = lists;
         if let Err(error) = written {
             warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
             // The next change then reads and writes the lists again.

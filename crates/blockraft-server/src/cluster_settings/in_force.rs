@@ -23,7 +23,8 @@ pub(super) async fn until_in_force(client: &Client, key: &str) -> Result<(), Clu
 }
 
 async fn problem_of(client: &Client, node: NodeId, key: &str) -> Option<String> {
-    let (deadline, mut failures) = (Instant::now() + LOAD_TIMEOUT, 0);
+    let deadline = Instant::now() + LOAD_TIMEOUT;
+    let mut failures = 0;
     while Instant::now() < deadline {
         match client.setting_status_of(node, key).await {
             Ok(SettingStatus::InForce) => return None,

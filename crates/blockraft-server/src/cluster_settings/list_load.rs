@@ -41,7 +41,9 @@ impl ListLoad {
     /// The list, or the problem with it. A block may take `block_time`.
     pub(super) async fn run(&self, node: &Node, data_dir: &Path, block_time: Duration) -> Result<LongDenylist, String> {
         let layout = ListLayout::of(&self.value, &self.index).ok_or(DAMAGED)?;
-        let ((sender, mut pages), dir, key) = (mpsc::channel(PAGES_MAX), data_dir.to_owned(), self.key.clone());
+        let (sender, mut pages) = mpsc::channel(PAGES_MAX);
+        let dir = data_dir.to_owned();
+        let key = self.key.clone();
         let parsed =
             spawn_blocking(move || LongDenylist::read(&dir, &key, core::iter::from_fn(|| pages.blocking_recv())));
         let (sent, parsed) = tokio::join!(Box::pin(send_text(node, layout, sender, block_time)), parsed);

@@ -112,7 +112,8 @@ pub async fn replace_sites(client: &Client, sites: &str) -> Result<Vec<String>, 
     let sites = valid(SITES, sites)?;
     let found = read(client, SITES).await?;
     // A damaged value must remain replaceable.
-    let (before, after) = (sites_of(&text(&found, SITES).unwrap_or_default()), sites_of(sites));
+    let before = sites_of(&text(&found, SITES).unwrap_or_default());
+    let after = sites_of(sites);
     write(client, SITES, found, sites).await?;
     Ok(before.into_keys().filter(|host| !after.contains_key(host)).collect())
 }

@@ -121,7 +121,8 @@ async fn listed_skipping(
     unwanted: &[String],
     consistency: Consistency,
 ) -> Result<Vec<ListedReference>, DagError> {
-    let (mut all, mut after) = (Vec::new(), None::<String>);
+    let mut all = Vec::new();
+    let mut after = None::<String>;
     loop {
         let page = client.references(prefix, after.as_deref(), u32::MAX, consistency).await?;
         all.extend(page.references);

@@ -25,7 +25,8 @@ fn write(dir: &Path) -> ServiceSettings {
     let cluster = ClusterId::from_bytes([1; 16]);
     let subject = Subject::Node { cluster, node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]) };
     let issued = Authority::generate(cluster).unwrap().issue(&subject).unwrap();
-    let (certificate, key) = (dir.join("cert.pem"), dir.join("key.pem"));
+    let certificate = dir.join("cert.pem");
+    let key = dir.join("key.pem");
     fs::write(&certificate, issued.certificate_pem).unwrap();
     fs::write(&key, issued.key_pem).unwrap();
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
@@ -35,7 +36,8 @@ fn write(dir: &Path) -> ServiceSettings {
 #[test]
 fn an_address_for_other_machines_needs_a_certificate_or_the_word_insecure() {
     let of = |api: &str, gateway: &str, http_insecure| {
-        let (http_api, http_gateway) = (api.parse().ok(), gateway.parse().ok());
+        let http_api = api.parse().ok();
+        let http_gateway = gateway.parse().ok();
         ServiceSettings { http_api, http_gateway, http_insecure, ..ServiceSettings::default() }
     };
     assert!(check(&of("127.0.0.1:1", "[::1]:2", false), false).is_ok());
@@ -79,7 +81,9 @@ fn a_key_that_others_may_read_is_refused() {
 }
 
 async fn single_node() -> Node {
-    let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(1));
+    let node = NodeId(1);
+    let incarnation = Incarnation::from_bytes([1; 16]);
+    let boot = BootNonce(1);
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
     let parts = Parts {
         log: Box::new(MemoryDisk::new().open()),
@@ -120,7 +124,8 @@ async fn a_running_gateway_obeys_the_settings_and_a_changed_denylist() {
     let builder = Server::builder(dir.path().join("data")).create_if_missing().settings_file(settings);
     let server = builder.start().await.unwrap();
     let get = |host: &str, target: &str| {
-        let (mut stream, mut response) = (TcpStream::connect(server.http_gateway().unwrap()).unwrap(), String::new());
+        let mut stream = TcpStream::connect(server.http_gateway().unwrap()).unwrap();
+        let mut response = String::new();
         write!(stream, "GET {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n").unwrap();
         stream.read_to_string(&mut response).unwrap();
         response

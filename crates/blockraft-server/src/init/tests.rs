@@ -30,7 +30,8 @@ fn a_cluster_has_one_three_five_or_seven_members() {
 fn two_members_cannot_share_an_address_and_each_names_its_port() {
     let parent = tempfile::tempdir().expect("a temporary directory");
     let dir = parent.path().join("cluster");
-    let (one, two) = (addresses(1)[0], addresses(2)[1]);
+    let one = addresses(1)[0];
+    let two = addresses(2)[1];
     let shared = run(InitOptions { dir: dir.clone(), addresses: vec![one, two, one] });
     assert!(matches!(shared, Err(InitError::SharedAddress { address }) if address == one));
     let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
@@ -74,7 +75,8 @@ fn every_member_knows_all_incarnations_and_no_two_share_one() {
         assert_eq!(itself.incarnation, directory.identity.incarnation);
     }
     assert_eq!(opened[0].identity.genesis().voters.len(), 3);
-    let (one, two) = (&opened[0].identity, &opened[1].identity);
+    let one = &opened[0].identity;
+    let two = &opened[1].identity;
     assert_ne!(one.incarnation, two.incarnation);
 }
 

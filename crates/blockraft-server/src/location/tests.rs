@@ -10,7 +10,8 @@ fn both_names_of_a_node_lead_to_one_settings_file_and_two_files_are_refused() {
     for name in ["node", "node-1"] {
         let volume = tempfile::tempdir().unwrap();
         let data = volume.path().join(name);
-        let (outer, own) = (volume.path().join(SETTINGS), data.join(SETTINGS));
+        let outer = volume.path().join(SETTINGS);
+        let own = data.join(SETTINGS);
         fs::create_dir(&data).unwrap();
         fs::write(data.join("node.toml"), "").unwrap();
         let files =

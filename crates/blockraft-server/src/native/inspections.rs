@@ -59,6 +59,7 @@ async fn scrub(node: &Node, cursor: Option<ScrubCursor>) -> InspectionResult {
     };
     let mut page = ScrubPage::default();
     (page.checked, page.repaired) = (step.checked, step.repaired);
-    (page.unrepairable, page.next) = (step.unrepairable, run.cursor());
+    page.unrepairable = step.unrepairable;
+    page.next = run.cursor();
     InspectionResult::Scrubbed(page)
 }

@@ -66,7 +66,8 @@ pub(crate) async fn kept(served: &ServedNode, name: String) -> DagOperationOutco
     let found = served.node.retention(label(name)?).await.map_err(|error| unread(served, &error))?;
     let mut kept = KeptVersions::default();
     if let Some(retention) = found.value {
-        (kept.asked, kept.in_force) = (retention.versions, retention.in_force());
+        kept.asked = retention.versions;
+        kept.in_force = retention.in_force();
         kept.is_site = !retention.servers.is_empty();
     }
     Ok((found.position, DagResult::KeptVersions(kept)))

@@ -96,12 +96,17 @@ pub(crate) async fn list(served: &ServedNode, after: Option<&str>) -> DagOperati
     };
     let page = served.node.owners(after, OWNERS_MAX, Consistency::Linearizable).await;
     let page = page.map_err(|error| unread(served, &error))?;
-    let (mut owners, mut bytes) = (Vec::new(), 0);
+    let mut owners = Vec::new();
+    let mut bytes = 0;
     for (owner, record) in page.value.items {
-        let (mut listed, usage) = (ListedOwner::default(), record.usage);
-        (listed.name, listed.quota, listed.may_share) = (owner.to_string(), record.quota, record.may_share);
-        (listed.pins, listed.pinned_bytes, listed.uploaded_bytes) =
-            (usage.pins, usage.pinned_bytes, usage.uploaded_bytes);
+        let mut listed = ListedOwner::default();
+        let usage = record.usage;
+        listed.name = owner.to_string();
+        listed.quota = record.quota;
+        listed.may_share = record.may_share;
+        listed.pins = usage.pins;
+        listed.pinned_bytes = usage.pinned_bytes;
+        listed.uploaded_bytes = usage.uploaded_bytes;
         listed.references = record.references.into_iter().map(String::from).collect();
         bytes += listed.references.iter().map(String::len).sum::<usize>();
         owners.push(listed);
@@ -115,7 +120,8 @@ pub(crate) async fn list(served: &ServedNode, after: Option<&str>) -> DagOperati
 pub(crate) async fn garbage(served: &ServedNode, names: &[String]) -> DagOperationOutcome {
     // Brings this node's replica up to date.
     let page = served.node.owners(None, 1, Consistency::Linearizable).await;
-    let (position, mut bytes) = (page.map_err(|error| unread(served, &error))?.position, Vec::new());
+    let position = page.map_err(|error| unread(served, &error))?.position;
+    let mut bytes = Vec::new();
     for name in names {
         let owner = match parse(name) {
             Ok(owner) => owner,

@@ -26,7 +26,8 @@ pub(crate) async fn search(served: &ServedNode, search: &PinSearch, owner: Optio
 
 /// A page of the pins that have a name or lack blocks.
 pub(crate) async fn named(served: &ServedNode, after: Option<PinId>, seen: Position) -> DagOperationOutcome {
-    let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
+    let set = served.node.pin_set();
+    let unread = |error| unread(served, &error);
     let page = set.list_by_id(after.map(stored_id), NAMED_PINS_MAX, Consistency::Confirmed { at_least: seen }).await;
     let mut page = page.map_err(unread)?;
     let damaged = served.node.pins_with_lost_blocks().await.map_err(unread)?;
@@ -37,7 +38,8 @@ pub(crate) async fn named(served: &ServedNode, after: Option<PinId>, seen: Posit
 }
 
 pub(crate) async fn cover(served: &ServedNode, multihash: Multihash, after: Option<PinId>) -> DagOperationOutcome {
-    let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
+    let set = served.node.pin_set();
+    let unread = |error| unread(served, &error);
     let page = set.covering(multihash, after.map(stored_id), COVER_PAGE).await.map_err(unread)?;
     let CoveringPinsPage { pins, untraced, next, .. } = page.value;
     let merged = set.merge_cid_versions(pins).await.map_err(unread)?;

@@ -51,7 +51,8 @@ mod tests {
 
     #[test]
     fn only_the_last_failure_of_the_same_block_counts() {
-        let (failures, multihash) = (ReadFailures::default(), Multihash::of(HashCode::Blake3, b"a"));
+        let failures = ReadFailures::default();
+        let multihash = Multihash::of(HashCode::Blake3, b"a");
         let bucket = ReadError::Bucket { multihash, what: "expired".to_owned() };
         failures.note(Some(multihash), &bucket);
         assert_eq!((failures.of_bucket(Some(multihash)).as_deref(), failures.of_bucket(None)), (Some("expired"), None));

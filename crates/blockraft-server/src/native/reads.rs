@@ -15,7 +15,8 @@ pub(crate) async fn first_blocks(
     // Reads from a bucket overlap, so that neighbours in a pack share requests.
     let has_bucket = count > 1 && served.node.bucket_status().phase != BucketPhase::None;
     let at_once = if has_bucket { READS_MAX } else { 1 };
-    let (mut found, mut has_failed) = (Vec::with_capacity(count), false);
+    let mut found = Vec::with_capacity(count);
+    let mut has_failed = false;
     while found.len() < count && !has_failed {
         let indexes = found.len()..count.min(found.len() + at_once);
         // The client hashes the bytes.

@@ -101,7 +101,8 @@ async fn request_fetch(
 ///
 /// A pin covers nothing while the root is absent, so clients can't look up the name. A part of the name is enough then.
 async fn status_of(served: &ServedNode, root: &Cid, options: &PinOptions) -> Result<PositionedResult, ReadError> {
-    let (pins, mut chosen) = (served.node.pin_set(), None);
+    let pins = served.node.pin_set();
+    let mut chosen = None;
     let stored = root.multihash().copied();
     let mut found = pins.of(&stored.map_or_else(|| root.clone(), |name| Cid::v1(root.codec(), name))).await?;
     if let Some(v0) = stored.and_then(|name| Cid::v0(name).ok()).filter(|v0| v0.codec() == root.codec()) {
@@ -125,7 +126,8 @@ async fn status_of(served: &ServedNode, root: &Cid, options: &PinOptions) -> Res
 }
 
 async fn status(served: &ServedNode, id: PinId) -> Result<PositionedResult, ReadError> {
-    let (pins, mut status) = (served.node.pin_set(), FetchStatus::default());
+    let pins = served.node.pin_set();
+    let mut status = FetchStatus::default();
     // After a linearizable read the replica has every acknowledged order.
     let fetch = pins.fetch_state(id, Consistency::Linearizable).await?;
     status.progress = pins.get(id, Consistency::Local).await?.and_then(|pin| pin.progress);
@@ -170,13 +172,16 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
         SwarmOperation::RemoveKey(name) => swarm.remove_key(&name).await,
         SwarmOperation::RenameKey { old, new } => swarm.rename_key(&old, &new).await,
         SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds } => {
-            let (lifetime, ttl) = (lifetime_seconds.map(Duration::from_secs), ttl_seconds.map(Duration::from_secs));
+            let lifetime = lifetime_seconds.map(Duration::from_secs);
+            let ttl = ttl_seconds.map(Duration::from_secs);
             swarm.publish(&key, &reference, Publishing::new(lifetime, ttl)).await
         }
         SwarmOperation::PublishWith { key, reference, lifetime_seconds, ttl_seconds, sequence, allows_offline } => {
-            let (lifetime, ttl) = (lifetime_seconds.map(Duration::from_secs), ttl_seconds.map(Duration::from_secs));
+            let lifetime = lifetime_seconds.map(Duration::from_secs);
+            let ttl = ttl_seconds.map(Duration::from_secs);
             let mut publishing = Publishing::new(lifetime, ttl);
-            (publishing.sequence, publishing.allows_offline) = (sequence, allows_offline);
+            publishing.sequence = sequence;
+            publishing.allows_offline = allows_offline;
             swarm.publish(&key, &reference, publishing).await
         }
         SwarmOperation::SetPeerKey(key) => swarm.set_peer_key(key.expose().to_vec()).await,

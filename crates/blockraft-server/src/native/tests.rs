@@ -100,7 +100,9 @@ async fn a_page_of_the_longest_names_ends_where_the_lanes_header_does() {
     for some in blocks.chunks(500) {
         result_of(put(&service, some).await);
     }
-    let (mut listed, mut cursor, mut pages) = (Vec::new(), None, 0);
+    let mut listed = Vec::new();
+    let mut cursor = None;
+    let mut pages = 0;
     loop {
         let operation = Operation::List { cursor, limit: 1_000, consistency: Consistency::Confirmed };
         let OperationResult::List { blocks, next } = result_of(ask(&service, operation).await) else {
@@ -193,7 +195,9 @@ async fn responses_that_a_client_does_not_take_hold_up_nobody_else() {
     let long = Block::hash(HashCode::Blake3, vec![1; 8 << 20]);
     result_of(put(&service, std::slice::from_ref(&long)).await);
     let ask = |name: &str| {
-        let (service, name, (head, tail)) = (service.clone(), client(name), get(vec![*long.multihash()]));
+        let service = service.clone();
+        let name = client(name);
+        let (head, tail) = get(vec![*long.multihash()]);
         async move { service.respond(&name, head, tail).await }
     };
     let mut untaken = Vec::new();
@@ -210,7 +214,8 @@ async fn responses_that_a_client_does_not_take_hold_up_nobody_else() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn status_tells_of_a_log_that_lost_its_end() {
-    let (network, disks) = (Network::new(), [MemoryDisk::new(), MemoryDisk::new()]);
+    let network = Network::new();
+    let disks = [MemoryDisk::new(), MemoryDisk::new()];
     let starting = [1, 2].map(|id| start(config(id, 3), &network, &disks[usize::from(id) - 1]));
     let nodes = join_all(starting).await;
     let unlucky = service_of(nodes[0].clone());

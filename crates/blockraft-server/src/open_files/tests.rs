@@ -65,7 +65,9 @@ async fn live_twice(directory: &Path) {
 
 async fn start(directory: &Path, boot: u64) -> Node {
     let files = OpenFiles::claim();
-    let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(boot));
+    let node = NodeId(1);
+    let incarnation = Incarnation::from_bytes([1; 16]);
+    let boot = BootNonce(boot);
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
     let segments = Options { segment_bytes_max: 64 << 10, extent_bytes: 64 << 10, ..Options::default() };
     let is_whole = |_, _: &_| Err("nothing was lost".into());

@@ -39,7 +39,8 @@ type Inode = (u64, u64);
 impl FileWatch {
     /// Watches the opened stores of `directory`.
     pub(crate) fn new(directory: &DataDir, segments: Weak<SegmentStore>) -> Self {
-        let (log, catalog) = (directory.log().join("db/CURRENT"), directory.catalog().join("CURRENT"));
+        let log = directory.log().join("db/CURRENT");
+        let catalog = directory.catalog().join("CURRENT");
         let paths = [directory.path().to_owned(), log, catalog, directory.blocks()].into_iter();
         // Custom stores lack these paths.
         let vital = paths.flat_map(path::absolute).filter(|path| !is_absent(path)).collect();
@@ -65,7 +66,8 @@ impl FileWatch {
     }
 
     async fn find_stores(&self) -> Result<(), anyhow::Error> {
-        let (vital, blocks) = (Arc::clone(&self.vital), self.blocks.clone());
+        let vital = Arc::clone(&self.vital);
+        let blocks = self.blocks.clone();
         // Other errors may pass, and the stores report them.
         let gone = spawn_blocking(move || {
             let replaced = blocks.filter(|(path, opened)| inode(path).is_some_and(|now| now != *opened));

@@ -81,7 +81,8 @@ impl OpenedStores {
         let files = OpenFiles::claim();
 
         let (table, log, catalog_health) = if log.is_none() && table.is_none() {
-            let (locked, config) = (Arc::clone(directory), config.clone());
+            let locked = Arc::clone(directory);
+            let config = config.clone();
             blocking(move || {
                 previous_stores::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
                 let health = Arc::new(DatabaseHealth::of(&locked.catalog()));
@@ -92,7 +93,8 @@ impl OpenedStores {
             .await?
         } else {
             let table = opening.store("catalog", table, move |directory| open_table(directory, files, limits)).await?;
-            let (checked_config, catalog) = (config.clone(), Arc::clone(&table));
+            let checked_config = config.clone();
+            let catalog = Arc::clone(&table);
             let log = opening
                 .store("log", log, move |directory| open_log(directory, files, &checked_config, &catalog))
                 .await?;
@@ -281,7 +283,9 @@ fn warn_of_damage(recovered: &RecoveryReport) -> bool {
     }
     let has_damage = !damaged.is_empty() || !gaps.is_empty() || !lost_segments.is_empty();
     if has_damage {
-        let (blocks, stretches, segments) = (damaged.len(), gaps.len(), lost_segments.len());
+        let blocks = damaged.len();
+        let stretches = gaps.len();
+        let segments = lost_segments.len();
         warn!(blocks, stretches, segments, "block_store_damaged");
     }
     has_damage

@@ -30,7 +30,8 @@ pub(crate) fn read(directory: &Path) -> io::Result<Option<Membership>> {
 pub(crate) async fn keep(node: &Node, directory: PathBuf) {
     let mut memberships = node.memberships();
     loop {
-        let (directory, membership) = (directory.clone(), memberships.borrow_and_update().membership.clone());
+        let directory = directory.clone();
+        let membership = memberships.borrow_and_update().membership.clone();
         let write = move || match read(&directory) {
             Ok(Some(kept)) if kept == membership => Ok(()),
             Ok(_) | Err(_) => durable_file::replace(&directory.join(FILE), &encode(&membership))

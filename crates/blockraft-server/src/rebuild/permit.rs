@@ -34,7 +34,8 @@ pub(crate) async fn take(node: &Node) {
         if expected.as_ref().is_some_and(|claim| !is_own(node, claim)) && seen.1.elapsed() < TAKEOVER_TIME {
             continue;
         }
-        let (begun, own): (_, RebuildClaim) = (Instant::now(), (before.node().0, rand::random()));
+        let begun = Instant::now();
+        let own: RebuildClaim = (before.node().0, rand::random());
         let change = ReferenceChange { name: name(), expected, target: ReferenceTarget::of_record(&own).ok() };
         let Ok(claimed) = node.change_reference(change).await else { continue };
         while begun.elapsed() < CLAIM_LIFETIME {

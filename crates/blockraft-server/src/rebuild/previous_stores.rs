@@ -31,7 +31,8 @@ pub(crate) fn copy_log(directory: &DataDir) -> io::Result<()> {
 
 /// Moves the files of the catalog aside durably. The files of a later catalog are removed instead.
 pub(crate) fn move_catalog(directory: &DataDir) -> io::Result<()> {
-    let (from, to) = (directory.catalog(), aside(directory.path()));
+    let from = directory.catalog();
+    let to = aside(directory.path());
     let is_later = to.join(MOVED).try_exists()?;
     for_files(&from, |name| match is_later || to.join(name).try_exists()? {
         true => fs::remove_file(from.join(name)),
@@ -49,8 +50,10 @@ pub(crate) fn put_back(directory: &DataDir) -> io::Result<()> {
 
 /// Finishes an interrupted [`put_back`], if there is one.
 pub(crate) fn finish_return(directory: &DataDir) -> io::Result<()> {
-    let (catalog, log) = (directory.catalog(), directory.log());
-    let (old, spent) = (catalog.join(RETURNING), catalog.join("returned"));
+    let catalog = directory.catalog();
+    let log = directory.log();
+    let old = catalog.join(RETURNING);
+    let spent = catalog.join("returned");
     if is_directory(&old)? {
         for_files(&catalog, |name| fs::remove_file(catalog.join(name)))?;
         for_files(&old, |name| {

@@ -116,7 +116,8 @@ pub(crate) fn replace(
     };
     let Some(source) = open_log()?.load(config.group)?.as_ref().and_then(source) else { return Ok(false) };
 
-    let (target, aside) = (directory.catalog(), aside(directory.path()));
+    let target = directory.catalog();
+    let aside = aside(directory.path());
     warn!(kept = %aside.display(), keeps_log = matches!(source, CatalogSource::Log), "rebuilding_catalog");
     durable_file::replace(&health.marker(), DUE).context("marking the catalog as damaged")?;
     fs::create_dir_all(&aside).with_context(|| format!("making {}", aside.display()))?;

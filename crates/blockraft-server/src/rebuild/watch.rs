@@ -45,7 +45,8 @@ async fn caught_up(node: &Node) {
 pub(crate) async fn scan(table: Arc<dyn Table>, period: Duration) {
     let mut first = Vec::new();
     loop {
-        let (table, from) = (Arc::clone(&table), first.clone());
+        let table = Arc::clone(&table);
+        let from = first.clone();
         let page = spawn_blocking(move || table.view().scan(KeyRange { first: &from, end: END }, PAGE)).await;
         let Ok(Ok(page)) = page else {
             sleep(WAIT_TIMEOUT).await;

@@ -25,8 +25,10 @@ fn a_foreign_damaged_or_old_token_changes_nothing() {
     let issue = |authority: &CaDirectory, node, incarnation| {
         RenewalToken::issue(authority, NodeId(node), incarnation, Duration::from_secs(3_600)).unwrap().0
     };
-    let (own, other) = (ours.bootstrap_record.members[0].incarnation, ours.bootstrap_record.members[1].incarnation);
-    let (good, foreign) = (issue(&ours, 1, own), issue(&theirs, 1, own));
+    let own = ours.bootstrap_record.members[0].incarnation;
+    let other = ours.bootstrap_record.members[1].incarnation;
+    let good = issue(&ours, 1, own);
+    let foreign = issue(&theirs, 1, own);
     let key = || fs::read(data.join("node.key")).unwrap();
     let before = key();
     for unfit in [

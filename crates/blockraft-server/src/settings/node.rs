@@ -106,7 +106,8 @@ impl Settings {
     pub(super) fn of(keys: &mut SettingKeys) -> Self {
         let take = |field: &mut Option<u64>, default: u64| field.replace(field.unwrap_or(default));
         let narrow = |field: &mut Option<u64>, default: u32| take(field, default.into()).map(|found| found as u32);
-        let (tick_ms, core) = (DriverConfig::default().tick.as_millis() as u32, Options::default());
+        let tick_ms = DriverConfig::default().tick.as_millis() as u32;
+        let core = Options::default();
         let log = CompactionPolicy::default();
         let catch_up = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_ms).snapshot_tick_bytes_max;
         Self {
@@ -151,14 +152,16 @@ impl Settings {
         }
         if let Some(found) = self.inline_bytes_max {
             if found > INLINE_BYTES_MAX {
-                let (setting, range) = ("inline_bytes_max", "at most 16384");
+                let setting = "inline_bytes_max";
+                let range = "at most 16384";
                 return Err(SettingsError::OutOfRange { setting, range, found: found.into() });
             }
             config.limits.inline_bytes_max = found;
         }
         if let Some(found) = self.catch_up_bytes_per_second {
             if found < 1_000 {
-                let (setting, range) = ("catch_up_bytes_per_second", "at least 1000");
+                let setting = "catch_up_bytes_per_second";
+                let range = "at least 1000";
                 return Err(SettingsError::OutOfRange { setting, range, found });
             }
             let tick_ms = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX).max(1);
@@ -192,7 +195,8 @@ impl Settings {
 
     fn times(&self, tick: Duration) -> Result<Config, SettingsError> {
         let tick_ms = u32::try_from(tick.as_millis()).unwrap_or(u32::MAX).max(1);
-        let (tick, defaults) = (Duration::from_millis(tick_ms.into()), Options::default());
+        let tick = Duration::from_millis(tick_ms.into());
+        let defaults = Options::default();
         let time = |milliseconds: Option<u32>, default_ticks: u32| {
             milliseconds.map_or(tick * default_ticks, |milliseconds| Duration::from_millis(milliseconds.into()))
         };

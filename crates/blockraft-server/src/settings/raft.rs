@@ -48,7 +48,8 @@ impl Settings {
 }
 
 pub(super) fn any_node() -> NodeConfig {
-    let (cluster, incarnation) = (ClusterId::from_bytes([0; 16]), Incarnation::from_bytes([0; 16]));
+    let cluster = ClusterId::from_bytes([0; 16]);
+    let incarnation = Incarnation::from_bytes([0; 16]);
     NodeConfig::new(Identity { cluster, node: NodeId(1), incarnation, boot: BootNonce(0) }, Membership::default())
 }
 

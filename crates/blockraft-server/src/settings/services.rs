@@ -87,7 +87,8 @@ impl ServiceSettings {
 
     /// Refuses the settings among `given` that have no effect on a node without the default addresses.
     pub(super) fn require_addresses(&self, given: &[&str]) -> Result<(), InvalidSetting> {
-        let (has_api, has_gateway) = (given.contains(&"http_api"), given.contains(&"http_gateway"));
+        let has_api = given.contains(&"http_api");
+        let has_gateway = given.contains(&"http_gateway");
         let require = |keys: &[&str], is_met: bool, needed: &str| {
             keys.iter().try_for_each(|key| InvalidSetting::unused(&[(*key, given.contains(key) && !is_met, needed)]))
         };

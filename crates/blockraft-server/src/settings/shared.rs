@@ -110,8 +110,8 @@ pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
     if is_denylist(key) {
         return input_rules::denylist(text).map(|_| text).map_err(|error| error.to_string());
     }
-    let (mut member, text) =
-        (EffectiveSettings { sharing: Some(SharingPolicy::Off), ..EffectiveSettings::default() }, value::clean(text));
+    let mut member = EffectiveSettings { sharing: Some(SharingPolicy::Off), ..EffectiveSettings::default() };
+    let text = value::clean(text);
     member.take(key, text).map(|()| text).map_err(sentence)
 }
 

@@ -47,7 +47,8 @@ fn read(text: &str) -> Result<Settings, SettingsError> {
 }
 
 fn applied(text: &str) -> Result<NodeConfig, SettingsError> {
-    let (node, incarnation) = (NodeId(1), Incarnation::from_bytes([1; 16]));
+    let node = NodeId(1);
+    let incarnation = Incarnation::from_bytes([1; 16]);
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot: BootNonce(1) };
     let mut config = NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]));
     read(text)?.apply(&mut config)?;
@@ -192,7 +193,8 @@ fn blocks_are_collected_only_if_the_file_says_so() {
     assert_eq!(gc("").expect("sound"), GcPolicy::default());
     assert_eq!(GcPolicy::default().mode, GcMode::Off);
     let text = "collect = \"continuous\"\ncollect_after_seconds = 60\ncollect_blocks_per_second = 7";
-    let (mode, grace) = (GcMode::Continuous, Duration::from_secs(60));
+    let mode = GcMode::Continuous;
+    let grace = Duration::from_secs(60);
     assert_eq!(gc(text).expect("sound"), GcPolicy { mode, grace, blocks_per_second: 7 });
     for wrong in ["collect = \"sometimes\"", "collect_after_seconds = -1", "collect_blocks_per_second = 0"] {
         assert!(matches!(gc(wrong), Err(SettingsError::Malformed { .. })), "{wrong}");

@@ -72,14 +72,16 @@ async fn rows(node: &Node) -> Vec<(Multihash, BlockRecord)> {
 }
 
 async fn until(holds: impl Fn() -> bool) {
-    let (deadline, mut ticks) = (Instant::now() + Duration::from_secs(120), interval(Duration::from_millis(20)));
+    let deadline = Instant::now() + Duration::from_secs(120);
+    let mut ticks = interval(Duration::from_millis(20));
     while !holds() {
         assert!(ticks.tick().await < deadline, "waited in vain");
     }
 }
 
 async fn back_up_and_restore(stops_node: bool) {
-    let (directory, mut addresses) = (tempfile::tempdir().unwrap(), BTreeSet::new());
+    let directory = tempfile::tempdir().unwrap();
+    let mut addresses = BTreeSet::new();
     while addresses.len() < 3 {
         addresses.insert(lasting_address());
     }

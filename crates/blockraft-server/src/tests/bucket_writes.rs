@@ -65,11 +65,13 @@ impl ObjectStore for Watched {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_checkpoint_outlasts_failed_puts_and_a_cluster_at_rest_writes_nothing() {
-    let (dir, bucket) = (tempfile::tempdir().unwrap(), Watched::default());
+    let dir = tempfile::tempdir().unwrap();
+    let bucket = Watched::default();
     let server = builder(dir.path()).bucket_opener(Arc::new(bucket.clone())).create_if_missing().start().await.unwrap();
     let mut policy = ColdPolicy::default();
     (policy.beat, policy.pack_delay) = (Duration::from_millis(1), Duration::ZERO);
-    (policy.point_interval, policy.checkpoint_interval) = (Duration::ZERO, Duration::ZERO);
+    policy.point_interval = Duration::ZERO;
+    policy.checkpoint_interval = Duration::ZERO;
     server.node().set_cold_policy(policy);
     put(&server, blocks(0..1)).await;
     server.node().bucket(BucketOperation::Attach("memory:".to_owned())).await.unwrap();

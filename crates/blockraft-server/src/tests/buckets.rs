@@ -29,7 +29,8 @@ pub(super) fn blocks(bytes: Range<u8>) -> Vec<Block> {
 pub(super) fn hurry(server: &Server) {
     let mut policy = ColdPolicy::default();
     (policy.local_bytes, policy.beat, policy.checkpoints_kept) = (Some(1 << 20), Duration::from_millis(5), 1);
-    (policy.pack_delay, policy.removal_delay) = (Duration::ZERO, Duration::ZERO);
+    policy.pack_delay = Duration::ZERO;
+    policy.removal_delay = Duration::ZERO;
     server.node().set_cold_policy(policy);
 }
 
@@ -96,7 +97,8 @@ impl BucketOpener for InMemory {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_brings_its_own_opener() {
-    let (dir, objects) = (tempfile::tempdir().unwrap(), MemoryObjects::new());
+    let dir = tempfile::tempdir().unwrap();
+    let objects = MemoryObjects::new();
     let builder = builder(dir.path()).create_if_missing().set("bucket_pack_delay_seconds", 0);
     let server = builder.bucket_opener(Arc::new(InMemory(objects.clone()))).start().await.unwrap();
     attach(&server, Path::new("memory:")).await;
@@ -108,7 +110,8 @@ async fn a_program_brings_its_own_opener() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recovered_cluster_reads_its_packs_and_awaits_their_adoption() {
-    let (cluster, bucket) = (StoredCluster::formed(3), tempfile::tempdir().unwrap());
+    let cluster = StoredCluster::formed(3);
+    let bucket = tempfile::tempdir().unwrap();
     let servers = cluster.serve_all(&[1, 2, 3], &[("log_seconds_max", 1)]).await;
     put(&servers[0], blocks(0..40)).await;
     servers.iter().for_each(hurry);
@@ -145,7 +148,8 @@ async fn a_purge_waits_until_a_suspect_catalog_has_passed_a_comparison() {
     attach(&server, bucket.path()).await;
     put(&server, blocks(0..1)).await;
     checkpoint(&server).await;
-    let (name, target) = (Label::new(AUDIT_ALARM).unwrap(), ReferenceTarget::of_record(&()).ok());
+    let name = Label::new(AUDIT_ALARM).unwrap();
+    let target = ReferenceTarget::of_record(&()).ok();
     node.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
     node.delete_once(*blocks(0..1)[0].multihash()).await.unwrap();
     node.bucket(BucketOperation::Purge).await.unwrap();

@@ -53,7 +53,8 @@ impl Original {
         let are_measured = async || pins.of(&root).await.unwrap().iter().all(|pin| pin.is_measured).then_some(());
         settle("the pins are measured", WATCHDOG, are_measured).await;
         checkpoint(&server).await;
-        let (prefix, state) = (server.node().bucket_status().folder.into(), state(&server, &root).await);
+        let prefix = server.node().bucket_status().folder.into();
+        let state = state(&server, &root).await;
         (Self { home, prefix, root, state }, server)
     }
 
@@ -77,7 +78,8 @@ impl Original {
     }
 
     async fn restore(&self, name: &str, options: RestoreOptions) -> Result<RestoreOutcome, ServerError> {
-        let (repository, is_repeated) = (self.repository(), self.path(name).exists());
+        let repository = self.repository();
+        let is_repeated = self.path(name).exists();
         let options = RestoreOptions { address: (!is_repeated).then(|| lasting_address().into()), ..options };
         restore(&repository, &repository.find(None).await.unwrap(), &self.path(name), &options).await
     }
@@ -168,7 +170,8 @@ async fn a_restored_cluster_changes_no_object_of_its_living_original() {
     let before = objects(&original.prefix);
 
     let prefix = PathBuf::from(original.restore("new", original.with_bucket()).await.unwrap().bucket_folder.unwrap());
-    let (server, first_packs) = (builder(&original.path("new")).start().await.unwrap(), objects(&prefix.join("packs")));
+    let server = builder(&original.path("new")).start().await.unwrap();
+    let first_packs = objects(&prefix.join("packs"));
     hurry(&server);
     for block in blocks(0..40) {
         server.node().delete_once(*block.multihash()).await.unwrap();
@@ -220,7 +223,8 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
     assert!(objects(&original.prefix.join("packs")) == packs);
     assert_eq!(original.repository().find(None).await.unwrap().cluster, server.cluster().to_string());
 
-    let (copy, moved) = (original.path("copy"), original.path("copy").join(name));
+    let copy = original.path("copy");
+    let moved = original.path("copy").join(name);
     let move_there = async || server.node().bucket(BucketOperation::Move(copy.display().to_string())).await;
     copy_directory(&original.prefix, &moved);
     put(&server, blocks(40..42)).await;
@@ -245,7 +249,8 @@ async fn a_takeover_is_undone_only_if_the_new_cluster_is_stopped_and_has_not_ado
     stop([server]).await;
     let name = original.prefix.file_name().unwrap().to_str().unwrap();
     let takeover = |seconds| BucketTakeover { wait: Duration::from_secs(seconds), ..BucketTakeover::new(name) };
-    let (opener, bucket) = (s3_opener(S3Settings::new()), original.with_bucket().bucket.unwrap());
+    let opener = s3_opener(S3Settings::new());
+    let bucket = original.with_bucket().bucket.unwrap();
     let undo = async |seconds: u64, accepts_loss: bool| {
         let undone = takeover(seconds).undo(&*opener, &bucket, accepts_loss).await;
         undone.map_or_else(|error| error.to_string(), |()| "undone".to_owned())
@@ -287,7 +292,8 @@ impl BucketOpener for Opened {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_restore_keeps_its_packs_and_leaves_a_prefix_that_another_attempt_has_completed() {
-    let (original, memory) = (Original::destroyed(Vec::new()).await, MemoryObjects::new());
+    let original = Original::destroyed(Vec::new()).await;
+    let memory = MemoryObjects::new();
     let keys = async || memory.list("").map_ok(|object| object.key).try_collect::<Vec<_>>().await.unwrap();
     let through = |store: Arc<dyn ObjectStore>| RestoreOptions {
         bucket: Some("memory:".to_owned()),
@@ -414,7 +420,8 @@ async fn a_lost_bucket_is_replaced_by_an_outdated_mirror_or_an_empty_bucket() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_move_refuses_a_held_copy_and_only_an_abandoned_prefix_names_its_successor() {
     let (original, server) = Original::start(Vec::new()).await;
-    let (old, new) = (&original.prefix, &original.path("copy").join(original.prefix.file_name().unwrap()));
+    let old = &original.prefix;
+    let new = &original.path("copy").join(original.prefix.file_name().unwrap());
     let move_to =
         async |name| server.node().bucket(BucketOperation::Move(original.path(name).display().to_string())).await;
     let successor = async |prefix: &Path| repository(prefix).moved_to().await.unwrap().map(PathBuf::from);

@@ -44,7 +44,8 @@ pub(super) fn block(text: &'static str) -> (Block, String) {
 }
 
 pub(super) async fn status(server: &Server, path: &str) -> u16 {
-    let (mut stream, mut response) = (TcpStream::connect(server.http_gateway().unwrap()).await.unwrap(), String::new());
+    let mut stream = TcpStream::connect(server.http_gateway().unwrap()).await.unwrap();
+    let mut response = String::new();
     let request = format!("GET {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
     stream.read_to_string(&mut response).await.unwrap();
@@ -111,7 +112,8 @@ async fn the_settings_check_refuses_an_emptied_denylist() {
 #[tokio::test]
 async fn both_denylists_hold_and_damage_lifts_no_denial() {
     let dir = tempfile::tempdir().unwrap();
-    let ([(first, own), (second, common)], file) = (["own", "common"].map(block), dir.path().join("denied.txt"));
+    let [(first, own), (second, common)] = ["own", "common"].map(block);
+    let file = dir.path().join("denied.txt");
     fs::write(&file, format!("{own}\n!{common}\n")).unwrap();
     let server = single_node(dir.path()).set(DENYLIST, file.display()).start().await.unwrap();
     assert!(server.node().put_many_once(vec![first, second]).await.iter().all(Result::is_ok));
@@ -124,7 +126,8 @@ async fn both_denylists_hold_and_damage_lifts_no_denial() {
     let list = format!("# {}\n!{own}\n{common} gateway_status=451\n", "é".repeat(7_000));
     set(&client, DENYLIST, &list).await.unwrap();
     assert_eq!(statuses().await, [410, 451]);
-    let (before, (_, added)) = (parts().await.value.references, block("added"));
+    let before = parts().await.value.references;
+    let (_, added) = block("added");
     deny(&client, &added).await.unwrap();
     assert_eq!(parts().await.value.references.split_last().unwrap().1, before, "a rule costs one part");
     assert_eq!(status(&server, &added).await, 410);
@@ -179,7 +182,8 @@ async fn a_value_overrides_the_own_one_until_it_is_unset_and_rivals_leave_a_whol
 
 #[tokio::test]
 async fn without_a_quorum_the_kept_settings_outweigh_an_older_catalog() {
-    let (cluster, (_, denied)) = (StoredCluster::formed(3), block("denied"));
+    let cluster = StoredCluster::formed(3);
+    let (_, denied) = block("denied");
     let kept = format!("changed = 9\n[values]\nhttp_denylist = \"{denied}\"\n");
     fs::write(cluster.dir(1).join("cluster-settings"), kept).unwrap();
     let server = cluster.builder(1, &[]).set("http_gateway", "127.0.0.1:0").start().await.unwrap();
@@ -202,7 +206,8 @@ async fn a_cluster_without_settings_waits_for_no_lost_leader() {
 
 #[tokio::test]
 async fn a_denylist_over_four_mebibytes_is_appended_to_and_survives_restarts() {
-    let (dir, [(_, first), (_, added)]) = (tempfile::tempdir().unwrap(), ["first", "added"].map(block));
+    let dir = tempfile::tempdir().unwrap();
+    let [(_, first), (_, added)] = ["first", "added"].map(block);
     let mut server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     set(&client, DENYLIST, &format!("{first}\n{}\n", "#".repeat(SHORT_VALUE_BYTES_MAX))).await.unwrap();
@@ -220,7 +225,8 @@ async fn a_member_serves_nothing_until_it_can_read_a_denylist() {
     let dir = tempfile::tempdir().unwrap();
     let server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
-    let (name, target) = (format!("{SETTINGS}{DENYLIST}"), "bafkqaaa".parse().ok());
+    let name = format!("{SETTINGS}{DENYLIST}");
+    let target = "bafkqaaa".parse().ok();
     client.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
     until_status_says(&client, "node 1 can't use the cluster's http_denylist").await;
     server.node().count(Consistency::Linearizable).await.unwrap();

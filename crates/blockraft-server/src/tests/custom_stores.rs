@@ -13,7 +13,8 @@ use crate::{ErrorKind, Server};
 #[tokio::test]
 async fn custom_stores_keep_the_data_and_no_empty_store_takes_their_place() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (disk, table) = (MemoryDisk::new(), MemoryTable::new());
+    let disk = MemoryDisk::new();
+    let table = MemoryTable::new();
     let start = |disk: MemoryDisk, table: MemoryTable, is_new| {
         let builder = Server::builder(dir.path()).create_if_missing();
         let builder = builder.log(async move |_| Ok(disk.open())).table(async move |_| Ok(table));

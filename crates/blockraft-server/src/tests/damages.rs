@@ -67,7 +67,8 @@ async fn intact_cluster() -> StoredCluster {
 }
 
 async fn case(intact: &StoredCluster, seed: usize) -> (Part, Outcome) {
-    let (cluster, part) = (intact.copy(), PARTS[seed % PARTS.len()]);
+    let cluster = intact.copy();
+    let part = PARTS[seed % PARTS.len()];
     let damage = damage(&cluster.dir(3), part, seed);
     let (peers, third) = tokio::join!(cluster.serve_all(&[1, 2], &[]), timeout(TEST_TIMEOUT, heal(&cluster)));
     until(|| peers[0].node().status().catalog.blocks == u64::from(BLOCKS)).await;

@@ -67,7 +67,8 @@ async fn a_shutdown_cuts_an_upload_off_at_the_timeout() {
 async fn a_failure_ends_a_drain_at_once() {
     let dir = tempfile::tempdir().unwrap();
     let (server, _upload) = uploading(&dir.path().join("data"), 3_600).await;
-    let (node, mut tasks) = (server.node().clone(), BackgroundTasks::of(server.node()));
+    let node = server.node().clone();
+    let mut tasks = BackgroundTasks::of(server.node());
     let stopped = tokio::spawn(server.shutdown());
     settle("the drain begins", TEST_TIMEOUT, async || node.health().await.is_shutting_down.then_some(())).await;
     drop(node);
@@ -82,8 +83,10 @@ async fn during_the_shutdown_delay_only_the_readiness_check_fails() {
     let builder = Server::builder(dir.path().join("data")).create_if_missing().set("disk_reserve_bytes", 0);
     let builder = builder.set("http_api", "127.0.0.1:0").set("http_gateway", "127.0.0.1:0");
     let server = builder.set("shutdown_delay_seconds", 3_600).start().await.unwrap();
-    let (api, gateway) = (server.http_api().unwrap(), server.http_gateway().unwrap());
-    let (node, mut tasks) = (server.node().clone(), BackgroundTasks::of(server.node()));
+    let api = server.http_api().unwrap();
+    let gateway = server.http_gateway().unwrap();
+    let node = server.node().clone();
+    let mut tasks = BackgroundTasks::of(server.node());
     let stopped = tokio::spawn(server.shutdown());
     settle("the delay begins", TEST_TIMEOUT, async || node.health().await.is_shutting_down.then_some(())).await;
     drop(node);

@@ -25,7 +25,8 @@ async fn a_directory_survives_restarts() {
     fs::write(photos.join("may/1.jpg"), vec![7; 300_000]).expect("written");
     let mut server = single_node(&data).start().await.expect("created");
     assert_eq!((server.http_api(), server.http_gateway()), (None, None));
-    let (root, cluster) = (server.add(&photos).await.expect("added"), server.cluster());
+    let root = server.add(&photos).await.expect("added");
+    let cluster = server.cluster();
     for round in 0..3 {
         let config = ClientConfig::load(server.client_dir().expect("made")).expect("readable");
         let _connected_during_the_stop = Client::connect(config).await.expect("connected");
@@ -87,8 +88,8 @@ async fn a_program_manages_tokens_and_asks_before_a_stop() {
     let server = single_node(&dir.path().join("data")).start().await.expect("created");
     let config = ClientConfig::load(server.client_dir().expect("made")).expect("readable");
     let client = Client::connect(config).await.expect("connected");
-    let (name, grant) =
-        ("ci".parse().expect("a name"), TokenGrant { quota: Some(9), ..TokenGrant::new(TokenScope::Write) });
+    let name = "ci".parse().expect("a name");
+    let grant = TokenGrant { quota: Some(9), ..TokenGrant::new(TokenScope::Write) };
     http_tokens::add(&client, &name, grant).await.expect("made");
     assert!(matches!(http_tokens::add(&client, &name, grant).await, Err(HttpTokenError::Exists(_))));
     let listed: Vec<_> = http_tokens::list(&client).try_collect().await.expect("listed");

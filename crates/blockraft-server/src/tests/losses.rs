@@ -85,7 +85,8 @@ async fn the_blocks_of_a_missing_pack_are_lost_but_not_those_of_an_unmounted_buc
     // Unlike an unmount, a rename would let an upload under way make the folder anew.
     let stored = server.node().bucket_status().last_checkpoint;
     until(|| stored <= server.node().bucket_status().last_point).await;
-    let (directory, away) = (server.node().bucket_status().folder, bucket.path().join("away"));
+    let directory = server.node().bucket_status().folder;
+    let away = bucket.path().join("away");
     fs::rename(&directory, &away).unwrap();
     assert!(matches!(back_up(home.path(), 2).await, Err(BackupError::Source(_))));
     fs::remove_dir_all(away.join("packs")).unwrap();

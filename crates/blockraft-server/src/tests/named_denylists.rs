@@ -34,7 +34,8 @@ async fn lose_list_blocks(server: &Server, client: &Client) -> Vec<Multihash> {
 
 #[tokio::test]
 async fn a_refresh_lifts_no_takedown_of_another_list() {
-    let (dir, [(_, own), (_, old), (_, new)]) = (tempfile::tempdir().unwrap(), ["own", "old", "new"].map(block));
+    let dir = tempfile::tempdir().unwrap();
+    let [(_, own), (_, old), (_, new)] = ["own", "old", "new"].map(block);
     let server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     let denied = async || [status(&server, &own).await, status(&server, &old).await, status(&server, &new).await];
@@ -62,7 +63,8 @@ async fn a_refresh_lifts_no_takedown_of_another_list() {
 
 #[tokio::test]
 async fn a_list_file_is_hidden_and_survives_unpinning_gc_and_a_damaged_local_copy() {
-    let (dir, (_, denied)) = (tempfile::tempdir().unwrap(), block("denied"));
+    let dir = tempfile::tempdir().unwrap();
+    let (_, denied) = block("denied");
     let server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     set(&client, DENYLIST, &large(&denied)).await.unwrap();
@@ -88,7 +90,8 @@ async fn a_list_file_is_hidden_and_survives_unpinning_gc_and_a_damaged_local_cop
 
 #[tokio::test]
 async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
-    let (dir, (_, denied)) = (tempfile::tempdir().unwrap(), block("denied"));
+    let dir = tempfile::tempdir().unwrap();
+    let (_, denied) = block("denied");
     let server = single_node(dir.path()).start().await.unwrap();
     let client = admin(&server).await;
     set(&client, DENYLIST, &large(&denied)).await.unwrap();
@@ -99,7 +102,8 @@ async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
     assert!(names.iter().all(|name| owners.get(name).is_some_and(|key| key == DENYLIST)), "{owners:?}");
     server.shutdown().await.unwrap();
 
-    let (server, (_, added)) = (single_node(dir.path()).start().await.unwrap(), block("added"));
+    let server = single_node(dir.path()).start().await.unwrap();
+    let (_, added) = block("added");
     let statuses = async |server: &Server| {
         [status(server, &denied).await, status(server, &added).await, status(server, "/ipfs/bafkqaaa").await]
     };
@@ -122,10 +126,11 @@ async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
 /// A disk that was full for a while can leave the copy behind the member's other settings.
 #[tokio::test]
 async fn appended_rules_apply_beside_an_outdated_copy_of_a_list_whose_blocks_are_lost() {
-    let (dir, [(_, old), (_, added)]) = (tempfile::tempdir().unwrap(), ["old", "added"].map(block));
+    let dir = tempfile::tempdir().unwrap();
+    let [(_, old), (_, added)] = ["old", "added"].map(block);
     let server = single_node(dir.path()).start().await.unwrap();
-    let (client, copy) =
-        (admin(&server).await, init::single_node_data_dir(&dir.path().join("data")).join("cluster-denylist"));
+    let client = admin(&server).await;
+    let copy = init::single_node_data_dir(&dir.path().join("data")).join("cluster-denylist");
     set(&client, DENYLIST, &large(&old)).await.unwrap();
     deny(&client, &added).await.unwrap();
     until(|| fs::read_to_string(&copy).unwrap().contains(&added)).await;
@@ -140,7 +145,8 @@ async fn appended_rules_apply_beside_an_outdated_copy_of_a_list_whose_blocks_are
 
 #[tokio::test]
 async fn rules_are_appended_to_a_list_file_on_a_full_disk_and_apply_when_the_call_returns() {
-    let (dir, [(_, old), (_, added)]) = (tempfile::tempdir().unwrap(), ["old", "added"].map(block));
+    let dir = tempfile::tempdir().unwrap();
+    let [(_, old), (_, added)] = ["old", "added"].map(block);
     let server = single_node(dir.path()).start().await.unwrap();
     set(&admin(&server).await, DENYLIST, &large(&old)).await.unwrap();
     server.shutdown().await.unwrap();

@@ -101,7 +101,8 @@ async fn a_volume_follows_its_address_and_refuses_another_name_or_secret() {
 #[tokio::test]
 async fn a_restart_with_a_later_secret_ends_the_trust_in_the_old_authority_and_the_old_secret_does_not_restore_it() {
     let [volume, elsewhere] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
-    let (old, address) = (ClusterSecret::generate().expect("made"), lasting_address());
+    let old = ClusterSecret::generate().expect("made");
+    let address = lasting_address();
     let accepts = async |secret: &ClusterSecret, client: &ClusterSecret| {
         let plan = ClusterPlan::new("a", &format!("a={address}"), secret.clone()).expect("valid");
         let server = Server::builder(volume.path()).member_of(plan).start().await.expect("started");
@@ -125,11 +126,13 @@ async fn a_restart_with_a_later_secret_ends_the_trust_in_the_old_authority_and_t
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn the_overview_names_the_members() {
-    let (volume, secret) = (tempfile::tempdir().expect("made"), ClusterSecret::generate().expect("made"));
+    let volume = tempfile::tempdir().expect("made");
+    let secret = ClusterSecret::generate().expect("made");
     let plan = ClusterPlan::new("db-3", &format!("db-3={}", lasting_address()), secret).expect("valid");
     let builder = Server::builder(volume.path()).member_of(plan).set("http_api", "127.0.0.1:0");
     let server = builder.start().await.expect("started");
-    let (begun, mut response) = (Instant::now(), String::new());
+    let begun = Instant::now();
+    let mut response = String::new();
     while !response.contains(r#""name":"db-3""#) {
         assert!(begun.elapsed() < WATCHDOG, "{response}");
         let mut stream = TcpStream::connect(server.http_api().expect("bound")).expect("connected");

@@ -133,7 +133,8 @@ async fn without_a_quorum_of_others_the_node_refuses_and_loses_nothing() {
     cluster.fill(&[1, 2], &blocks(), COMPACTING).await;
     assert!(request_rebuild(&cluster.dir(1)).unwrap_err().to_string().contains("no quorum"));
     assert!(!cluster.dir(1).join("catalog.damaged").exists());
-    let (catalog, away) = (cluster.dir(1).join("catalog"), cluster.dir(1).join("away"));
+    let catalog = cluster.dir(1).join("catalog");
+    let away = cluster.dir(1).join("away");
     fs::rename(&catalog, &away).unwrap();
     for _with_and_without_the_membership in 0..2 {
         let refused = cluster.serve(1, &[]).await.unwrap_err().into_anyhow();
@@ -153,7 +154,8 @@ async fn the_initial_member_and_a_joiner_of_a_grown_cluster_rebuild_and_never_le
     let initial_member = NodeFile::read(&cluster.dir(1)).unwrap();
     let authority = Authority::from_pem(initial_member.cluster, &read("ca.pem"), &read("ca.key")).unwrap();
     for id in [2_u8, 3] {
-        let (node, incarnation) = (NodeId(id.into()), Incarnation::from_bytes([id; 16]));
+        let node = NodeId(id.into());
+        let incarnation = Incarnation::from_bytes([id; 16]);
         let address = SocketAddr::from(([127, 0, 0, 1], 4_000 + u16::from(id)));
         let credentials =
             authority.issue(&Subject::Node { cluster: initial_member.cluster, node, incarnation }).unwrap();
@@ -179,7 +181,8 @@ async fn the_initial_member_and_a_joiner_of_a_grown_cluster_rebuild_and_never_le
 
 #[tokio::test]
 async fn members_that_are_all_marked_rebuild_one_at_a_time() {
-    let (cluster, away) = (filled(&[1, 2, 3], COMPACTING).await, Cell::new(0));
+    let cluster = filled(&[1, 2, 3], COMPACTING).await;
+    let away = Cell::new(0);
     let rebuild = async |node| {
         fs::write(cluster.dir(node).join("catalog.damaged"), "").unwrap();
         // The request outlasts a restart.

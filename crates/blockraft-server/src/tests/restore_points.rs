@@ -22,7 +22,8 @@ use crate::tests::settle::WATCHDOG;
 fn tune(server: &Server) {
     let mut policy = ColdPolicy::default();
     (policy.beat, policy.checkpoints_kept, policy.small_catalog_bytes) = (Duration::from_millis(5), 1, 0);
-    (policy.removal_delay, policy.restore_period) = (Duration::ZERO, Some(Duration::from_hours(1)));
+    policy.removal_delay = Duration::ZERO;
+    policy.restore_period = Some(Duration::from_hours(1));
     server.node().set_cold_policy(policy);
 }
 
@@ -33,7 +34,8 @@ fn repository(server: &Server) -> Repository {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments() {
-    let (cluster, bucket) = (StoredCluster::formed(3), tempfile::tempdir().unwrap());
+    let cluster = StoredCluster::formed(3);
+    let bucket = tempfile::tempdir().unwrap();
     let settings = [("log_seconds_max", 600), ("bucket_checkpoints", 1)];
     let servers = cluster.serve_all(&[1, 2, 3], &settings).await;
     put(&servers[0], blocks(0..20)).await;
@@ -69,12 +71,14 @@ async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments
 async fn a_point_outlasts_its_checkpoint_until_a_purge_and_a_stop_outlasts_the_bucket() {
     let [dir, bucket] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let server = builder(dir.path()).create_if_missing().start().await.unwrap();
-    let (node, name) = (server.node(), *blocks(0..1)[0].multihash());
+    let node = server.node();
+    let name = *blocks(0..1)[0].multihash();
     tune(&server);
     put(&server, blocks(0..1)).await;
     attach(&server, bucket.path()).await;
     checkpoint(&server).await;
-    let (repository, time) = (repository(&server), node.bucket_status().last_checkpoint.unwrap());
+    let repository = repository(&server);
+    let time = node.bucket_status().last_checkpoint.unwrap();
     let has_block = async || repository.blocks().await.unwrap().has_blocks(&[name]).await.unwrap() == [true];
     node.delete_once(name).await.unwrap();
     for _ in 0..3 {
@@ -86,7 +90,8 @@ async fn a_point_outlasts_its_checkpoint_until_a_purge_and_a_stop_outlasts_the_b
     until(|| wanted <= node.bucket_status().purge_done).await;
     assert!(matches!(repository.find_at(time).await, Err(BackupError::TooEarly { .. })) && !has_block().await);
 
-    let (marker, away) = (format!("{}/cluster", node.bucket_status().folder), bucket.path().join("away"));
+    let marker = format!("{}/cluster", node.bucket_status().folder);
+    let away = bucket.path().join("away");
     fs::rename(&marker, &away).unwrap();
     put(&server, blocks(1..2)).await;
     assert!(!node.save_to_bucket(Duration::from_millis(200)).await);
@@ -174,13 +179,15 @@ async fn two_independent_dumps_outlast_increments_a_purge_and_the_loss_of_all_ch
 async fn the_heir_of_an_earlier_point_heals_its_packs_before_it_removes_their_spares() {
     let home = tempfile::tempdir().unwrap();
     let (server, prefix) = with_increment(home.path()).await;
-    let (repository, time) = (repository(&server), server.node().bucket_status().last_checkpoint.unwrap());
+    let repository = repository(&server);
+    let time = server.node().bucket_status().last_checkpoint.unwrap();
     server.node().delete_once(*blocks(20..21)[0].multihash()).await.unwrap();
     checkpoint(&server).await;
     stop([server]).await;
     // As if the original had healed its first pack after that time.
     let pack = files(&prefix.join("packs")).into_iter().min().unwrap();
-    let (index, name) = (prefix.join("indexes").join(pack.file_stem().unwrap()), format!("{:032x}", 1_u128 << 72));
+    let index = prefix.join("indexes").join(pack.file_stem().unwrap());
+    let name = format!("{:032x}", 1_u128 << 72);
     let spare = prefix.join(format!("packs/{name}.car"));
     fs::copy(&index, index.with_file_name(name)).unwrap();
     fs::copy(&pack, &spare).unwrap();

@@ -14,7 +14,8 @@ use crate::{ErrorKind, Server};
 
 /// Stopped members that have all blocks, and whose logs name none of them.
 async fn filled(members: u16) -> StoredCluster {
-    let (cluster, nodes) = (StoredCluster::formed(members), Vec::from_iter(1..=u64::from(members)));
+    let cluster = StoredCluster::formed(members);
+    let nodes = Vec::from_iter(1..=u64::from(members));
     cluster.fill(&nodes, &blocks(), &[COMPACTING, OFF].concat()).await;
     cluster
 }
@@ -102,7 +103,8 @@ async fn a_pass_resumes_after_a_restart_and_begins_anew_after_damage_to_its_file
         stop([server]).await;
         status
     };
-    let (resumed, idle) = (finish().await, finish().await);
+    let resumed = finish().await;
+    let idle = finish().await;
     assert_eq!((resumed.checked, idle.checked, idle.last_pass), (BLOCKS - 16, 0, resumed.last_pass));
     fs::write(cluster.dir(1).join("scrub"), "damaged").expect("written");
     assert!(finish().await.checked >= BLOCKS);
@@ -130,7 +132,8 @@ async fn a_running_node_rescues_a_removed_segment_and_stops_without_its_log() {
 #[tokio::test]
 async fn no_segment_is_rescued_into_a_bare_mount_point() {
     let cluster = filled(1).await;
-    let (server, dir) = (serve(&cluster, 1, OFF).await, cluster.dir(1).join("blocks"));
+    let server = serve(&cluster, 1, OFF).await;
+    let dir = cluster.dir(1).join("blocks");
     fs::rename(&dir, dir.with_extension("away")).and_then(|()| fs::create_dir(&dir)).expect("replaced");
     let error = server.node().scrub_now().step().await.expect_err("the store is gone");
     assert!(error.to_string().contains("was removed or unmounted"), "{error}");

@@ -87,7 +87,8 @@ impl StoredCluster {
 
     /// Waits until the node has a current catalog and all copies. Causes no repair.
     pub(super) async fn healed(&self, server: &Server) {
-        let (node, dir) = (server.node(), self.dir(server.id().0));
+        let node = server.node();
+        let dir = self.dir(server.id().0);
         let names: Vec<_> = blocks().iter().map(|block| *block.multihash()).collect();
         let mut looks = interval(Duration::from_millis(20));
         while node.count(Consistency::Linearizable).await.is_err()

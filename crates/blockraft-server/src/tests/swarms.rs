@@ -173,7 +173,8 @@ async fn a_swarm_follows_the_settings_of_the_cluster() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = single_node(dir.path()).set("swarm_share", "all").start().await.expect("created");
     let config = ClientConfig::load(server.client_dir().expect("made")).expect("readable");
-    let (client, node) = (Client::connect(config).await.expect("connected"), server.node());
+    let client = Client::connect(config).await.expect("connected");
+    let node = server.node();
     let name = Multihash::of(HashCode::Sha2_256, b"denied");
     let state = async || (node.sharing(), node.swarm().expect("attached").shares(name).await);
     assert_eq!(state().await, (SharingPolicy::All, true));

@@ -50,7 +50,8 @@ type PerBlock = [f64; KINDS.len()];
 
 #[tokio::test]
 async fn work_per_block_stays_within_its_budget_and_does_not_grow() {
-    let (small, large) = (run_jobs(2_000).await, run_jobs(6_000).await);
+    let small = run_jobs(2_000).await;
+    let large = run_jobs(6_000).await;
     let mut failures = Vec::new();
     for (((job, budget), small), large) in BUDGETS.into_iter().zip(small).zip(large) {
         failures.extend(check(job, budget, small, large).into_iter().map(|failure| (job, failure)));
@@ -145,8 +146,10 @@ async fn run_jobs(files: usize) -> [PerBlock; BUDGETS.len()] {
 
 /// Moves the node's blocks to a bucket, and counts only the takeover, which has a table but no running node.
 async fn take_over(original: Running, counters: &Counters) {
-    let (bucket, home) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (node, address) = (&original.node, bucket.path().display().to_string());
+    let bucket = tempfile::tempdir().unwrap();
+    let home = tempfile::tempdir().unwrap();
+    let node = &original.node;
+    let address = bucket.path().display().to_string();
     let (opener, mut policy) = (DefaultOpener::new(home.path()), ColdPolicy::default());
     (policy.beat, policy.pack_delay) = (Duration::from_millis(10), Duration::ZERO);
     node.set_cold_policy(policy);
@@ -162,7 +165,8 @@ async fn take_over(original: Running, counters: &Counters) {
     let prefix_name = Path::new(&prefix).file_name().unwrap().display().to_string();
     let takeover = Some(BucketTakeover { folder: prefix_name, wait: Duration::ZERO });
     let options = RestoreOptions { bucket: Some(address), takeover, ..RestoreOptions::default() };
-    let (new, wrapper) = (home.path().join("new"), counters.clone());
+    let new = home.path().join("new");
+    let wrapper = counters.clone();
     counters.take();
     let restored =
         restore_through(&repository, &checkpoint, &new, &options, &move |table| Arc::new(wrapper.wrap(table))).await;
@@ -182,10 +186,13 @@ struct Stores {
 impl Stores {
     /// Returns when the node has checked its store and accepts all commands.
     async fn start(&self, inline_bytes_max: u32) -> Running {
-        let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(rand::random()));
+        let node = NodeId(1);
+        let incarnation = Incarnation::from_bytes([1; 16]);
+        let boot = BootNonce(rand::random());
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let mut config = NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]));
-        (config.limits.inline_bytes_max, config.limits.request_timeout) = (inline_bytes_max, TIMEOUT);
+        config.limits.inline_bytes_max = inline_bytes_max;
+        config.limits.request_timeout = TIMEOUT;
         // Garbage collection frees the space at once, at both sizes.
         config.exchange.insert(blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10)).deleted_blocks_max = 0;
         self.blocks.reopen();
@@ -202,7 +209,8 @@ impl Stores {
         settle("all copies", WATCHDOG, async || (!node.health().await.lacks_copies).then_some(())).await;
         until(|| node.is_leader() && node.status().exchange.sweep == SweepStatus::Done).await;
         let mut http = HttpConfig::new("1.2.3");
-        (http.api, http.gateway) = (Some(SocketAddr::from(([127, 0, 0, 1], 0))), None);
+        http.api = Some(SocketAddr::from(([127, 0, 0, 1], 0)));
+        http.gateway = None;
         let server = Server::bind(node.clone(), http).await.unwrap();
         Running { node, api: server.api_address().unwrap(), server: tokio::spawn(server.run()) }
     }
@@ -230,7 +238,8 @@ impl Running {
             self.api,
             body.len()
         );
-        let (request, mut response) = ([head.into_bytes(), body].concat(), Vec::new());
+        let request = [head.into_bytes(), body].concat();
+        let mut response = Vec::new();
         let mut stream = TcpStream::connect(self.api).await.unwrap();
         let (mut input, mut output) = stream.split();
         let exchange = async { tokio::try_join!(output.write_all(&request), input.read_to_end(&mut response)) };

@@ -36,8 +36,8 @@ pub(crate) struct PeerRegistration {
 
 impl BitswapExchange {
     pub(crate) fn new(share: SharePolicy, counters: &Arc<SwarmCounters>, tasks: SwarmTasks) -> Arc<Self> {
-        let (responder, inbox) =
-            (WantResponder::new(share, Arc::clone(counters)), BitswapInbox::new(Arc::clone(counters)));
+        let responder = WantResponder::new(share, Arc::clone(counters));
+        let inbox = BitswapInbox::new(Arc::clone(counters));
         Arc::new(Self { peers: watch::Sender::default(), responder, inbox, tasks })
     }
 
@@ -71,7 +71,8 @@ impl BitswapExchange {
             is_new
         });
         if is_new {
-            let (exchange, peer) = (Arc::clone(self), Arc::clone(&linked));
+            let exchange = Arc::clone(self);
+            let peer = Arc::clone(&linked);
             self.tasks.spawn(async move {
                 peer.gone.run_until_cancelled(join(send_wants(&peer), exchange.responder.serve(&peer))).await;
             });
@@ -89,7 +90,8 @@ impl PeerRegistration {
         stream.ignore_for_keep_alive();
         let permit = Arc::clone(&self.peer.streams).try_acquire_owned();
         if permit.is_ok() || !self.peer.wants.is_empty() {
-            let (exchange, peer) = (Arc::clone(&self.exchange), Arc::clone(&self.peer));
+            let exchange = Arc::clone(&self.exchange);
+            let peer = Arc::clone(&self.peer);
             self.exchange.tasks.spawn(async move {
                 let _place = permit;
                 peer.gone.run_until_cancelled(exchange.inbox.read(&peer, stream)).await;

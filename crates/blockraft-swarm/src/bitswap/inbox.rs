@@ -56,7 +56,8 @@ impl BitswapInbox {
 
     async fn next(&self, peer: &BitswapPeer, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         let length = timeout(IDLE_TIME_MAX, read_length(stream)).await??;
-        let (is_long, is_unknown_peer) = (length > SHORT_BYTES_MAX, peer.wants.is_empty());
+        let is_long = length > SHORT_BYTES_MAX;
+        let is_unknown_peer = peer.wants.is_empty();
         let reading = if is_long { &peer.reading_long } else { &peer.reading_short };
         let _reading = if is_unknown_peer {
             // A wait would keep the stream's window in memory.

@@ -47,7 +47,8 @@ impl Ledger {
     /// Wants beyond [`WANTS_MAX`] are dropped, as in Kubo and Helia.
     pub(crate) fn update(&self, Wantlist { mut entries, is_full }: Wantlist) {
         entries.sort_by_key(|entry| (!entry.cancels, Reverse(entry.priority)));
-        let (mut state, now) = (self.state.lock(), Instant::now());
+        let mut state = self.state.lock();
+        let now = Instant::now();
         if is_full {
             *state = LedgerState::default();
         }
@@ -113,7 +114,8 @@ impl LedgerState {
     /// When the first want may be taken. A [hold](UnconfirmedBlocks::hold) ends as soon as a second want is due.
     fn due(&self) -> Option<Instant> {
         let mut times = self.queue.keys().map(|(due, _)| *due);
-        let (first, second) = (times.next()?, times.next());
+        let first = times.next()?;
+        let second = times.next();
         Some(self.burst.hold().map_or(first, |end| second.unwrap_or(end).min(end).max(first)))
     }
 

@@ -91,7 +91,8 @@ impl BitswapMessage {
 impl BlockPayload {
     /// A block under the CID that was asked for; `None` for an identity CID.
     pub(crate) fn of(cid: &Cid, data: Bytes) -> Option<Self> {
-        let (name, mut prefix) = (cid.multihash()?, Vec::new());
+        let name = cid.multihash()?;
+        let mut prefix = Vec::new();
         let version = u64::from(cid.version() != CidVersion::V0);
         for number in [version, cid.codec().0, name.hash_code().code(), name.digest().len() as u64] {
             encode_varint(number, &mut prefix);

@@ -46,15 +46,19 @@ impl ReceiveBudget {
         length_max: usize,
         liveness: &SenderLiveness,
     ) -> io::Result<(Vec<u8>, OwnedSemaphorePermit)> {
-        let (_arrival, mut bytes, mut filled) = (liveness.arrival(), Vec::new(), 0);
-        let (mut parts, mut whole) = (Vec::new(), None);
+        let _arrival = liveness.arrival();
+        let mut bytes = Vec::new();
+        let mut filled = 0;
+        let mut parts = Vec::new();
+        let mut whole = None;
         while filled == bytes.len() && filled < length_max {
             let step = FIRST_BYTES.max(4 * filled);
             let mut length = if step + step / 2 > length_max { length_max } else { step };
             if let Ok(part) = self.parts_budget.try_acquire_many(permits(length - filled)) {
                 parts.push(part);
             } else {
-                (whole, length) = (Some(self.reserve(length_max).await?), length_max);
+                whole = Some(self.reserve(length_max).await?);
+                length = length_max;
                 parts.clear();
             }
             let before = core::mem::replace(&mut bytes, vec![0; length]);
@@ -96,7 +100,8 @@ impl ThroughputMeter {
         let elapsed = self.begun.elapsed();
         if elapsed >= PERIOD {
             self.last = if elapsed < 2 * PERIOD { self.current } else { 0 };
-            (self.begun, self.current) = (Instant::now(), 0);
+            self.begun = Instant::now();
+            self.current = 0;
         }
         self.current = self.current.saturating_add(bytes);
         self.peak = self.peak.max(self.current);

@@ -98,7 +98,9 @@ impl WantResponder {
     /// Waits for wants, and takes as many as fit. `next` keeps the want that didn't fit.
     async fn plan(&self, peer: &BitswapPeer, next: &mut Option<ResolvedWant>) -> PlannedMessage {
         loop {
-            let (mut presences, mut blocks, mut bytes) = (Vec::new(), Vec::new(), 0);
+            let mut presences = Vec::new();
+            let mut blocks = Vec::new();
+            let mut bytes = 0;
             while presences.len() + blocks.len() < RESPONSES_MAX
                 && let Some(found) = self.next_want(peer, next.take()).await
             {

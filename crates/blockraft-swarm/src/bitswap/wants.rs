@@ -72,7 +72,8 @@ pub(crate) struct WantTicket<'a> {
 impl OutgoingWants {
     /// The receiver fails if the want can't be sent.
     pub(crate) fn add(&self, cid: &Cid, wanted: WantType) -> (WantTicket<'_>, oneshot::Receiver<WantReply>) {
-        let ((reply, replied), mut state) = (oneshot::channel(), self.state.lock());
+        let (reply, replied) = oneshot::channel();
+        let mut state = self.state.lock();
         state.next_id += 1;
         let id = state.next_id;
         if let Some(name) = cid.multihash() {
@@ -142,7 +143,8 @@ impl OutgoingWants {
             let waiters = cid.multihash().and_then(|name| state.waiters.get(name));
             let wants_presence =
                 waiters.is_some_and(|all| all.iter().all(|waiter| waiter.wanted == WantType::Presence));
-            let (cancels, wants_absence) = (waiters.is_none(), waiters.is_some());
+            let cancels = waiters.is_none();
+            let wants_absence = waiters.is_some();
             WantlistEntry { cid: cid.to_bytes().into(), priority, cancels, wants_presence, wants_absence }
         };
         (0..).zip(unsent).map(entry).collect()

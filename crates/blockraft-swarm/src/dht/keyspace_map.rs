@@ -68,7 +68,9 @@ impl KeyspaceMap {
 
     /// The closest live peers of a key and the others among them, unless a gap may hide a closer peer.
     pub(crate) fn holders(&self, key: KeyspacePoint) -> Result<Vec<&(DhtContact, PeerStatus)>, KeyspaceGap> {
-        let (mut holders, mut live, mut radius) = (Vec::new(), 0, u64::MAX);
+        let mut holders = Vec::new();
+        let mut live = 0;
+        let mut radius = u64::MAX;
         for holder @ (contact, status) in self.around(key) {
             holders.push(holder);
             live += usize::from(*status == PeerStatus::Live);
@@ -96,7 +98,8 @@ impl KeyspaceMap {
 impl KeyspaceGap {
     /// A key in the cell, found by trial, since peers hash the key of a request. Some demand the form of a peer id.
     pub(crate) fn key(self) -> Vec<u8> {
-        let (mut key, (last, by_cell)) = ([&[0x12, 32][..], &[0; 32]].concat(), &mut *KEY_ATTEMPTS.lock());
+        let mut key = [&[0x12, 32][..], &[0; 32]].concat();
+        let (last, by_cell) = &mut *KEY_ATTEMPTS.lock();
         let cell_of = |point: KeyspacePoint| (point >> CELL_BITS) as usize;
         while by_cell[cell_of(self.0)] == 0 {
             *last += 1;

@@ -70,7 +70,8 @@ impl DhtLookup {
 
     pub(crate) fn next(&mut self, table: &RoutingTable) -> LookupAction {
         self.candidates.retain(|_, peer| peer.contact.id != table.id);
-        let (now, response_timeout) = (Instant::now(), self.response_timeout(table));
+        let now = Instant::now();
+        let response_timeout = self.response_timeout(table);
         let (mut counted, mut young, mut unasked, mut wake) = (0, 0, None, None::<Instant>);
         for peer in self.candidates.values_mut() {
             // Before the first answer, every known peer is a hope.
@@ -126,7 +127,9 @@ impl DhtLookup {
         let real = || self.candidates.iter().filter(|(_, peer)| is_real(peer));
         // Dead peers count, since they take places in the answers.
         let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
-        let (mut live, mut late, mut failed) = (Vec::new(), Vec::new(), Vec::new());
+        let mut live = Vec::new();
+        let mut late = Vec::new();
+        let mut failed = Vec::new();
         for (_, peer) in real() {
             if live.len() >= REPLICAS {
                 break;

@@ -87,13 +87,16 @@ impl PeerEntry {
 impl DhtResponse {
     /// Reads a message, or the head of a long one: Kubo sends all providers of a key, after the other fields.
     pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Option<Self> {
-        let (mut prefix, mut byte) = (Vec::new(), [0x80]);
+        let mut prefix = Vec::new();
+        let mut byte = [0x80];
         while byte[0] >= 0x80 && prefix.len() < PREFIX_BYTES_MAX {
             stream.read_exact(&mut byte).await.ok()?;
             prefix.extend(byte);
         }
         let length = prost::decode_length_delimiter(prefix.as_slice()).ok()?;
-        let (head, mut bytes, mut message) = (length.min(HEAD_BYTES), Vec::new(), DhtMessage::default());
+        let head = length.min(HEAD_BYTES);
+        let mut bytes = Vec::new();
+        let mut message = DhtMessage::default();
         stream.take(head as u64).read_to_end(&mut bytes).await.ok().filter(|read| *read == head)?;
         if message.merge(bytes.as_slice()).is_err() && head == length {
             return None;

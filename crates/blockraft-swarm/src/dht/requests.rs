@@ -83,7 +83,8 @@ impl SwarmHost {
         &self,
         mut open: FuturesUnordered<impl Future<Output = Option<T>> + Send + 'static>,
     ) -> Vec<T> {
-        let (begun, mut successes) = (Instant::now(), Vec::new());
+        let begun = Instant::now();
+        let mut successes = Vec::new();
         while successes.len() < open.len() {
             successes.extend(open.next().await.flatten());
         }

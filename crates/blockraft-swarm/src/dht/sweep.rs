@@ -80,7 +80,8 @@ impl ProvideSweep {
     async fn explore(&self, key: KeyspacePoint) -> Option<()> {
         loop {
             let Some(gap) = self.keyspace.lock().holders(key).err() else { return Some(()) };
-            let (request, hints) = (DhtMessage::new(FIND_NODE, &gap.key()), || self.keyspace.lock().hints(gap));
+            let request = DhtMessage::new(FIND_NODE, &gap.key());
+            let hints = || self.keyspace.lock().hints(gap);
             let mut closest = self.host.look_up(request.clone(), hints(), drop).await?;
             for _ in 0..REPEATED_LOOKUPS_MAX {
                 if closest.is_doubtful {
@@ -93,10 +94,15 @@ impl ProvideSweep {
 
     /// A peer that fails or lags is replaced by the next closest, as long as the DHT has one.
     async fn announce(&self, keys: &[SweepKey]) -> Option<()> {
-        let (mut sent, mut is_taken, mut has_repeated, mut has_blamed) = (HashSet::new(), false, false, false);
+        let mut sent = HashSet::new();
+        let mut is_taken = false;
+        let mut has_repeated = false;
+        let mut has_blamed = false;
         let failed = Arc::<Mutex<Vec<ProvideBatch>>>::default();
         loop {
-            let (awaited, others, mut lagging) = (FuturesUnordered::new(), FuturesUnordered::new(), HashMap::new());
+            let awaited = FuturesUnordered::new();
+            let others = FuturesUnordered::new();
+            let mut lagging = HashMap::new();
             for (point, batch) in self.batches(keys, &mut sent).await? {
                 let mut deliveries = &others;
                 if batch.status == PeerStatus::Live {
@@ -173,9 +179,11 @@ impl ProvideBatch {
     /// Records get no answer. But a peer reads a stream in order, so the answer to a request behind them is their receipt.
     async fn send(&self, host: &SwarmHost) -> Option<KeyspacePoint> {
         let (mut stream, _place) = timeout(SILENCE_MAX, host.open(&self.to)).await.ok()??;
-        let (mut records, mut burst) = (self.records.iter(), FIRST_BURST);
+        let mut records = self.records.iter();
+        let mut burst = FIRST_BURST;
         while !records.as_slice().is_empty() {
-            let (begun, mut messages) = (Instant::now(), Vec::new());
+            let begun = Instant::now();
+            let mut messages = Vec::new();
             records.by_ref().take(burst).for_each(|record| messages.extend_from_slice(record));
             messages.extend(DhtMessage::new(FIND_NODE, &host.id.to_bytes()).framed());
             timeout(SILENCE_MAX, exchange(&mut stream, &messages, FIND_NODE)).await.ok()??;

@@ -122,7 +122,8 @@ pub(crate) async fn references_by_id<T>(
     consistency: Consistency,
     read: impl Fn(&Reference) -> Option<T>,
 ) -> Result<BTreeMap<PeerId, T>, SwarmError> {
-    let (mut all, mut after) = (BTreeMap::new(), None);
+    let mut all = BTreeMap::new();
+    let mut after = None;
     loop {
         let page = node.references(prefix.to_owned(), after, PAGE, consistency).await;
         let page = page.map_err(|error| Failed.from_error(&error))?.value;
@@ -168,8 +169,8 @@ mod tests {
             is_of_member: false,
         };
         let end = |seconds: u64| {
-            let (current, key) =
-                (CurrentNameValue { value: "/ipfs/bafkqaaa".to_owned(), sequence: 1 }, Keypair::generate_ed25519());
+            let current = CurrentNameValue { value: "/ipfs/bafkqaaa".to_owned(), sequence: 1 };
+            let key = Keypair::generate_ed25519();
             let signed = binding.sign(current, ClusterTime::of_clock(Duration::from_secs(seconds)), &key);
             signed.ok().map(|signed| signed.record.end.duration_since(std::time::UNIX_EPOCH).unwrap().as_secs())
         };

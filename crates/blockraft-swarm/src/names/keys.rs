@@ -81,7 +81,8 @@ impl KeyStore {
     /// The ids of [`all`](Self::all) keys.
     pub(crate) fn ids(&self) -> Result<BTreeMap<String, PeerId>, SwarmError> {
         // Holds off changes, which could hide a file from the listing.
-        let (_turn, mut known) = (self.public_keys.lock(), self.ids.lock());
+        let _turn = self.public_keys.lock();
+        let mut known = self.ids.lock();
         let read = |name: String| {
             let file = fs::metadata(self.dir.join(&name)).ok()?;
             let stamp = (file.ino(), file.len(), file.ctime(), file.ctime_nsec());
@@ -147,7 +148,8 @@ impl KeyStore {
 
     /// Replaces the key of the peer id, once the former key is durable under another name.
     pub(crate) fn set_own(&self, bytes: &[u8]) -> Result<Keypair, SwarmError> {
-        let ((key, bytes), _turn) = (decode(bytes)?, self.public_keys.lock());
+        let (key, bytes) = decode(bytes)?;
+        let _turn = self.public_keys.lock();
         let former = self.get(OWN)?.public();
         if former != key.public() {
             let all = self.all()?;
@@ -169,7 +171,8 @@ impl KeyStore {
     }
 
     pub(crate) fn remove(&self, name: &str) -> Result<(), SwarmError> {
-        let (path, mut cache) = (self.path(not_own(name)?)?, self.public_keys.lock());
+        let path = self.path(not_own(name)?)?;
+        let mut cache = self.public_keys.lock();
         cache.remove(name);
         self.ids.lock().remove(name);
         if let Ok(key) = self.get(name) {
@@ -183,7 +186,9 @@ impl KeyStore {
     }
 
     pub(crate) fn rename(&self, old: &str, new: &str) -> Result<Keypair, SwarmError> {
-        let (from, to, mut cache) = (self.path(not_own(old)?)?, self.path(not_own(new)?)?, self.public_keys.lock());
+        let from = self.path(not_own(old)?)?;
+        let to = self.path(not_own(new)?)?;
+        let mut cache = self.public_keys.lock();
         let key = self.get(old)?;
         if old != new && to.try_exists().map_err(|error| failed(&to, &error))? {
             return Err(name_taken(new));
@@ -203,8 +208,10 @@ impl KeyStore {
     fn store(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
         self.path(name)?;
         let bytes = bytes.map_or_else(generate_key, Ok)?;
-        let ((key, bytes), mut all) = (decode(&bytes)?, self.public_keys.lock());
-        let (public, read) = (key.public(), |name: &str| self.get(name).ok().map(|key| key.public()));
+        let (key, bytes) = decode(&bytes)?;
+        let mut all = self.public_keys.lock();
+        let public = key.public();
+        let read = |name: &str| self.get(name).ok().map(|key| key.public());
         if read(name).as_ref() == Some(&public) {
             return Ok(key);
         }

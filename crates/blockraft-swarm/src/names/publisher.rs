@@ -50,7 +50,8 @@ impl PublishAttempt {
             Ok(()) => (renewal, 0),
             Err(()) => (renewal.min(routing.failure_pause(self.failures)), self.failures.saturating_add(1)),
         };
-        (self.due, self.failures) = (Some(Instant::now() + pause), failures);
+        self.due = Some(Instant::now() + pause);
+        self.failures = failures;
     }
 }
 
@@ -94,16 +95,14 @@ impl NamePublisher {
         options.check()?;
         self.replication.catch_up().await?;
         let [lifetime_seconds, ttl_seconds] = [options.lifetime, options.ttl].map(|time| time.as_secs() as u32); // ten years at most
-        let (key, mut binding) = (
-            self.key(name).await?,
-            NameBinding {
-                reference: reference.to_owned(),
-                offset: 0,
-                lifetime_seconds,
-                ttl_seconds,
-                is_of_member: name == OWN,
-            },
-        );
+        let key = self.key(name).await?;
+        let mut binding = NameBinding {
+            reference: reference.to_owned(),
+            offset: 0,
+            lifetime_seconds,
+            ttl_seconds,
+            is_of_member: name == OWN,
+        };
         let id = key.public().to_peer_id();
         let index = binding.read_reference(&self.node, Consistency::Linearizable).await?.set.index.0;
         // The time in microseconds is above the counter of an earlier publisher, whose records may be out of reach.
@@ -220,8 +219,11 @@ impl NamePublisher {
 
     async fn follow(&self, number: usize, routing: &RecordRouting) {
         let subject = |id| format!("{} {number}", ipns_name(id));
-        let (mut attempts, mut running) = (HashMap::<PeerId, PublishAttempt>::new(), JoinSet::new());
-        let (mut keys, mut keys_read, mut keyless) = (BTreeMap::new(), None::<(Instant, usize)>, BTreeSet::new());
+        let mut attempts = HashMap::<PeerId, PublishAttempt>::new();
+        let mut running = JoinSet::new();
+        let mut keys = BTreeMap::new();
+        let mut keys_read = None::<(Instant, usize)>;
+        let mut keyless = BTreeSet::new();
         let mut looks = interval(LOOK_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -287,7 +289,8 @@ impl NamePublisher {
         routing: RecordRouting,
         subject: String,
     ) -> (PeerId, Duration, Result<(), ()>) {
-        let (id, failure) = (key.public().to_peer_id(), self.sign_and_put(&key, &routing).await.err());
+        let id = key.public().to_peer_id();
+        let failure = self.sign_and_put(&key, &routing).await.err();
         // A router may be meant for providers alone.
         let failure = failure.filter(|error| error.kind != Off);
         let outcome = if failure.is_some() { Err(()) } else { Ok(()) };

@@ -63,7 +63,8 @@ impl IpnsRecord {
             ("ValidityType", Value::Integer(0)),
         ];
         let map = Map::new(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()).ok()?;
-        let (data, public) = (dag_cbor::encode(&Value::Map(map)).ok()?, key.public());
+        let data = dag_cbor::encode(&Value::Map(map)).ok()?;
+        let public = key.public();
         let public_key = key_inside(public.to_peer_id()).is_none().then(|| public.encode_protobuf());
         let signature = key.sign(&[SIGNED_PREFIX, &data].concat()).ok()?;
         let envelope = RecordEnvelope {

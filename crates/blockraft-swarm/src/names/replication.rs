@@ -176,7 +176,9 @@ impl KeyReplication {
 
     /// Renames a key in the cluster. Like a removal, it also succeeds if that was done through another member.
     pub(crate) async fn rename(&self, old: &str, new: &str) -> Result<PeerId, SwarmError> {
-        let (lock, old, new) = (self.lock.lock().await, not_own(old)?, not_own(new)?);
+        let lock = self.lock.lock().await;
+        let old = not_own(old)?;
+        let new = not_own(new)?;
         let view = self.update_files(Consistency::Linearizable).await?;
         let id = match self.id_of(old).await {
             Err(error) if error.kind == Absent => {
@@ -196,7 +198,8 @@ impl KeyReplication {
             KeyRecord::change(&self.node, id, None, Some(&before)).await?;
         }
         KeyClaim::claim(&self.node, id, Some(&before), new).await?;
-        let (from, to) = (old.to_owned(), new.to_owned());
+        let from = old.to_owned();
+        let to = new.to_owned();
         self.keys.with(move |keys| keys.rename(&from, &to)).await?;
         drop(lock);
         self.announce(id).await;
@@ -249,11 +252,13 @@ impl KeyReplication {
     /// Tells the other members to catch up. Returns whether a majority of the voters then has the key.
     async fn announce(&self, id: PeerId) -> bool {
         self.report().await;
-        let (own, membership) = (self.node.status().identity.node, self.node.memberships().borrow().membership.clone());
+        let own = self.node.status().identity.node;
+        let membership = self.node.memberships().borrow().membership.clone();
         let ask = |peer| async move { (peer, self.node.request_keys(peer, KeyRequest::Sync(id.to_bytes())).await) };
         let mut responses: FuturesUnordered<_> =
             membership.members().map(|(peer, _)| peer).filter(|peer| *peer != own).map(ask).collect();
-        let (mut holders, deadline) = (BTreeSet::from([own]), Instant::now() + SLOW_MEMBER_TIMEOUT);
+        let mut holders = BTreeSet::from([own]);
+        let deadline = Instant::now() + SLOW_MEMBER_TIMEOUT;
         loop {
             let is_majority = [&membership.voters, &membership.outgoing].into_iter().all(|voters| {
                 voters.is_empty() || voters.len() < 2 * voters.keys().filter(|voter| holders.contains(voter)).count()
@@ -328,7 +333,8 @@ impl KeyReplication {
 
     /// The first few of these keys that are here and have a live record. So an unpublished `self` is never sent.
     async fn export(&self, ids: &[Vec<u8>]) -> Result<Vec<PrivateKey>, SwarmError> {
-        let (mut files, mut found) = (self.keys.with(KeyStore::ids).await?, Vec::new());
+        let mut files = self.keys.with(KeyStore::ids).await?;
+        let mut found = Vec::new();
         files.retain(|_, id| ids.contains(&id.to_bytes()));
         for (name, id) in files {
             if KeyRecord::read(&self.node, id, Consistency::Local).await?.is_some_and(|record| !record.is_deleted) {
@@ -360,7 +366,8 @@ impl KeyReplication {
         }
         KeyClaim::finish(&self.node, Consistency::Linearizable).await?;
         view = self.view(Consistency::Linearizable).await?;
-        let (deleted, misnamed) = (view.deleted(), view.misnamed());
+        let deleted = view.deleted();
+        let misnamed = view.misnamed();
         let update = move |keys: &KeyStore| {
             for (name, id) in deleted {
                 keys.remove(&name)?;
@@ -399,7 +406,8 @@ impl KeyReplication {
     async fn fetch(&self, view: &KeyView) -> Result<(), SwarmError> {
         let mut lacking = view.lacking();
         lacking.retain(|id| view.record(id).is_some_and(|record| !record.is_deleted));
-        let (own, membership) = (self.node.status().identity.node, self.node.memberships().borrow().membership.clone());
+        let own = self.node.status().identity.node;
+        let membership = self.node.memberships().borrow().membership.clone();
         let peers: Vec<_> = membership.members().map(|(peer, _)| peer).filter(|peer| *peer != own).collect();
         let mut outcome = Ok(());
         for chunk in lacking.chunks(REQUEST_KEYS_MAX) {
@@ -407,8 +415,8 @@ impl KeyReplication {
             while !wanted.is_empty() {
                 let request = KeyRequest::Fetch(wanted.clone());
                 let ask = |peer| timeout(FETCH_TIMEOUT, self.node.request_keys(peer, request.clone()));
-                let (mut responses, before): (FuturesUnordered<_>, _) =
-                    (peers.iter().copied().map(ask).collect(), wanted.len());
+                let mut responses: FuturesUnordered<_> = peers.iter().copied().map(ask).collect();
+                let before = wanted.len();
                 // The first member that has keys ends the wait, so that a stalled one delays nothing.
                 while wanted.len() == before
                     && let Some(response) = responses.next().await

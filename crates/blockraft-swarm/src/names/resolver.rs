@@ -153,7 +153,8 @@ impl NameResolver {
         let seen = seen.filter(|seen| found.record.sequence < seen.record.sequence);
         let signed = seen.and_then(|seen| SignedRecord::validate(id, &seen.bytes)).unwrap_or(found);
         let ttl = signed.record.ttl_left().min(CACHE_TIME_MAX);
-        let (mut cache, now) = (self.cache.lock(), Instant::now());
+        let mut cache = self.cache.lock();
+        let now = Instant::now();
         if cache.len() >= CACHED_MAX {
             cache.retain(|_, (_, end)| now < *end);
         }
@@ -168,7 +169,8 @@ impl NameResolver {
             return Err(Invalid.because(format!("{domain:?} is neither an IPNS name such as k51… nor a domain")));
         }
         let off = || Off.because("domain names resolve only with swarm_dnslink = true in blockraft.toml");
-        let (dns, name) = (self.dns.as_ref().ok_or_else(off)?, format!("_dnslink.{}.", domain.trim_end_matches('.')));
+        let dns = self.dns.as_ref().ok_or_else(off)?;
+        let name = format!("_dnslink.{}.", domain.trim_end_matches('.'));
         let absent =
             || Absent.because(format!("could not resolve name: {name} has no TXT record with dnslink=/ipfs/CID"));
         if !may_be_cached {

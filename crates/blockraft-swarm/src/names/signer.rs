@@ -43,7 +43,8 @@ impl RecordSigner {
         now: CurrentNameValue,
         time: ClusterTime,
     ) -> Result<Option<SignedRecord>, SwarmError> {
-        let (keys, mut recent) = (Arc::clone(&self.keys), Arc::clone(&self.recent).lock_owned().await);
+        let keys = Arc::clone(&self.keys);
+        let mut recent = Arc::clone(&self.recent).lock_owned().await;
         let signing = spawn_blocking(move || {
             if keys.take_change() || recent.read.is_none_or(|read| read.elapsed() >= REUSE_TIME) {
                 recent.keys = keys.all()?.into_values().map(|key| (key.public().to_peer_id(), (key, None))).collect();

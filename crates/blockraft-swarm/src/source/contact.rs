@@ -47,7 +47,8 @@ impl PeerSupplier {
     }
 
     async fn dial(&self) -> Result<(), FetchFailure> {
-        let (begun, mut failure) = (Instant::now(), self.dialling.lock().await);
+        let begun = Instant::now();
+        let mut failure = self.dialling.lock().await;
         if let Some((_, miss)) = failure.as_ref().filter(|(at, _)| begun <= *at) {
             return Err(miss.clone());
         }

@@ -50,7 +50,8 @@ impl FetchDispatcher {
 
     /// Never ends.
     pub(crate) async fn run(&self) {
-        let (mut open, mut paused) = (FuturesUnordered::new(), FuturesUnordered::new());
+        let mut open = FuturesUnordered::new();
+        let mut paused = FuturesUnordered::new();
         loop {
             let (unsupplied, period) = {
                 let mut schedule = self.schedule.lock();

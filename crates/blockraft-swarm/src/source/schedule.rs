@@ -145,7 +145,8 @@ impl FetchSchedule {
     /// Ends the pauses of a supplier.
     pub(super) fn revive(&mut self, id: LaneId) {
         if let Some(lane) = self.lanes.get_mut(&id) {
-            (lane.after_failure.until, lane.scouting.until) = (Instant::now(), Instant::now());
+            lane.after_failure.until = Instant::now();
+            lane.scouting.until = Instant::now();
         }
         self.forget_misses(id);
     }
@@ -191,8 +192,8 @@ impl FetchSchedule {
 
     fn block_requests(&mut self, now: Instant) -> Vec<SupplierRequest> {
         let delivering = self.lanes.iter_mut().filter(|(_, lane)| lane.state == SupplierState::Delivering);
-        let (mut lanes, mut block_requests): (Vec<_>, _) =
-            (delivering.map(|(id, lane)| (*id, lane)).collect(), Vec::new());
+        let mut lanes: Vec<_> = delivering.map(|(id, lane)| (*id, lane)).collect();
+        let mut block_requests = Vec::new();
         for (id, need) in self.needs.iter_mut().filter(|(_, need)| need.last_block_request().is_none()) {
             let is_sought = !lanes.iter().any(|(lane, _)| need.is_new_to(*lane));
             need.sought_since = is_sought.then(|| need.sought_since.unwrap_or(now));
@@ -218,7 +219,8 @@ impl FetchSchedule {
 
     /// Takes an answer. Returns the end of a pause that begins for the supplier.
     pub(super) fn settle(&mut self, question: &SupplierRequest, response: SupplierResponse) -> Option<Instant> {
-        let (now, lane) = (Instant::now(), self.lanes.get_mut(&question.lane)?);
+        let now = Instant::now();
+        let lane = self.lanes.get_mut(&question.lane)?;
         let mut need = self.needs.get_mut(&question.need);
         if let Some(need) = &mut need {
             need.open.retain(|(lane, ..)| *lane != question.lane);
@@ -255,7 +257,8 @@ impl FetchSchedule {
     /// The blocks for which more suppliers are needed. The known ones have a head start, so that strangers needn't
     /// learn the CID.
     pub(super) fn unsupplied(&self) -> Vec<Cid> {
-        let (now, head_start) = (Instant::now(), if self.lanes.is_empty() { Duration::ZERO } else { HEAD_START });
+        let now = Instant::now();
+        let head_start = if self.lanes.is_empty() { Duration::ZERO } else { HEAD_START };
         let sought = self.needs.values().filter(|need| need.sought_since.is_some_and(|at| head_start <= now - at));
         let oldest = self.needs.values().find(|need| need.sought_since.is_none());
         sought.chain(oldest.filter(|need| now - need.begun >= SLOW_AFTER)).map(|need| need.cid.clone()).collect()
@@ -335,8 +338,12 @@ impl NeededBlock {
 impl SupplierLane {
     fn new(supplier: Arc<dyn BlockSupplier>, retention: SupplierRetention) -> Self {
         let (probes, last_miss, after_failure, scouting) = Default::default();
-        let (id, rate, next_repeat) = (supplier.id(), SupplierRate::new(supplier.wants_max()), Instant::now());
-        let (state, probes_max, rested) = (SupplierState::Unproven, 1, Instant::now());
+        let id = supplier.id();
+        let rate = SupplierRate::new(supplier.wants_max());
+        let next_repeat = Instant::now();
+        let state = SupplierState::Unproven;
+        let probes_max = 1;
+        let rested = Instant::now();
         Self {
             id,
             supplier,
@@ -361,8 +368,9 @@ impl SupplierLane {
     }
 
     fn delivered(&mut self, wanted: WantType, took: Duration, now: Instant) {
-        (self.state, self.retention, self.after_failure) =
-            (SupplierState::Delivering, SupplierRetention::Kept, Backoff::default());
+        self.state = SupplierState::Delivering;
+        self.retention = SupplierRetention::Kept;
+        self.after_failure = Backoff::default();
         match wanted {
             WantType::Block => self.rate.delivered(took, now),
             WantType::Presence => self.rate.probed(took),
@@ -386,7 +394,8 @@ impl SupplierLane {
         if self.retention == SupplierRetention::Passing {
             self.state = SupplierState::Dormant;
         } else if wanted == WantType::Block {
-            (self.state, self.probes_max) = (SupplierState::Unproven, 1);
+            self.state = SupplierState::Unproven;
+            self.probes_max = 1;
             self.rate.failed();
         }
         (self.after_failure.until <= now).then(|| {

@@ -125,8 +125,10 @@ impl SupplierSearch {
 
     /// Looks the unsupplied blocks up in turns, and the root, since many peers announce only roots.
     async fn find(&self, finder: &ProviderFinder) {
-        let (mut unsupplied, mut lookups) = (self.dispatch.unsupplied.subscribe(), FuturesUnordered::new());
-        let (mut pauses, mut running) = (HashMap::<Multihash, Backoff>::new(), HashSet::new());
+        let mut unsupplied = self.dispatch.unsupplied.subscribe();
+        let mut lookups = FuturesUnordered::new();
+        let mut pauses = HashMap::<Multihash, Backoff>::new();
+        let mut running = HashSet::new();
         loop {
             let mut blocks = unsupplied.borrow_and_update().clone();
             let names: HashSet<_> = blocks.iter().chain([&self.root]).filter_map(Cid::multihash).copied().collect();
@@ -190,7 +192,8 @@ impl SupplierSearch {
 
     /// Returns the number of providers.
     async fn ask_router(&self, router: &DelegatedRouter, cid: &Cid) -> Result<usize, String> {
-        let (mut providers, mut selection) = (router.providers(cid), ProviderSelection::default());
+        let mut providers = router.providers(cid);
+        let mut selection = ProviderSelection::default();
         while !selection.is_full()
             && let Some(provider) = providers.next().await.transpose()?
         {
@@ -202,7 +205,9 @@ impl SupplierSearch {
     /// Returns the number of providers, and of responses.
     async fn ask_dht(&self, cid: &Cid) -> (Result<usize, String>, u32) {
         let (host, Some(name)) = (&self.candidates.host, cid.multihash()) else { return (Ok(0), 0) };
-        let (mut results, mut selection, mut responses) = (host.providers(*name), ProviderSelection::default(), 0);
+        let mut results = host.providers(*name);
+        let mut selection = ProviderSelection::default();
+        let mut responses = 0;
         while !selection.is_full()
             && let Some(providers) = results.next().await
         {

@@ -19,7 +19,8 @@ pub(super) struct SupplierRate {
 
 impl SupplierRate {
     pub(super) fn new(wants_max: usize) -> Self {
-        let (window_max, due) = (u32::try_from(wants_max).unwrap_or(u32::MAX), Instant::now());
+        let window_max = u32::try_from(wants_max).unwrap_or(u32::MAX);
+        let due = Instant::now();
         Self { latency: LATENCY_MAX, gap: Duration::ZERO, due, in_flight: 0, window: FIRST_WINDOW, window_max }
     }
 

@@ -25,13 +25,15 @@ use crate::tests::member::{Member, unknown, until};
 fn announcing(dht: &DhtServer) -> impl Fn(&mut SwarmConfig) {
     |config| {
         dht.join(config);
-        (config.share, config.announce) = (SharingPolicy::Marked, true);
+        config.share = SharingPolicy::Marked;
+        config.announce = true;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn old_new_and_late_shared_pins_are_announced_and_no_other_block() {
-    let (dht, denied) = (DhtServer::start().await, *Block::hash(HashCode::Sha2_256, "denied").multihash());
+    let dht = DhtServer::start().await;
+    let denied = *Block::hash(HashCode::Sha2_256, "denied").multihash();
     let mut origin = Member::new(|config| config.is_denied = Arc::new(move |name: &Multihash| *name == denied)).await;
     let [old, new, below, private, denied] =
         join_all(["old", "new", "below", "private", "denied"].map(|text| origin.leaf(text))).await.try_into().unwrap();
@@ -44,7 +46,8 @@ async fn old_new_and_late_shared_pins_are_announced_and_no_other_block() {
 
     let late = Block::hash(HashCode::Sha2_256, "late");
     let root = origin.list(&[below.clone(), denied.clone(), late.cid(Codec::RAW)]).await;
-    let (pins, name) = (origin.node.pin_set(), "public/late".to_owned().try_into().unwrap());
+    let pins = origin.node.pin_set();
+    let name = "public/late".to_owned().try_into().unwrap();
     pins.pin_request(pins.prepare_root(&root).await.unwrap(), name, Default::default()).await.unwrap();
     origin.pin(&new, "public/new").await;
     until(async || dht.knows(&new).await).await;
@@ -57,7 +60,8 @@ async fn old_new_and_late_shared_pins_are_announced_and_no_other_block() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_marked_pins_are_announced_once_without_a_problem() {
-    let (dht, mut origin) = (DhtServer::start().await, Member::new(|_| {}).await);
+    let dht = DhtServer::start().await;
+    let mut origin = Member::new(|_| {}).await;
     join_all((0..100).map(async |number| origin.pin(&origin.leaf(format!("{number}")).await, "public/root").await))
         .await;
     announcing(&dht)(&mut origin.config);
@@ -77,7 +81,8 @@ async fn a_fetch_finds_the_provider_of_its_root_for_a_block_that_is_not_announce
         announcing(&dht)(config);
         config.announce_blocks = 0;
     });
-    let (origin, member) = (origin.await, Member::new(|config| dht.join(config)).await);
+    let origin = origin.await;
+    let member = Member::new(|config| dht.join(config)).await;
     let leaf = [origin.leaf("below").await];
     let root = origin.list(&leaf).await;
     origin.pin(&root, "public/root").await;
@@ -116,7 +121,8 @@ async fn private_addresses_in_the_public_dht_are_a_problem() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_whose_connections_break_together_still_get_the_key() {
-    let (steady, others) = (DhtServer::start().await, join_all((0..2).map(|_| DhtServer::interrupted())).await);
+    let steady = DhtServer::start().await;
+    let others = join_all((0..2).map(|_| DhtServer::interrupted())).await;
     join_all(others.iter().map(|server| steady.introduce(&server.address))).await;
     let origin = Member::new(announcing(&steady)).await;
     until(async || origin.swarm.status().dht_peers == 3).await;
@@ -154,7 +160,8 @@ fn silent(peer: &str) -> (TcpListener, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_live_server_gets_every_key_beside_a_silent_server_and_one_that_freezes() {
-    let (first, second) = (DhtServer::start().await, DhtServer::start().await);
+    let first = DhtServer::start().await;
+    let second = DhtServer::start().await;
     let frozen = DhtServer::pausing(Some(Arc::new(Barrier::new(2)))).await;
     let (_listener, silent) = silent(&PeerId::random().to_string());
     join_all([&second.address, &frozen.address, &silent].map(|address| first.introduce(address))).await;
@@ -169,8 +176,10 @@ async fn every_live_server_gets_every_key_beside_a_silent_server_and_one_that_fr
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_origin_is_looked_up_if_its_address_is_silent_or_another_peers() {
-    let (dht, origin) = (DhtServer::start().await, Member::sharing().await);
-    let (leaf, id) = (origin.leaf("leaf").await, origin.swarm.status().id);
+    let dht = DhtServer::start().await;
+    let origin = Member::sharing().await;
+    let leaf = origin.leaf("leaf").await;
+    let id = origin.swarm.status().id;
     let (_listener, silent) = silent(&id);
     for old in [silent, format!("{}/{id}", dht.address.rsplit_once('/').unwrap().0)] {
         dht.introduce(&origin.address()).await;
@@ -191,9 +200,11 @@ async fn an_idle_node_returns_to_a_server_that_has_lost_its_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_that_its_20_closest_servers_refuse_goes_to_the_next() {
-    let (willing, refusing) = (DhtServer::start().await, join_all((0..20).map(|_| DhtServer::refusing())).await);
+    let willing = DhtServer::start().await;
+    let refusing = join_all((0..20).map(|_| DhtServer::refusing())).await;
     let point = |server: &DhtServer| point_of(&PeerAddress::parse(&server.address).unwrap().peer.to_bytes());
-    let (far, near): (_, Vec<_>) = (point(&willing), refusing.iter().map(point).collect());
+    let far = point(&willing);
+    let near: Vec<_> = refusing.iter().map(point).collect();
     let text = (0..u32::MAX).map(u32::to_be_bytes).find(|text| {
         let key = point_of(Multihash::of(HashCode::Sha2_256, text).as_bytes());
         near.iter().all(|near| near ^ key < far ^ key)
@@ -211,10 +222,12 @@ async fn a_key_that_its_20_closest_servers_refuse_goes_to_the_next() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_named_peer_leads_into_the_dht_if_no_bootstrap_peer_does() {
-    let (dht, no_server) = (DhtServer::start().await, Member::sharing().await);
+    let dht = DhtServer::start().await;
+    let no_server = Member::sharing().await;
     let member = Member::new(|config| {
         dht.join(config);
-        (config.bootstrap, config.peers) = (vec![no_server.address()], vec![dht.address.clone()]);
+        config.bootstrap = vec![no_server.address()];
+        config.peers = vec![dht.address.clone()];
     });
     let member = member.await;
     until(async || member.swarm.status().dht_peers == 1).await;

@@ -18,7 +18,8 @@ use crate::tests::member::Member;
 fn a_key_file_is_read_as_it_was_saved_and_never_shown() {
     let read = |bytes: &[u8]| NetworkKey::read(saved(bytes).path());
     let key: Vec<u8> = (0..32).map(|index| 10 + 7 * index).collect();
-    let (digits, base64) = (Base::Base16Lower.encode(&key), Base::Base64Pad.encode(&key));
+    let digits = Base::Base16Lower.encode(&key);
+    let base64 = Base::Base64Pad.encode(&key);
     let plain = format!("{HEADING}/base16/\n{digits}");
     let windows = format!("\u{feff}{plain}\n").replace('\n', " \r\n");
     let forms: [Vec<u8>; 7] = [
@@ -57,7 +58,8 @@ async fn only_peers_with_the_same_key_connect() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_greets_without_the_key_and_waits_is_told_from_a_silent_one() {
-    let (member, listener) = (closed("1").await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let member = closed("1").await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("/ip4/127.0.0.1/tcp/{}/p2p/{}", listener.local_addr().unwrap().port(), PeerId::random());
     let (dialled, _open) = tokio::join!(member.swarm.connect(&address), async {
         let mut socket = listener.accept().await.unwrap().0;
@@ -69,9 +71,11 @@ async fn a_peer_that_greets_without_the_key_and_waits_is_told_from_a_silent_one(
 
 #[test]
 fn a_key_ends_the_dials_to_remembered_peers_of_the_open_network() {
-    let (dir, peer) = (tempfile::tempdir().unwrap(), format!("/dns/a.example/tcp/1/p2p/{}", PeerId::random()));
+    let dir = tempfile::tempdir().unwrap();
+    let peer = format!("/dns/a.example/tcp/1/p2p/{}", PeerId::random());
     fs::write(dir.path().join("peers"), format!("/ipfs/kad/1.0.0 {peer}\n{peer}\n")).unwrap();
-    let (mut config, file) = (SwarmConfig::new("unused"), key_file("1"));
+    let mut config = SwarmConfig::new("unused");
+    let file = key_file("1");
     config.bootstrap = vec![peer];
     for (key_file, count) in [(None, 1), (Some(file.path().into()), 0)] {
         config.key_file = key_file;
@@ -82,7 +86,11 @@ fn a_key_ends_the_dials_to_remembered_peers_of_the_open_network() {
 /// A sharing member whose key repeats one digit.
 pub(super) async fn closed(digit: &str) -> Member {
     let file = key_file(digit);
-    Member::new(|config| (config.share, config.key_file) = (SharingPolicy::All, Some(file.path().into()))).await
+    Member::new(|config| {
+        config.share = SharingPolicy::All;
+        config.key_file = Some(file.path().into());
+    })
+    .await
 }
 
 pub(super) fn key_file(digit: &str) -> NamedTempFile {

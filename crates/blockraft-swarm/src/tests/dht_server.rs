@@ -50,7 +50,8 @@ impl DhtServer {
 
     async fn new(mut barrier: Option<Arc<Barrier>>, message_bytes_max: usize, mut losses: usize) -> Self {
         let key = Keypair::generate_ed25519();
-        let (id, protocol) = (key.public().to_peer_id(), StreamProtocol::new("/ipfs/lan/kad/1.0.0"));
+        let id = key.public().to_peer_id();
+        let protocol = StreamProtocol::new("/ipfs/lan/kad/1.0.0");
         let mut config = kad::Config::new(protocol);
         config.set_record_filtering(kad::StoreInserts::FilterBoth).set_max_packet_size(message_bytes_max);
         let mut kademlia = kad::Behaviour::with_config(id, MemoryStore::new(id), config);
@@ -87,7 +88,8 @@ impl DhtServer {
     }
 
     pub(super) fn join(&self, config: &mut SwarmConfig) {
-        (config.bootstrap, config.dht) = (vec![self.address.clone()], "lan".to_owned());
+        config.bootstrap = vec![self.address.clone()];
+        config.dht = "lan".to_owned();
     }
 
     pub(super) async fn with<T: Send + 'static>(&self, act: impl FnOnce(&mut MemoryStore) -> T + Send + 'static) -> T {

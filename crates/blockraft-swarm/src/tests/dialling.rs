@@ -44,8 +44,10 @@ async fn a_websocket_carries_blocks_both_ways_behind_the_filter_and_with_a_key()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_secure_websocket_needs_a_trusted_certificate_for_its_name() {
-    let (origin, made) = (Member::sharing().await, rcgen::generate_simple_self_signed(["localhost".into()]).unwrap());
-    let (key, chain) = (made.signing_key.serialize_der(), [tls::Certificate::new(made.cert.der().to_vec())]);
+    let origin = Member::sharing().await;
+    let made = rcgen::generate_simple_self_signed(["localhost".into()]).unwrap();
+    let key = made.signing_key.serialize_der();
+    let chain = [tls::Certificate::new(made.cert.der().to_vec())];
     let port = bridge(&origin, Some(tls::Config::new(tls::PrivateKey::new(key), chain).unwrap())).await;
     let mut roots = RootCertStore::empty();
     roots.add(made.cert.der().clone()).unwrap();
@@ -102,7 +104,8 @@ fn an_address_puts_only_a_host_into_a_request() {
 #[tokio::test(flavor = "multi_thread")]
 async fn peers_with_secp256k1_and_ecdsa_keys_connect_in_both_directions() {
     for key in [Keypair::generate_secp256k1(), Keypair::generate_ecdsa()] {
-        let (id, layers) = (key.public().to_peer_id(), || ConnectionLayers::new(&key, None).unwrap());
+        let id = key.public().to_peer_id();
+        let layers = || ConnectionLayers::new(&key, None).unwrap();
         let mut listener = filtered(layers(), DialFilter::default(), DnsResolver::new(None).unwrap());
         listener.listen_on(ListenerId::next(), "/ip4/127.0.0.1/tcp/0".parse().unwrap()).unwrap();
         let address = listener.select_next_some().await.into_new_address().unwrap();
@@ -116,8 +119,10 @@ async fn peers_with_secp256k1_and_ecdsa_keys_connect_in_both_directions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_without_an_id_leads_to_a_peer_with_only_a_websocket() {
-    let (origin, other) = (Member::sharing().await, PeerId::random());
-    let (id, port) = (origin.swarm.status().id, bridge(&origin, None).await);
+    let origin = Member::sharing().await;
+    let other = PeerId::random();
+    let id = origin.swarm.status().id;
+    let port = bridge(&origin, None).await;
     let server =
         list([format!("/ip4/127.0.0.1/udp/1/quic-v1/p2p/{other}"), format!("/ip4/127.0.0.1/tcp/{port}/ws/p2p/{id}")])
             .await;
@@ -125,19 +130,27 @@ async fn a_list_without_an_id_leads_to_a_peer_with_only_a_websocket() {
     assert_eq!(member.swarm.connect(LIST).await, Ok(id));
     assert!(member.swarm.connect(&format!("{LIST}/p2p/{other}")).await.unwrap_err().message.contains("no known TCP"));
     let peers = vec![format!("{LIST}/"), "/dnsaddr/none.example".to_owned()];
-    let member = Member::new(|config| (config.dns_server, config.peers) = (server, peers)).await;
+    let member = Member::new(|config| {
+        config.dns_server = server;
+        config.peers = peers;
+    })
+    .await;
     member.fetch(&origin.leaf("from a listed peer").await, &[]).await.unwrap();
     until(async || member.swarm.status().problems.concat().contains("none.example: DNS lists no peer")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_without_an_id_leads_into_the_dht() {
-    let (dht, mut joined) = (DhtServer::start().await, SwarmConfig::new("unused"));
+    let dht = DhtServer::start().await;
+    let mut joined = SwarmConfig::new("unused");
     dht.join(&mut joined);
     let server = list(joined.bootstrap).await;
     let member = Member::new(|config| {
-        (config.dns_server, config.bootstrap, config.dht) = (server, vec![LIST.to_owned()], joined.dht);
-        (config.share, config.announce) = (SharingPolicy::All, true);
+        config.dns_server = server;
+        config.bootstrap = vec![LIST.to_owned()];
+        config.dht = joined.dht;
+        config.share = SharingPolicy::All;
+        config.announce = true;
     })
     .await;
     let root = member.leaf("announced").await;
@@ -147,8 +160,10 @@ async fn a_list_without_an_id_leads_into_the_dht() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_names_and_sockets_hold_up_no_other_address() {
-    let (origin, silent) = (Member::sharing().await, TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let (id, port) = (origin.swarm.status().id, silent.local_addr().unwrap().port());
+    let origin = Member::sharing().await;
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let id = origin.swarm.status().id;
+    let port = silent.local_addr().unwrap().port();
     let mute = |host| format!("/{host}/tcp/{port}/p2p/{id}");
     let entries =
         [mute("dns4/silent.example"), mute("ip4/127.0.0.1"), origin.address(), "/dnsaddr/silent.example".into()];
@@ -166,8 +181,10 @@ async fn silent_names_and_sockets_hold_up_no_other_address() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_incoming_connections_keep_no_peer_out() {
-    let (origin, member) = (Member::sharing().await, Member::sharing().await);
-    let (socket, mut silent) = (socket_of(&origin.address().parse().unwrap()).unwrap(), Vec::new());
+    let origin = Member::sharing().await;
+    let member = Member::sharing().await;
+    let socket = socket_of(&origin.address().parse().unwrap()).unwrap();
+    let mut silent = Vec::new();
     for _ in 0..ARRIVALS_MAX {
         silent.push(TcpStream::connect(socket).await.unwrap());
     }
@@ -203,7 +220,8 @@ async fn list(entries: impl IntoIterator<Item = String>) -> Option<SocketAddr> {
 /// The port of libp2p's WebSocket server, in front of the member.
 async fn bridge(member: &Member, tls: Option<tls::Config>) -> u16 {
     let address = format!("/ip4/127.0.0.1/tcp/0/{}", if tls.is_some() { "wss" } else { "ws" });
-    let (mut server, target) = (websocket::Config::new(Tcp::default()), member.address().parse::<Multiaddr>().unwrap());
+    let mut server = websocket::Config::new(Tcp::default());
+    let target = member.address().parse::<Multiaddr>().unwrap();
     server.set_tls_config(tls.unwrap_or_else(tls::Config::client));
     let mut server = server.boxed();
     server.listen_on(ListenerId::next(), address.parse().unwrap()).unwrap();
@@ -212,7 +230,8 @@ async fn bridge(member: &Member, tls: Option<tls::Config>) -> u16 {
         let far = Tcp::default().dial(target.clone(), OPTIONS).unwrap();
         async {
             let Ok(near) = event.into_incoming().unwrap().0.await else { return };
-            let (near, far) = (near.split(), far.await.unwrap().split());
+            let near = near.split();
+            let far = far.await.unwrap().split();
             let _closed = tokio::try_join!(forward(near.0, far.1), forward(far.0, near.1));
         }
     }));

@@ -17,7 +17,8 @@ const ABSENT: &str = "doesn't have the block";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pin_fetches_wide_deep_and_large_blocks_once_and_leaves_no_record() {
-    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    let origin = Member::sharing().await;
+    let member = Member::new(|_| {}).await;
     let mut links = join_all((0..1_500).map(|number| origin.leaf(format!("leaf {number}")))).await;
     links.extend([origin.leaf(vec![7; 2 << 20]).await, origin.leaf([]).await, links[0].clone()]);
     let mut root = origin.list(&links).await;
@@ -38,11 +39,13 @@ async fn a_pin_fetches_wide_deep_and_large_blocks_once_and_leaves_no_record() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_direct_pin_fetches_one_block() {
-    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    let origin = Member::sharing().await;
+    let member = Member::new(|_| {}).await;
     let leaf = origin.leaf("below").await;
     let root = origin.list(core::slice::from_ref(&leaf)).await;
     member.swarm.connect(&origin.address()).await.unwrap();
-    let (pins, options) = (member.node.pin_set(), PinOptions::new(PinExtent::Direct));
+    let pins = member.node.pin_set();
+    let options = PinOptions::new(PinExtent::Direct);
     let pin = pins.request_fetch(&root, &options, FetchRequest::default()).await.unwrap();
     in_time(pins.until_fetched(pin)).await.unwrap();
     assert_eq!((member.has(&root).await, member.has(&leaf).await), (true, false));
@@ -50,7 +53,9 @@ async fn a_direct_pin_fetches_one_block() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn blocks_come_from_several_origins_and_from_an_upload() {
-    let (one, other, member) = (Member::sharing().await, Member::sharing().await, Member::new(|_| {}).await);
+    let one = Member::sharing().await;
+    let other = Member::sharing().await;
+    let member = Member::new(|_| {}).await;
     let uploaded = Block::hash(HashCode::Sha2_256, "uploaded");
     let root = one.list(&[one.leaf("one").await, other.leaf("other").await, uploaded.cid(Codec::RAW)]).await;
     let origins = [one.address(), other.address()];
@@ -61,8 +66,10 @@ async fn blocks_come_from_several_origins_and_from_an_upload() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_origin_that_may_not_be_dialled_is_asked_when_it_dials() {
-    let (origin, member) = (Member::sharing().await, Member::new(|config| config.allow.clear()).await);
-    let (root, origins) = (origin.leaf("behind NAT").await, [origin.address()]);
+    let origin = Member::sharing().await;
+    let member = Member::new(|config| config.allow.clear()).await;
+    let root = origin.leaf("behind NAT").await;
+    let origins = [origin.address()];
     member.stuck(&root, &origins, "swarm_allow").await;
     origin.swarm.connect(&member.address()).await.unwrap();
     member.fetch(&root, &origins).await.unwrap();
@@ -72,16 +79,20 @@ async fn an_origin_that_may_not_be_dialled_is_asked_when_it_dials() {
 async fn only_marked_blocks_are_shared_and_denied_ones_look_absent() {
     let denied = *Block::hash(HashCode::Sha2_256, "denied").multihash();
     let origin = Member::new(|config| {
-        (config.share, config.is_denied) = (SharingPolicy::Marked, Arc::new(move |name: &Multihash| *name == denied));
+        config.share = SharingPolicy::Marked;
+        config.is_denied = Arc::new(move |name: &Multihash| *name == denied);
     });
-    let (origin, silent, member) = (origin.await, Member::new(|_| {}).await, Member::new(|_| {}).await);
+    let origin = origin.await;
+    let silent = Member::new(|_| {}).await;
+    let member = Member::new(|_| {}).await;
     let [public, private, loose, denied] =
         join_all(["public", "private", "loose", "denied"].map(|text| origin.leaf(text))).await.try_into().unwrap();
     origin.pin(&origin.list(&[public.clone(), denied.clone()]).await, "public/site").await;
     origin.pin(&private, "publications").await;
     let unshared = silent.leaf("of a node that only fetches").await;
     silent.pin(&unshared, "public/site").await;
-    let (origins, others) = ([origin.address()], [silent.address()]);
+    let origins = [origin.address()];
+    let others = [silent.address()];
     member.fetch(&public, &origins).await.unwrap();
     let hidden = [(&private, &origins), (&loose, &origins), (&denied, &origins), (&unshared, &others)];
     join_all(hidden.map(|(cid, origins)| member.stuck(cid, origins, ABSENT))).await;
@@ -93,9 +104,11 @@ async fn a_failed_fetch_names_block_and_peer_and_begins_anew_with_the_next_pin_r
     let origin = Member::sharing().await;
     let member = Member::new(|config| config.fetch_timeout = Duration::from_secs(10)).await;
     let late = Block::hash(HashCode::Sha2_256, "late");
-    let (root, origins) = (origin.list(&[late.cid(Codec::RAW)]).await, [origin.address()]);
+    let root = origin.list(&[late.cid(Codec::RAW)]).await;
+    let origins = [origin.address()];
     let reason = member.fetch(&root, &origins).await.unwrap_err().to_string();
-    let (block, peer) = (late.cid(Codec::RAW), origin.swarm.status().id);
+    let block = late.cid(Codec::RAW);
+    let peer = origin.swarm.status().id;
     assert_eq!(reason, format!("no progress for 10 s: nobody sent block {block}; asked {peer}: {ABSENT}"));
     origin.node.put(late).await.unwrap();
     member.fetch(&root, &[]).await.unwrap();
@@ -104,8 +117,9 @@ async fn a_failed_fetch_names_block_and_peer_and_begins_anew_with_the_next_pin_r
 #[tokio::test(flavor = "multi_thread")]
 async fn the_denylist_and_a_quota_fail_a_fetch_by_name() {
     let origin = Member::sharing().await;
-    let (denied, large, small) =
-        (origin.leaf("denied").await, origin.leaf([1; 2_000]).await, origin.leaf([1; 900]).await);
+    let denied = origin.leaf("denied").await;
+    let large = origin.leaf([1; 2_000]).await;
+    let small = origin.leaf([1; 900]).await;
     let name = *denied.multihash().unwrap();
     let member = Member::new(|config| config.is_denied = Arc::new(move |other| *other == name)).await;
     let root = origin.list(core::slice::from_ref(&denied)).await;
@@ -135,7 +149,8 @@ async fn token_with_quota(member: &Member, quota: u64) -> (TokenName, Token) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stuck_fetch_charges_its_token_only_for_the_blocks_that_it_has_stored() {
-    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    let origin = Member::sharing().await;
+    let member = Member::new(|_| {}).await;
     // The charge for the short block is as high as that for the long root before it.
     let short = origin.list(&[unknown(1)]).await;
     let root = origin.list(&vec![short.clone(); 10]).await;
@@ -157,9 +172,12 @@ async fn a_stuck_fetch_charges_its_token_only_for_the_blocks_that_it_has_stored(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn denying_a_stored_root_ends_its_fetch_and_the_next_pin_request_asks_nobody() {
-    let (origin, is_denied) = (Member::sharing().await, Arc::new(AtomicBool::new(false)));
-    let (root, origins) = (origin.list(&[unknown(1)]).await, [origin.address()]);
-    let (name, switch) = (*root.multihash().unwrap(), Arc::clone(&is_denied));
+    let origin = Member::sharing().await;
+    let is_denied = Arc::new(AtomicBool::new(false));
+    let root = origin.list(&[unknown(1)]).await;
+    let origins = [origin.address()];
+    let name = *root.multihash().unwrap();
+    let switch = Arc::clone(&is_denied);
     let denies = Arc::new(move |other: &Multihash| *other == name && switch.load(Ordering::Relaxed));
     let member = Member::new(|config| config.is_denied = denies).await;
     member.list(&[unknown(1)]).await;
@@ -175,8 +193,10 @@ async fn denying_a_stored_root_ends_its_fetch_and_the_next_pin_request_asks_nobo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pins_that_nobody_supplies_hold_no_other_up_and_end_with_their_removal() {
-    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
-    let (origins, roots) = ([origin.address()], (0..100).map(unknown).collect::<Vec<_>>());
+    let origin = Member::sharing().await;
+    let member = Member::new(|_| {}).await;
+    let origins = [origin.address()];
+    let roots = (0..100).map(unknown).collect::<Vec<_>>();
     let pins = join_all(roots.iter().map(|root| member.request_pin(root, &origins))).await;
     until(async || member.node.fetch_counts().stuck == 100).await;
     member.fetch(&origin.leaf("good").await, &origins).await.unwrap();
@@ -190,7 +210,8 @@ async fn pins_that_nobody_supplies_hold_no_other_up_and_end_with_their_removal()
 #[tokio::test(flavor = "multi_thread")]
 async fn another_member_takes_over_only_the_fetch_of_a_dead_one() {
     let members = join_all(cluster(3).await.into_iter().map(|node| Member::of(node, |_| {}))).await;
-    let (origin, late) = (Member::sharing().await, Block::hash(HashCode::Sha2_256, "late"));
+    let origin = Member::sharing().await;
+    let late = Block::hash(HashCode::Sha2_256, "late");
     let origins = [origin.address()];
     let of_living = members[1].request_pin(&unknown(1), &origins).await;
     let root = origin.list(&[origin.leaf("early").await, late.cid(Codec::RAW)]).await;
@@ -207,8 +228,10 @@ async fn another_member_takes_over_only_the_fetch_of_a_dead_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_pin_request_moves_the_fetch_to_the_member_that_the_origin_dials() {
     let join = |node| Member::of(node, |config| config.allow.clear());
-    let (members, origin) = (join_all(cluster(3).await.into_iter().map(join)).await, Member::sharing().await);
-    let (root, origins) = (origin.leaf("behind NAT").await, [origin.address()]);
+    let members = join_all(cluster(3).await.into_iter().map(join)).await;
+    let origin = Member::sharing().await;
+    let root = origin.leaf("behind NAT").await;
+    let origins = [origin.address()];
     members[0].stuck(&root, &origins, "swarm_allow").await;
     origin.swarm.connect(&members[1].address()).await.unwrap();
     members[1].fetch(&root, &origins).await.unwrap();
@@ -216,8 +239,10 @@ async fn a_repeated_pin_request_moves_the_fetch_to_the_member_that_the_origin_di
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_that_no_member_runs_fails_and_its_notes_go_with_the_pin() {
-    let (member, root) = (Member::new(|_| {}).await, unknown(1));
-    let (node, pin) = (member.node.clone(), member.request_pin(&root, &[member.address()]).await);
+    let member = Member::new(|_| {}).await;
+    let root = unknown(1);
+    let node = member.node.clone();
+    let pin = member.request_pin(&root, &[member.address()]).await;
     drop(member);
     let reason = in_time(node.pin_set().until_fetched(pin)).await.unwrap_err().to_string();
     assert!(reason.starts_with("no member fetches"), "{reason}");
@@ -228,14 +253,17 @@ async fn a_fetch_that_no_member_runs_fails_and_its_notes_go_with_the_pin() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_report_names_the_block_that_was_sought_among_several() {
-    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    let origin = Member::sharing().await;
+    let member = Member::new(|_| {}).await;
     let root = origin.list(&[unknown(1), unknown(2)]).await;
     member.stuck(&root, &[origin.address()], "asked for bafk").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_blocks_keep_no_other_block_from_being_fetched() {
-    let (one, other, member) = (Member::sharing().await, Member::sharing().await, Member::new(|_| {}).await);
+    let one = Member::sharing().await;
+    let other = Member::sharing().await;
+    let member = Member::new(|_| {}).await;
     // More lost blocks than the first window holds. Only the pin finds the link in the block that is present.
     let mut links: Vec<_> = (0..50).map(unknown).collect();
     let leaves = [one.leaf("one").await, other.leaf("other").await, other.leaf("below").await];
@@ -248,8 +276,10 @@ async fn lost_blocks_keep_no_other_block_from_being_fetched() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_has_dialled_in_is_asked_only_with_the_setting() {
-    let (laptop, discreet) = (Member::sharing().await, Member::new(|_| {}).await);
-    let (asking, root) = (Member::new(|config| config.ask_connected = true).await, laptop.leaf("no origin").await);
+    let laptop = Member::sharing().await;
+    let discreet = Member::new(|_| {}).await;
+    let asking = Member::new(|config| config.ask_connected = true).await;
+    let root = laptop.leaf("no origin").await;
     let pin = asking.request_pin(&root, &[]).await;
     for member in [&discreet, &asking] {
         laptop.swarm.connect(&member.address()).await.unwrap();
@@ -261,9 +291,11 @@ async fn a_peer_that_has_dialled_in_is_asked_only_with_the_setting() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_tells_how_an_origin_that_has_left_comes_back_and_then_goes_on() {
-    let (laptop, member) = (Member::sharing().await, Member::new(|config| config.allow.clear()).await);
+    let laptop = Member::sharing().await;
+    let member = Member::new(|config| config.allow.clear()).await;
     let late = Block::hash(HashCode::Sha2_256, "late");
-    let (root, origins) = (laptop.list(&[late.cid(Codec::RAW)]).await, [laptop.address()]);
+    let root = laptop.list(&[late.cid(Codec::RAW)]).await;
+    let origins = [laptop.address()];
     laptop.swarm.connect(&member.address()).await.unwrap();
     let pin = member.request_pin(&root, &origins).await;
     until(async || member.has(&root).await).await;

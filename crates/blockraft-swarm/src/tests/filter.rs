@@ -11,7 +11,8 @@ use crate::tests::member::{Member, in_time};
 
 #[test]
 fn only_public_addresses_and_the_operators_ranges_pass() {
-    let (plain, wide) = (DialFilter::default(), DialFilter::new(&["10.1.0.0/16".into(), " ::1".into()]).unwrap());
+    let plain = DialFilter::default();
+    let wide = DialFilter::new(&["10.1.0.0/16".into(), " ::1".into()]).unwrap();
     let private = "0.0.0.0 0.1.2.3 10.0.0.1 100.64.0.1 127.0.0.1 169.254.169.254 172.31.255.255 192.0.0.8 192.168.1.1 \
         198.19.0.1 203.0.113.1 224.0.0.1 255.255.255.255 :: ::ffff:127.0.0.1 ::127.0.0.1 64:ff9b::a00:1 2002:a00:1:: \
         2001::1 2001:db8::1 fc00::1 fd00:ec2::254 fe80::1 ff02::1";
@@ -41,7 +42,8 @@ fn an_address_has_one_socket_or_none() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_listener_gets_a_connection_only_if_its_range_is_allowed() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (port, id) = (listener.local_addr().unwrap().port(), PeerId::random());
+    let port = listener.local_addr().unwrap().port();
+    let id = PeerId::random();
     let addresses = ["ip4/127.0.0.1", "ip6/::ffff:127.0.0.1", "ip4/0.0.0.0", "dns4/localhost"];
     let addresses = addresses.map(|host| format!("/{host}/tcp/{port}/p2p/{id}"));
     let strict = Member::new(|config| config.allow = vec!["127.0.0.2".into()]).await;
@@ -58,11 +60,16 @@ async fn a_listener_gets_a_connection_only_if_its_range_is_allowed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn names_lead_to_filtered_addresses_and_an_odd_response_leads_nowhere() {
-    let (origin, other) = (Member::new(|_| {}).await, PeerId::random());
+    let origin = Member::new(|_| {}).await;
+    let other = PeerId::random();
     let id = origin.swarm.status().id;
     let texts = vec![format!("dnsaddr=/dnsaddr/peers.example/p2p/{other}"), format!("dnsaddr={}", origin.address())];
     let server = Some(dns_server("_dnsaddr.peers.example.", texts).await);
-    let strict = Member::new(|config| (config.dns_server, config.allow) = (server, Vec::new())).await;
+    let strict = Member::new(|config| {
+        config.dns_server = server;
+        config.allow = Vec::new();
+    })
+    .await;
     let listed = format!("/dnsaddr/peers.example/p2p/{id}");
     assert!(strict.swarm.connect(&listed).await.unwrap_err().message.contains("swarm_allow"));
     for nowhere in [format!("/dnsaddr/peers.example/p2p/{other}"), format!("/dns4/aside.example/tcp/1/p2p/{other}")] {

@@ -23,7 +23,8 @@ use crate::tests::web_server::{Reply, WebServer};
 
 /// Serves the root alone, and the other blocks only in the CAR file.
 async fn gateway(blocks: &[Named]) -> WebServer {
-    let ((cid, root), file) = (blocks[0].clone(), car(blocks).concat());
+    let (cid, root) = blocks[0].clone();
+    let file = car(blocks).concat();
     WebServer::start(move |request| match request.head.strip_prefix(&format!("GET /ipfs/{cid}?format=")) {
         Some(format) if format.starts_with("car") => Reply::new("200 OK", &file),
         Some(_) => Reply::new("200 OK", root.bytes()),
@@ -35,14 +36,19 @@ async fn gateway(blocks: &[Named]) -> WebServer {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_supplies_only_right_bytes_and_redirects_only_to_allowed_addresses() {
     let blocks = [leaf("right")];
-    let (cid, right) = (&blocks[0].0, gateway(&blocks).await);
+    let cid = &blocks[0].0;
+    let right = gateway(&blocks).await;
     let faults = [
         (Reply::new("200 OK", "wrong"), "sent wrong bytes"),
         (Reply::new("200 OK", vec![0; 3 << 20]), "sent more than block_bytes_max"),
         (Reply::redirect(&format!("{}ipfs/{cid}?format=raw", right.url())), "swarm_allow"),
     ];
     let urls = join_all(faults.iter().map(async |(reply, _)| WebServer::always(reply.clone()).await.url())).await;
-    let misled = Member::new(|config| (config.gateways, config.allow) = (urls.clone(), Vec::new())).await;
+    let misled = Member::new(|config| {
+        config.gateways = urls.clone();
+        config.allow = Vec::new();
+    })
+    .await;
     for (_, words) in &faults {
         misled.stuck(cid, &[right.address()], words).await;
     }
@@ -54,7 +60,8 @@ async fn a_gateway_supplies_only_right_bytes_and_redirects_only_to_allowed_addre
 async fn an_http_origin_supplies_a_car_file_of_which_only_linked_blocks_are_stored() {
     let mut blocks = flat(200, 1);
     blocks.insert(1, leaf("smuggled"));
-    let (origin, member) = (gateway(&blocks).await, Member::new(|_| {}).await);
+    let origin = gateway(&blocks).await;
+    let member = Member::new(|_| {}).await;
     member.fetch(&blocks[0].0, &[origin.address()]).await.unwrap();
     assert_eq!((origin.count("format=car"), member.has(&blocks[1].0).await), (1, false));
 }
@@ -62,7 +69,8 @@ async fn an_http_origin_supplies_a_car_file_of_which_only_linked_blocks_are_stor
 #[tokio::test(flavor = "multi_thread")]
 async fn providers_of_both_kinds_deliver_beside_silent_and_lying_routers() {
     let blocks = [leaf("over HTTP")];
-    let (provider, peer) = (gateway(&blocks).await, Member::sharing().await);
+    let provider = gateway(&blocks).await;
+    let peer = Member::sharing().await;
     let silent = WebServer::always(Reply::default().unfinished()).await;
     let line = |address: String| format!("{}\n", json!({"ID": peer.swarm.status().id, "Addrs": [address]}));
     let router = |lines: String| WebServer::always(Reply::ok("application/x-ndjson", lines).unfinished());
@@ -77,7 +85,8 @@ async fn providers_of_both_kinds_deliver_beside_silent_and_lying_routers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_that_begins_many_long_responses_delays_no_other_fetch() {
     let slow = WebServer::always(Reply::new("200 OK\r\ncontent-length: 2000000", "a").unfinished()).await;
-    let (origin, member) = (Member::sharing().await, Member::new(|config| config.gateways = vec![slow.url()]).await);
+    let origin = Member::sharing().await;
+    let member = Member::new(|config| config.gateways = vec![slow.url()]).await;
     join_all((0..70).map(async |number| member.request_pin(&unknown(number), &[]).await)).await;
     until(async || slow.count("") >= 70).await;
     let cid = origin.leaf(vec![1; 1 << 20]).await;
@@ -112,11 +121,14 @@ async fn providers_that_cannot_be_dialled_hide_no_other() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_address_travels_through_the_dht() {
-    let (blocks, dht) = ([leaf("only at the gateway")], DhtServer::start().await);
+    let blocks = [leaf("only at the gateway")];
+    let dht = DhtServer::start().await;
     let site = gateway(&blocks).await;
     let origin = Member::new(|config| {
         dht.join(config);
-        (config.share, config.announce, config.addresses) = (SharingPolicy::All, true, vec![site.address()]);
+        config.share = SharingPolicy::All;
+        config.announce = true;
+        config.addresses = vec![site.address()];
     });
     let origin = origin.await;
     assert!(!origin.address().contains("/http"), "peers still get the listening address");

@@ -89,7 +89,8 @@ async fn an_acknowledged_key_is_on_a_majority_and_changes_may_be_sent_to_every_h
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_was_down_applies_removals_imports_and_swapped_names() {
-    let ([first, second, mut third], [a, b, deleted, again]) = (trio().await, [(); 4].map(|()| new_key()));
+    let [first, second, mut third] = trio().await;
+    let [a, b, deleted, again] = [(); 4].map(|()| new_key());
     let before = named([("a", &a), ("b", &b), ("deleted", &deleted), ("again", &again)]);
     for (name, key) in &before {
         first.swarm.add_key(name, Some(key.clone())).await.unwrap();
@@ -114,7 +115,8 @@ async fn a_member_that_was_down_applies_removals_imports_and_swapped_names() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn different_keys_of_one_name_both_reach_every_member() {
-    let ([mut first, mut second, third], [one, other]) = (trio().await, [(); 2].map(|()| new_key()));
+    let [mut first, mut second, third] = trio().await;
+    let [one, other] = [(); 2].map(|()| new_key());
     for (member, key) in [(&mut first, &one), (&mut second, &other)] {
         close(member, &third).await;
         write(member, "blog", key);
@@ -134,7 +136,8 @@ async fn different_keys_of_one_name_both_reach_every_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_in_several_files_stays_until_the_last_is_removed() {
-    let (member, key) = (Member::new(|_| {}).await, new_key());
+    let member = Member::new(|_| {}).await;
+    let key = new_key();
     member.swarm.add_key("site", Some(key.clone())).await.unwrap();
     for copy in ["site.bak", "site.old"] {
         write(&member, copy, &key);
@@ -155,7 +158,8 @@ async fn a_peer_key_leaves_its_member_only_once_it_is_published() {
     let [first, second, _third] = trio().await;
     let request = KeyRequest::Fetch(vec![parse_id(&first.swarm.status().id).unwrap().to_bytes()]);
     assert_eq!(second.node.request_keys(NodeId(1), request).await, Some(KeyResponse::Keys(Vec::new())));
-    let (name, own) = (publish(&first, "self").await, first.swarm.export_key("self").await.unwrap());
+    let name = publish(&first, "self").await;
+    let own = first.swarm.export_key("self").await.unwrap();
     until(async || files(&second) == named([("self-of-node-1", &own)])).await;
     until(async || second.swarm.record(&name).await.is_ok()).await;
 
@@ -168,7 +172,8 @@ async fn a_peer_key_leaves_its_member_only_once_it_is_published() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_key_loses_its_tombstone_before_it_is_replaced() {
     let member = Member::new(|_| {}).await;
-    let (own, id) = (member.swarm.export_key("self").await.unwrap(), parse_id(&member.swarm.status().id).unwrap());
+    let own = member.swarm.export_key("self").await.unwrap();
+    let id = parse_id(&member.swarm.status().id).unwrap();
     member.swarm.add_key("copy", Some(own)).await.unwrap();
     member.swarm.remove_key("copy").await.unwrap();
     let is_deleted =
@@ -182,7 +187,8 @@ async fn a_peer_key_loses_its_tombstone_before_it_is_replaced() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_verdict_reports_a_published_name_until_its_key_is_imported() {
-    let (member, key) = (Member::new(|_| {}).await, new_key());
+    let member = Member::new(|_| {}).await;
+    let key = new_key();
     member.swarm.add_key("site", Some(key.clone())).await.unwrap();
     let name = publish(&member, "site").await;
     let is_reported = async || member.node.fresh_cluster_health().await.verdict.summary().contains(&name);

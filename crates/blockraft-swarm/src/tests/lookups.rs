@@ -48,7 +48,8 @@ impl Dht {
 
     async fn look_up(&mut self, target: KeyspacePoint) -> Option<ClosestPeers> {
         let truth = closest(&self.servers, target);
-        let (mut lookup, mut open) = (DhtLookup::new(target, &self.table, Vec::new()), FuturesUnordered::new());
+        let mut lookup = DhtLookup::new(target, &self.table, Vec::new());
+        let mut open = FuturesUnordered::new();
         loop {
             match lookup.next(&self.table) {
                 LookupAction::Ask(peer) => {
@@ -104,7 +105,9 @@ async fn invented_peers_delay_one_look_up_and_false_addresses_hide_nobody() {
 #[tokio::test(start_paused = true)]
 async fn a_few_look_ups_give_every_key_its_closest_live_peers() {
     for (size, live, lookups_max) in [(4, 3, 1), (20, 17, 4), (200, 160, 40)] {
-        let (mut dht, mut keyspace, mut lookups) = (Dht::new(size, live), KeyspaceMap::default(), 0);
+        let mut dht = Dht::new(size, live);
+        let mut keyspace = KeyspaceMap::default();
+        let mut lookups = 0;
         let mut keys: Vec<KeyspacePoint> = (0..500_u32).map(|number| point_of(&number.to_be_bytes())).collect();
         keys.sort_unstable();
         for key in keys {
@@ -141,7 +144,8 @@ impl LargeDht {
     }
 
     async fn look_up(&self, target: KeyspacePoint, table: &mut RoutingTable, hints: Vec<DhtContact>) -> ClosestPeers {
-        let (mut lookup, mut open) = (DhtLookup::new(target, table, hints), FuturesUnordered::new());
+        let mut lookup = DhtLookup::new(target, table, hints);
+        let mut open = FuturesUnordered::new();
         loop {
             match lookup.next(table) {
                 LookupAction::Ask(peer) => {
@@ -164,11 +168,15 @@ impl LargeDht {
 
 #[tokio::test(start_paused = true)]
 async fn among_10_000_servers_keys_reach_their_closest_live_ones_and_hardly_an_honest_one_is_blamed() {
-    let (mut dht, mut table) = (LargeDht((1..=10_000).map(contact).collect()), RoutingTable::new(contact(0).id));
+    let mut dht = LargeDht((1..=10_000).map(contact).collect());
+    let mut table = RoutingTable::new(contact(0).id);
     dht.0.sort_unstable_by_key(|server| server.point);
     let live: Vec<_> = dht.0.iter().map(|server| server.point).filter(|point| LargeDht::is_live(*point)).collect();
     table.note_response(dht.0.iter().find(|server| server.point == live[0]).unwrap().clone());
-    let (mut keyspace, mut found, mut lookups, begun) = (KeyspaceMap::default(), Vec::new(), 0, Instant::now());
+    let mut keyspace = KeyspaceMap::default();
+    let mut found = Vec::new();
+    let mut lookups = 0;
+    let begun = Instant::now();
     for key in (0..10_u32).map(|number| point_of(&number.to_be_bytes())) {
         while let Some(gap) = keyspace.holders(key).err() {
             keyspace.take(dht.look_up(point_of(&gap.key()), &mut table, keyspace.hints(gap)).await);
@@ -185,7 +193,8 @@ async fn among_10_000_servers_keys_reach_their_closest_live_ones_and_hardly_an_h
 #[tokio::test]
 async fn the_head_of_a_long_response_is_used_and_a_broken_response_is_not() {
     let named = PeerEntry::new(contact(1).id, &[address(1)]);
-    let (closer, providers) = (vec![named.clone(); 20], vec![named; 10_000]);
+    let closer = vec![named.clone(); 20];
+    let providers = vec![named; 10_000];
     let long = DhtMessage { closer, providers, ..DhtMessage::new(GET_PROVIDERS, b"key") }.framed();
     assert!(long.len() > 256 << 10);
     let response = DhtResponse::read(&mut long.as_slice()).await.unwrap();
@@ -199,7 +208,8 @@ async fn the_head_of_a_long_response_is_used_and_a_broken_response_is_not() {
 #[tokio::test]
 async fn providers_with_public_addresses_come_first_in_a_response() {
     let named = |address: &str| PeerEntry::new(contact(1).id, &[address.parse().unwrap()]);
-    let (tcp, https) = ("/dns/a.example/tcp/1", "/dns/a.example/tcp/443/tls/http");
+    let tcp = "/dns/a.example/tcp/1";
+    let https = "/dns/a.example/tcp/443/tls/http";
     let useless = ["/dns/a.example/udp/1/quic-v1", "/ip4/192.168.0.1/tcp/1"].repeat(30);
     let providers = useless.into_iter().chain([tcp, https]).map(named).collect();
     let bytes = DhtMessage { providers, ..DhtMessage::new(GET_PROVIDERS, b"key") }.framed();

@@ -38,7 +38,9 @@ impl Member {
     pub(super) async fn of(node: Node, change: impl FnOnce(&mut SwarmConfig)) -> Self {
         let dir = TempDir::new().unwrap();
         let mut config = SwarmConfig::new(dir.path().join("swarm"));
-        (config.fetch, config.listen, config.allow) = (true, vec!["127.0.0.1:0".into()], vec!["127.0.0.0/8".into()]);
+        config.fetch = true;
+        config.listen = vec!["127.0.0.1:0".into()];
+        config.allow = vec!["127.0.0.0/8".into()];
         change(&mut config);
         Self { swarm: Libp2p.open(node.clone(), config.clone()).await.unwrap(), node, config, _directory: dir }
     }
@@ -103,7 +105,9 @@ impl Member {
 
 pub(super) async fn cluster(size: u8) -> Vec<Node> {
     let members = || (1..=size).map(|number| (NodeId(number.into()), Incarnation::from_bytes([number; 16])));
-    let (network, boot, mut nodes) = (Network::new(), BootNonce(1), Vec::new());
+    let network = Network::new();
+    let boot = BootNonce(1);
+    let mut nodes = Vec::new();
     for (node, incarnation) in members() {
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let transport = network.endpoint(Peer { node, incarnation, boot });

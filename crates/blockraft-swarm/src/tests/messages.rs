@@ -30,9 +30,10 @@ fn block_message(cid: &Cid, bytes: impl Into<Bytes>) -> BitswapMessage {
 
 #[tokio::test]
 async fn only_wanted_bytes_are_taken_and_their_budget_returns() {
-    let (counters, peer) =
-        (Arc::<SwarmCounters>::default(), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
-    let (inbox, block) = (BitswapInbox::new(Arc::clone(&counters)), Block::hash(HashCode::Blake3, vec![1; 1 << 20]));
+    let counters = Arc::<SwarmCounters>::default();
+    let peer = BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true);
+    let inbox = BitswapInbox::new(Arc::clone(&counters));
+    let block = Block::hash(HashCode::Blake3, vec![1; 1 << 20]);
     let cid = block.cid(Codec::RAW);
     let (_ticket, mut reply) = peer.wants.add(&cid, WantType::Block);
     inbox.read(&peer, Cursor::new(block_message(&cid, vec![2; 1 << 20]).frame())).await;
@@ -47,10 +48,10 @@ async fn only_wanted_bytes_are_taken_and_their_budget_returns() {
 
 #[tokio::test]
 async fn a_long_or_malformed_message_ends_its_stream() {
-    let (counters, peer) =
-        (Arc::<SwarmCounters>::default(), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
-    let (inbox, cid) =
-        (BitswapInbox::new(Arc::clone(&counters)), Block::hash(HashCode::Sha2_512, "x").cid(Codec(u64::MAX)));
+    let counters = Arc::<SwarmCounters>::default();
+    let peer = BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true);
+    let inbox = BitswapInbox::new(Arc::clone(&counters));
+    let cid = Block::hash(HashCode::Sha2_512, "x").cid(Codec(u64::MAX));
     inbox.read(&peer, Cursor::new(block_message(&cid, vec![0; BLOCK_BYTES_MAX]).frame())).await;
     assert_eq!(counters.status().bad_messages, 0, "the longest block fits");
     let faults = [block_message(&cid, vec![0; MESSAGE_BYTES_MAX]).frame(), vec![0xff; 12], vec![2, 0x1a, 0x7f]];
@@ -87,8 +88,8 @@ async fn an_unknown_peer_has_few_short_messages_in_memory_and_takes_no_budget_of
 
 #[tokio::test(start_paused = true)]
 async fn few_short_blocks_of_a_peer_are_read_while_there_is_no_budget_and_none_is_lost() {
-    let (inbox, peer) =
-        (BitswapInbox::new(Arc::default()), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
+    let inbox = BitswapInbox::new(Arc::default());
+    let peer = BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true);
     let blocks: Vec<_> = (0..8).map(|byte| Block::hash(HashCode::Blake3, vec![byte; 60 << 10])).collect();
     let _tickets: Vec<_> = blocks.iter().map(|block| peer.wants.add(&block.cid(Codec::RAW), WantType::Block)).collect();
     let stream = |block: &Block| Cursor::new(block_message(&block.cid(Codec::RAW), block.bytes().clone()).frame());
@@ -127,7 +128,8 @@ fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
         priority: number as i32,
         ..WantlistEntry::default()
     };
-    let (ledger, list) = (Ledger::default(), |entries, is_full| Wantlist { entries, is_full });
+    let ledger = Ledger::default();
+    let list = |entries, is_full| Wantlist { entries, is_full };
     ledger.update(list((0..3_000).map(entry).collect(), false));
     let first = ledger.take().unwrap();
     assert_eq!(first, entry(2_999).cid);
@@ -140,7 +142,8 @@ fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
 
 #[tokio::test(start_paused = true)]
 async fn the_last_response_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
-    let (ledger, begun) = (Ledger::default(), Instant::now());
+    let ledger = Ledger::default();
+    let begun = Instant::now();
     let make_responses = |numbers: core::ops::Range<u32>, cancels| {
         let entry =
             |number| WantlistEntry { cid: unknown(number).to_bytes().into(), cancels, ..WantlistEntry::default() };
@@ -169,9 +172,11 @@ async fn the_last_response_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
 
 #[test]
 fn a_want_is_cancelled_after_its_last_waiter_and_after_dont_have() {
-    let (wants, cid) = (OutgoingWants::default(), unknown(1));
+    let wants = OutgoingWants::default();
+    let cid = unknown(1);
     let sent = || wants.changes().iter().map(|entry| (entry.cancels, entry.wants_presence)).collect::<Vec<_>>();
-    let (block, presence) = (wants.add(&cid, WantType::Block), wants.add(&cid, WantType::Presence));
+    let block = wants.add(&cid, WantType::Block);
+    let presence = wants.add(&cid, WantType::Presence);
     assert_eq!(sent(), [(false, false); 2]);
     drop(block);
     assert_eq!(sent(), []);
@@ -201,7 +206,9 @@ async fn the_want_of_an_absent_block_is_looked_at_again_for_a_while_and_gives_wa
         wants_absence: true,
         ..WantlistEntry::default()
     };
-    let (ledger, begun, mut looks) = (Ledger::default(), Instant::now(), Vec::new());
+    let ledger = Ledger::default();
+    let begun = Instant::now();
+    let mut looks = Vec::new();
     let miss = |looks: &mut Vec<_>| {
         while let Some(cid) = ledger.take() {
             let want = ledger.finish(&cid).unwrap();

@@ -39,7 +39,8 @@ fn peer() -> PeerId {
 #[test]
 fn mutated_bitswap_messages_are_read_as_prost_reads_them() {
     let block = Block::hash(HashCode::Sha2_256, "hello");
-    let (cid, name) = (block.cid(Codec::RAW), Bytes::from(block.cid(Codec::RAW).to_bytes()));
+    let cid = block.cid(Codec::RAW);
+    let name = Bytes::from(block.cid(Codec::RAW).to_bytes());
     let want =
         WantlistEntry { cid: name.clone(), priority: -1, cancels: false, wants_presence: true, wants_absence: true };
     let wantlist = Wantlist { entries: vec![want.clone(), WantlistEntry { cancels: true, ..want }], is_full: true };
@@ -105,7 +106,9 @@ fn mutated_ipns_records_never_verify_with_other_content() {
 fn mutated_ipns_data_with_a_valid_signature_is_refused_or_unexpired() {
     let sample = b"\xa5cTTL\x1b\0\0\0\x14\xf4\x6b\x04\0eValueN/ipfs/bafkqaaahSequence\x07\
         hValidityX\x1b2999-12-31T23:59:59.5+01:00lValidityType\0";
-    let (key, name, now) = (key(), peer(), SystemTime::now());
+    let key = key();
+    let name = peer();
+    let now = SystemTime::now();
     check_parser(&[sample], |data| {
         let mut bytes = Vec::new();
         prost::encoding::bytes::encode(8, &key.sign(&[b"ipns-signature:", data].concat()).unwrap(), &mut bytes);
@@ -193,7 +196,8 @@ fn mutated_swarm_settings_give_usable_addresses_or_name_the_setting() {
         peer()
     );
     check_parser(&[sample], |bytes| {
-        let (text, mut config) = (String::from_utf8_lossy(bytes), SwarmConfig::new("swarm"));
+        let text = String::from_utf8_lossy(bytes);
+        let mut config = SwarmConfig::new("swarm");
         let mut lines = text.lines().map(str::to_owned);
         let SwarmConfig { listen, addresses, peers, bootstrap, allow, gateways, routers, dht, .. } = &mut config;
         for list in [listen, addresses, peers, bootstrap, allow, gateways, routers] {
@@ -212,7 +216,8 @@ fn mutated_swarm_settings_give_usable_addresses_or_name_the_setting() {
 
 #[test]
 fn mutated_announcement_positions_only_grow_older() {
-    let (file, now) = (tempfile::NamedTempFile::new().unwrap(), Duration::from_secs(100));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let now = Duration::from_secs(100);
     let stage = RoundStage::Root(*Block::hash(HashCode::Sha2_256, "a").multihash());
     let sample =
         RoundPosition { terms: "t".to_owned(), clock: Duration::from_secs(7), stage, ..RoundPosition::default() };

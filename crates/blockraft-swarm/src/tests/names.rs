@@ -30,7 +30,8 @@ use crate::tests::member::{Member, cluster, unknown, until};
 use crate::tests::web_server::{Reply, WebServer};
 
 async fn set(node: &Node, cid: Cid) -> String {
-    let (name, path) = (Label::new("www").unwrap(), format!("/ipfs/{cid}"));
+    let name = Label::new("www").unwrap();
+    let path = format!("/ipfs/{cid}");
     let expected =
         node.reference(name.clone(), Consistency::Linearizable).await.unwrap().value.map(|known| known.target);
     node.change_reference(ReferenceChange { name, expected, target: Some(ReferenceTarget(cid)) }).await.unwrap();
@@ -39,7 +40,8 @@ async fn set(node: &Node, cid: Cid) -> String {
 
 /// Stores a record under the name of `key`, signed by `signer`.
 async fn store_record(dht: &DhtServer, key: &Keypair, signer: &Keypair, sequence: u64, value: &str) {
-    let (end, ttl) = (SystemTime::now() + Duration::from_secs(3_600), Duration::from_secs(3_600));
+    let end = SystemTime::now() + Duration::from_secs(3_600);
+    let ttl = Duration::from_secs(3_600);
     let signed = IpnsRecord { sequence, end, value: value.to_owned(), ttl }.sign(signer).unwrap();
     let record = kad::Record::new(dht_key(key.public().to_peer_id()), signed);
     dht.with(|store| store.put(record)).await.unwrap();
@@ -49,8 +51,8 @@ async fn store_record(dht: &DhtServer, key: &Keypair, signer: &Keypair, sequence
 async fn a_name_follows_its_reference_after_the_death_of_the_member_that_published() {
     let dht = DhtServer::start().await;
     let members = join_all(cluster(3).await.into_iter().map(|node| Member::of(node, |config| dht.join(config)))).await;
-    let (reader, name) =
-        (Member::new(|config| dht.join(config)).await, members[0].swarm.add_key("site", None).await.unwrap().id);
+    let reader = Member::new(|config| dht.join(config)).await;
+    let name = members[0].swarm.add_key("site", None).await.unwrap().id;
     let publish = || members[0].swarm.publish("site", "www", Publishing::default());
     assert_eq!(publish().await.unwrap_err().kind, SwarmErrorKind::Absent);
     let first = set(&members[0].node, unknown(1)).await;
@@ -70,7 +72,8 @@ async fn a_name_follows_its_reference_after_the_death_of_the_member_that_publish
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
-    let (dht, key) = (DhtServer::start().await, Keypair::generate_ed25519());
+    let dht = DhtServer::start().await;
+    let key = Keypair::generate_ed25519();
     store_record(&dht, &key, &key, ABOVE_CLOCK, "/ipfs/bafkqaaa").await;
     let member = Member::new(|config| dht.join(config)).await;
     member.swarm.add_key("site", Some(key.to_protobuf_encoding().unwrap())).await.unwrap();
@@ -82,8 +85,10 @@ async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn publishing_waits_for_the_better_record_also_if_another_member_raises_the_sequence() {
-    let (barrier, key) = (Arc::new(Barrier::new(2)), Keypair::generate_ed25519());
-    let (dht, id) = (DhtServer::pausing(Some(Arc::clone(&barrier))).await, key.public().to_peer_id());
+    let barrier = Arc::new(Barrier::new(2));
+    let key = Keypair::generate_ed25519();
+    let dht = DhtServer::pausing(Some(Arc::clone(&barrier))).await;
+    let id = key.public().to_peer_id();
     store_record(&dht, &key, &key, ABOVE_CLOCK, "/ipfs/bafkqaaa").await;
     let (member, reader) = join(Member::new(|config| dht.join(config)), Member::new(|config| dht.join(config))).await;
     member.swarm.add_key("site", Some(key.to_protobuf_encoding().unwrap())).await.unwrap();
@@ -128,7 +133,8 @@ async fn a_published_name_without_its_key_is_a_problem_until_unpublished_but_ano
 async fn a_key_that_others_may_read_is_named_with_its_advice_by_a_copy_and_by_a_problem() {
     let dht = DhtServer::start().await;
     let (mut member, _) = publishing(&dht).await;
-    let (key, file) = (member.swarm.export_key("site").await.unwrap(), member.config.folder.join("keys/site"));
+    let key = member.swarm.export_key("site").await.unwrap();
+    let file = member.config.folder.join("keys/site");
     fs::set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
     let advice = format!("`chmod 600 {}`", file.display());
     let refusal = member.swarm.add_key("site", Some(key)).await.unwrap_err().to_string();
@@ -141,7 +147,8 @@ async fn a_key_that_others_may_read_is_named_with_its_advice_by_a_copy_and_by_a_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn domains_and_names_chain_and_forged_or_circular_records_resolve_to_nothing() {
-    let (dht, [key, forged, circle]) = (DhtServer::start().await, [(); 3].map(|()| Keypair::generate_ed25519()));
+    let dht = DhtServer::start().await;
+    let [key, forged, circle] = [(); 3].map(|()| Keypair::generate_ed25519());
     let name = |key: &Keypair| ipns_name(key.public().to_peer_id());
     store_record(&dht, &key, &key, 1, "/ipfs/bafkqaaa/a/").await;
     store_record(&dht, &forged, &key, 1, "/ipfs/bafkqaaa").await;
@@ -151,7 +158,8 @@ async fn domains_and_names_chain_and_forged_or_circular_records_resolve_to_nothi
             .await;
     let member = Member::new(|config| {
         dht.join(config);
-        (config.dnslink, config.dns_server) = (true, Some(server));
+        config.dnslink = true;
+        config.dns_server = Some(server);
     });
     let member = member.await;
     let resolved = member.swarm.resolve("site.example", true).await.unwrap();
@@ -188,7 +196,8 @@ async fn offline(member: &Member, change: impl FnOnce(&mut Publishing)) -> IpnsR
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sequence_never_falls_without_old_records_and_no_ttl_outlasts_its_record() {
-    let (member, minute) = (Member::new(|_| {}).await, Duration::from_secs(60));
+    let member = Member::new(|_| {}).await;
+    let minute = Duration::from_secs(60);
     set(&member.node, unknown(1)).await;
     assert_eq!(member.swarm.publish("self", "www", Publishing::default()).await.unwrap_err().kind, SwarmErrorKind::Off);
     assert!((5_000..6_000).contains(&offline(&member, |options| options.sequence = Some(5_000)).await.sequence));
@@ -205,7 +214,8 @@ async fn the_sequence_never_falls_without_old_records_and_no_ttl_outlasts_its_re
 async fn a_member_takes_a_peer_id_of_any_type_and_keeps_its_former_key() {
     let (mut member, other) = join(Member::sharing(), Member::sharing()).await;
     for key in [&include_bytes!("kubo/secp256k1.key")[..], include_bytes!("kubo/ecdsa.key")] {
-        let (former, new) = (member.swarm.status().id, member.swarm.set_peer_key(key.to_vec()).await.unwrap());
+        let former = member.swarm.status().id;
+        let new = member.swarm.set_peer_key(key.to_vec()).await.unwrap();
         assert_eq!(member.swarm.set_peer_key(key.to_vec()).await.unwrap(), new);
         assert!(member.swarm.set_peer_key(vec![1]).await.is_err());
         member.reopen().await;
@@ -217,8 +227,10 @@ async fn a_member_takes_a_peer_id_of_any_type_and_keeps_its_former_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_travels_through_a_router_beside_a_silent_and_a_lying_one() {
-    let (key, media) = (Keypair::generate_ed25519(), "application/vnd.ipfs.ipns-record");
-    let (id, ttl) = (key.public().to_peer_id(), Duration::from_secs(3_600));
+    let key = Keypair::generate_ed25519();
+    let media = "application/vnd.ipfs.ipns-record";
+    let id = key.public().to_peer_id();
+    let ttl = Duration::from_secs(3_600);
     let old = |sequence| IpnsRecord { sequence, end: SystemTime::now() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
     let kept = Mutex::new(SignedRecord::validate(id, &old(ABOVE_CLOCK).sign(&key).unwrap()).unwrap());
     let honest = WebServer::start(move |request| {
@@ -242,7 +254,8 @@ async fn a_name_travels_through_a_router_beside_a_silent_and_a_lying_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_router_with_an_old_record_turns_no_name_back() {
     let key = Keypair::generate_ed25519();
-    let (name, sequences) = (ipns_name(key.public().to_peer_id()), Mutex::new([2, 1, 3, 1].into_iter()));
+    let name = ipns_name(key.public().to_peer_id());
+    let sequences = Mutex::new([2, 1, 3, 1].into_iter());
     let router = WebServer::start(move |_| {
         let (sequence, end) = (sequences.lock().next().unwrap(), SystemTime::now() + Duration::from_secs(3_600));
         let record = IpnsRecord { sequence, end, value: format!("/ipfs/bafkqaaa/{sequence}"), ttl: Duration::ZERO };
@@ -258,7 +271,8 @@ async fn a_router_with_an_old_record_turns_no_name_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn readers_of_one_name_share_a_lookup() {
-    let (key, ttl) = (Keypair::generate_ed25519(), Duration::from_secs(3_600));
+    let key = Keypair::generate_ed25519();
+    let ttl = Duration::from_secs(3_600);
     let record = IpnsRecord { sequence: 1, end: SystemTime::now() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
     let router = WebServer::always(Reply::ok("application/vnd.ipfs.ipns-record", record.sign(&key).unwrap())).await;
     let reader = Member::new(|config| config.routers = vec![router.url()]).await;
@@ -272,9 +286,12 @@ async fn a_silent_router_delays_no_domain() {
     let router = WebServer::always(Reply::default().unfinished()).await;
     let dns = dns_server("_dnslink.site.example.", vec!["dnslink=/ipfs/bafkqaaa".to_owned()]).await;
     let member = Member::new(|config| {
-        (config.routers, config.dnslink, config.dns_server) = (vec![router.url()], true, Some(dns));
+        config.routers = vec![router.url()];
+        config.dnslink = true;
+        config.dns_server = Some(dns);
     });
-    let (member, names) = (member.await, [(); 16].map(|()| ipns_name(PeerId::random())));
+    let member = member.await;
+    let names = [(); 16].map(|()| ipns_name(PeerId::random()));
     let mut waiting = join_all(names.iter().map(|name| member.swarm.resolve(name, true)));
     tokio::select! {
         ended = &mut waiting => panic!("{ended:?}"),
@@ -287,7 +304,8 @@ async fn a_silent_router_delays_no_domain() {
 async fn a_look_up_waits_briefly_for_a_better_record_and_not_for_a_silent_router() {
     let after = async |milliseconds| {
         sleep(Duration::from_millis(milliseconds)).await;
-        let (end, ttl) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
+        let end = SystemTime::UNIX_EPOCH;
+        let ttl = Duration::ZERO;
         Ok(vec![SignedRecord {
             record: IpnsRecord { sequence: milliseconds, end, value: String::new(), ttl },
             bytes: Vec::new(),

@@ -60,7 +60,8 @@ impl Fixture {
     }
 
     async fn get(&self, (cid, block): &Named) {
-        let (ahead, bytes) = (Arc::clone(&self.ahead), Arc::clone(&self.bytes));
+        let ahead = Arc::clone(&self.ahead);
+        let bytes = Arc::clone(&self.bytes);
         let begin = |file| {
             self.files.fetch_add(1, Ordering::Relaxed);
             let parts = stream::iter(self.parts.clone()).chain(stream::pending()).map(move |part| {
@@ -100,7 +101,8 @@ async fn blocks_behind_silence_or_wrong_bytes_come_alone() {
     let mut wrong = blocks.clone();
     wrong[5].1 = leaf("wrong").1;
     for file in [&blocks[..5], &wrong] {
-        let (fixture, begun) = (Fixture::new(car(file)), Instant::now());
+        let fixture = Fixture::new(car(file));
+        let begun = Instant::now();
         fixture.get(&blocks[0]).await;
         join_all(blocks[1..].iter().map(|block| fixture.get(block))).await;
         assert_eq!(fixture.requests(&[]).await, (1, 7));
@@ -112,7 +114,8 @@ async fn blocks_behind_silence_or_wrong_bytes_come_alone() {
 async fn a_file_of_unwanted_foreign_or_repeated_blocks_is_not_read_to_its_end() {
     let blocks = flat(60, 64 << 10);
     for file in [blocks.clone(), vec![leaf(vec![99; 64 << 10]); 60], vec![blocks[1].clone(); 60]] {
-        let (fixture, begun) = (Fixture::new(car(&file)), Instant::now());
+        let fixture = Fixture::new(car(&file));
+        let begun = Instant::now();
         assert_eq!(fixture.requests(&[blocks[0].clone(), blocks[60].clone()]).await, (1, 2));
         assert!(fixture.bytes.load(Ordering::Relaxed) < 40 << 16);
         assert!(begun.elapsed() < Duration::from_secs(1));

@@ -26,7 +26,8 @@ const NOW: SystemTime = SystemTime::UNIX_EPOCH;
 #[test]
 fn keys_and_records_of_kubo_are_read_and_signed_alike() {
     for (key, name, bytes) in OF_KUBO {
-        let (key, id) = (Keypair::from_protobuf_encoding(key).unwrap(), parse_id(name.trim()).unwrap());
+        let key = Keypair::from_protobuf_encoding(key).unwrap();
+        let id = parse_id(name.trim()).unwrap();
         assert_eq!(ipns_name(key.public().to_peer_id()), name.trim());
         let record = IpnsRecord::validate(id, bytes, NOW).unwrap();
         assert_eq!((record.sequence, &*record.value, record.ttl), (7, "/ipfs/bafkqaaa", Duration::from_secs(90)));
@@ -81,7 +82,8 @@ fn no_ended_foreign_or_changed_record_is_taken() {
 /// Decoding one of these texts would take many minutes.
 #[test]
 fn overlong_names_and_addresses_are_refused_before_decoding() {
-    let (long, name) = ("z".repeat(1 << 20), OF_KUBO[0].1.trim());
+    let long = "z".repeat(1 << 20);
+    let name = OF_KUBO[0].1.trim();
     assert_eq!((parse_id(&long), parse_list(&format!("/p2p/{long}"))), (None, None));
     assert!(PeerAddress::parse(&format!("/dns/a.test/tcp/1/p2p/{long}")).is_err());
     assert_eq!(PeerAddress::parse(&format!("/p2p/{long}/p2p-circuit/p2p/{name}")).unwrap().address, None);

@@ -21,8 +21,9 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
     let dht = DhtServer::start().await;
     let mut origin = Member::new(|config| {
         dht.join(config);
-        (config.share, config.announce, config.addresses) =
-            (SharingPolicy::Marked, true, vec!["127.0.0.1:1".to_owned()]);
+        config.share = SharingPolicy::Marked;
+        config.announce = true;
+        config.addresses = vec!["127.0.0.1:1".to_owned()];
     })
     .await;
     let file = origin.config.folder.join(FILE);
@@ -58,9 +59,12 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_key_in_the_same_file_begins_a_new_round() {
-    let (dht, mut origin, key) = (DhtServer::start().await, Member::sharing().await, key_file("0"));
+    let dht = DhtServer::start().await;
+    let mut origin = Member::sharing().await;
+    let key = key_file("0");
     dht.join(&mut origin.config);
-    (origin.config.announce, origin.config.addresses) = (true, vec!["127.0.0.1:1".to_owned()]);
+    origin.config.announce = true;
+    origin.config.addresses = vec!["127.0.0.1:1".to_owned()];
     origin.config.key_file = Some(key.path().into());
     let file = origin.config.folder.join(FILE);
     let salt = || Some(serde_json::from_slice::<RoundPosition>(&fs::read(&file).ok()?).ok()?.salt);
@@ -74,10 +78,12 @@ async fn another_key_in_the_same_file_begins_a_new_round() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_amid_a_batch_sends_only_the_keys_without_a_receipt() {
-    let (dht, mut origin) = (DhtServer::start().await, Member::sharing().await);
+    let dht = DhtServer::start().await;
+    let mut origin = Member::sharing().await;
     origin.pin(&origin.list(&[origin.leaf("one").await, origin.leaf("two").await]).await, "pin").await;
     dht.join(&mut origin.config);
-    (origin.config.announce, origin.config.addresses) = (true, vec!["127.0.0.1:1".to_owned()]);
+    origin.config.announce = true;
+    origin.config.addresses = vec!["127.0.0.1:1".to_owned()];
     let [file, receipts] = [FILE, "receipts"].map(|name| origin.config.folder.join(name));
     let saved = || serde_json::from_slice::<RoundPosition>(&fs::read(&file).ok()?).ok();
     for due in [3, 1] {
@@ -111,12 +117,14 @@ async fn listed(member: &Member, saved: Option<RoundPosition>) -> AnnounceRound 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_another_catalog() {
-    let (member, other) = (Member::sharing().await, Member::sharing().await);
+    let member = Member::sharing().await;
+    let other = Member::sharing().await;
     for number in 0..4 {
         member.pin(&member.leaf(format!("{number}")).await, "pin").await;
         other.pin(&other.leaf(format!("other {number}")).await, "pin").await;
     }
-    let (late, pins) = (Block::hash(HashCode::Sha2_256, "late"), member.node.pin_set());
+    let late = Block::hash(HashCode::Sha2_256, "late");
+    let pins = member.node.pin_set();
     let root = member.list(&[late.cid(Codec::RAW)]).await;
     let name = "late".to_owned().try_into().unwrap();
     pins.pin_request(pins.prepare_root(&root).await.unwrap(), name, Default::default()).await.unwrap();
@@ -138,7 +146,8 @@ async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_ano
 
 #[test]
 fn no_wrong_clock_prolongs_a_round() {
-    let (dir, hours) = (TempDir::new().unwrap(), |hours: u64| Duration::from_secs(hours * 3_600));
+    let dir = TempDir::new().unwrap();
+    let hours = |hours: u64| Duration::from_secs(hours * 3_600);
     let path = dir.path().join(FILE);
     let saved =
         RoundPosition { clock: hours(100), age: hours(10), stage: RoundStage::Done, ..RoundPosition::default() };

@@ -35,7 +35,8 @@ async fn providers(reply: Reply) -> Result<Vec<Provider>, String> {
 #[tokio::test]
 async fn providers_come_from_lists_and_lines_past_unusable_records() {
     let peer = PeerId::random();
-    let (id, https) = (peer.to_string(), "/dns4/a.example/tcp/443/https");
+    let id = peer.to_string();
+    let https = "/dns4/a.example/tcp/443/https";
     let records = [
         json!({"Schema": "future", "Addrs": 7}),
         json!({"Schema": "peer", "ID": id, "Addrs": ["/new/1", "/ip4/192.0.2.1/udp/1/quic-v1", TCP]}),
@@ -107,7 +108,8 @@ async fn a_failing_router_gets_records_ever_more_rarely() {
 
 #[test]
 fn a_lookup_uses_32_dialable_providers_and_16_others() {
-    let (mut selection, filter) = (ProviderSelection::default(), DialFilter::default());
+    let mut selection = ProviderSelection::default();
+    let filter = DialFilter::default();
     for (address, admitted) in [(TCP, 16), ("/dns/a.example/tcp/1", 32)] {
         assert!(!selection.is_full());
         let providers = (0..50).map(|_| Provider::Peer(PeerId::random(), vec![address.parse().unwrap()]));

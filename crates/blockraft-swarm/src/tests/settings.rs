@@ -47,10 +47,12 @@ fn another_transport_is_skipped_beside_a_usable_address_and_a_typing_error_never
     let plan = |addresses: &[&str]| {
         let mut config = SwarmConfig::new("unused");
         config.peers = addresses.iter().map(|address| format!("{address}/p2p/{}", PeerId::random())).collect();
-        (config.bootstrap, config.listen) = (config.peers.clone(), vec!["/ip4/0.0.0.0/tcp/1/".into()]);
+        config.bootstrap = config.peers.clone();
+        config.listen = vec!["/ip4/0.0.0.0/tcp/1/".into()];
         SwarmPlan::of(&config).map(|plan| (plan.peers.len(), plan.bootstrap.len(), plan.skipped.len()))
     };
-    let (tcp, quic) = ("/dns/a.example/tcp/1", "/dns/a.example/udp/1/quic-v1");
+    let tcp = "/dns/a.example/tcp/1";
+    let quic = "/dns/a.example/udp/1/quic-v1";
     assert_eq!(plan(&[quic, tcp, "/dns/a.example/tcp/1/wss"]), Ok((2, 2, 2)));
     for wrong in [&[quic][..], &[tcp, "/dns/a.example/tpc/1"], &[tcp, "/dns/a.example"], &[tcp, ""]] {
         assert!(plan(wrong).unwrap_err().contains("is no TCP address"), "{wrong:?}");
@@ -60,7 +62,8 @@ fn another_transport_is_skipped_beside_a_usable_address_and_a_typing_error_never
 
 #[test]
 fn an_origin_of_another_transport_leaves_its_peer_id() {
-    let (id, relay) = (PeerId::random(), PeerId::random());
+    let id = PeerId::random();
+    let relay = PeerId::random();
     let usable = |text: String| PeerAddress::parse(&text).map(|usable| usable.to_string());
     for text in [format!(" /ip4/1.1.1.1/tcp/1/ipfs/{id}/\r\n"), format!("/ip4/1.1.1.1/tcp/1/p2p/{}", ipns_name(id))] {
         assert_eq!(usable(text), Ok(format!("/ip4/1.1.1.1/tcp/1/p2p/{id}")));

@@ -60,7 +60,8 @@ impl BlockSupplier for Model {
                 return Err(FetchFailure::Failed("is silent".to_owned()));
             }
             Conduct::Chokes => {
-                let (link_guard, asked) = (self.link.try_lock(), self.asked.load(Ordering::Relaxed));
+                let link_guard = self.link.try_lock();
+                let asked = self.asked.load(Ordering::Relaxed);
                 sleep(self.per_block).await;
                 if link_guard.is_err() || asked < self.asked.load(Ordering::Relaxed) {
                     return Err(FetchFailure::Failed("gave up".to_owned()));
@@ -79,8 +80,8 @@ impl BlockSupplier for Model {
 }
 
 fn model(one_way_ms: u64, per_block_ms: u64, conduct: fn(u32) -> Conduct) -> Arc<Model> {
-    let ([one_way, per_block], (link, asked, sent)) =
-        ([one_way_ms, per_block_ms].map(Duration::from_millis), Default::default());
+    let [one_way, per_block] = [one_way_ms, per_block_ms].map(Duration::from_millis);
+    let (link, asked, sent) = Default::default();
     Arc::new(Model { one_way, per_block, conduct, link, asked, sent })
 }
 
@@ -90,7 +91,8 @@ fn fast() -> Arc<Model> {
 
 /// The seconds that `work` takes.
 async fn timed(suppliers: &[Arc<Model>], work: impl AsyncFnOnce(&FetchDispatcher)) -> f64 {
-    let (dispatch, begun) = (FetchDispatcher::default(), Instant::now());
+    let dispatch = FetchDispatcher::default();
+    let begun = Instant::now();
     suppliers.iter().for_each(|supplier| dispatch.offer(supplier.clone(), SupplierRetention::Kept));
     tokio::select! {
         biased;
@@ -115,7 +117,8 @@ async fn fetch(suppliers: &[Arc<Model>], blocks: u32, at_once: usize) -> f64 {
 async fn a_single_supplier_is_never_idle_and_is_asked_once_for_each_block() {
     for (blocks, per_block_ms) in [(400, 2), (80, 4_000)] {
         let single = [model(50, per_block_ms, |_| Conduct::Sends)];
-        let (took, least) = (fetch(&single, blocks, 128).await, 0.3 + f64::from(blocks) * per_block_ms as f64 / 1e3);
+        let took = fetch(&single, blocks, 128).await;
+        let least = 0.3 + f64::from(blocks) * per_block_ms as f64 / 1e3;
         assert!(took <= 1.02 * least, "{took} s against {least} s");
         assert_eq!(single[0].asked.load(Ordering::Relaxed), blocks + 1);
     }

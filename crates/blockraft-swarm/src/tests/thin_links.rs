@@ -49,19 +49,24 @@ async fn a_stream_may_wait_while_others_of_its_peer_bring_bytes() {
     let inbox = BitswapInbox::new(Arc::default());
     let [long, short] = [1 << 20, 100 << 10].map(|length| Block::hash(HashCode::Blake3, vec![1; length]));
     let arrives = async |peer: &BitswapPeer, block: &Block, pause| {
-        let (cid, stream) = (block.cid(Codec::RAW), paced(frame(block), 4, pause));
+        let cid = block.cid(Codec::RAW);
+        let stream = paced(frame(block), 4, pause);
         join(ask(peer, &cid, WantType::Block), inbox.read(peer, stream)).await.0.is_ok()
     };
-    let (busy, silent) = (peer(), peer());
+    let busy = peer();
+    let silent = peer();
     assert_eq!(join(arrives(&busy, &long, 20), arrives(&busy, &short, 100)).await, (true, true));
     assert!(!arrives(&silent, &short, 100).await);
 }
 
 /// Thirty peers send nearly 4 MiB each. Returns how many seconds a quick peer waits, and how many peers are dropped.
 async fn crowd(head: usize) -> (u64, usize) {
-    let (inbox, quick, slow) = (BitswapInbox::new(Arc::default()), peer(), [(); 30].map(|()| peer()));
+    let inbox = BitswapInbox::new(Arc::default());
+    let quick = peer();
+    let slow = [(); 30].map(|()| peer());
     let block = Block::hash(HashCode::Blake3, vec![1; 4_000 << 10]);
-    let (cid, frame) = (block.cid(Codec::RAW), frame(&block));
+    let cid = block.cid(Codec::RAW);
+    let frame = frame(&block);
     let _tickets = slow.each_ref().map(|peer| peer.wants.add(&cid, WantType::Block).0);
     let waiting = async {
         sleep(Duration::from_secs(1)).await;
@@ -99,7 +104,9 @@ fn open_wants_are_sent_again_after_a_change_of_connections() {
 
 #[tokio::test(start_paused = true)]
 async fn a_want_is_sent_again_once_the_peer_has_passed_it_over() {
-    let (inbox, peer, forgotten) = (BitswapInbox::new(Arc::default()), peer(), unknown(1));
+    let inbox = BitswapInbox::new(Arc::default());
+    let peer = peer();
+    let forgotten = unknown(1);
     let blocks = [0, 1, 2, 3].map(|byte| Block::hash(HashCode::Blake3, vec![byte]));
     let want = |block: &Block| peer.wants.add(&block.cid(Codec::RAW), WantType::Block);
     let is_sent = || peer.wants.changes().iter().any(|entry| entry.cid == forgotten.to_bytes());
@@ -127,7 +134,8 @@ async fn a_want_is_sent_again_once_the_peer_has_passed_it_over() {
 
 #[tokio::test(start_paused = true)]
 async fn a_ping_without_a_stream_ends_a_connection_that_is_quiet_or_replaced() {
-    let (peer, connections) = (peer(), [1, 2].map(ConnectionId::new_unchecked));
+    let peer = peer();
+    let connections = [1, 2].map(ConnectionId::new_unchecked);
     peer.connections.lock().extend(connections.map(|id| (id, mpsc::channel(1).0)));
     let lost = |kind: io::ErrorKind| {
         connections.map(|id| peer.has_lost(id, &ping::Failure::Other { error: Box::new(io::Error::from(kind)) }))

@@ -44,7 +44,9 @@ fn http_addresses_become_urls() {
 
 #[tokio::test]
 async fn the_filter_holds_for_names_literal_addresses_and_redirects() {
-    let (strict, closed, open) = (web(Some(&[])).await, web(None).await, web(Some(&["127.0.0.1".into()])).await);
+    let strict = web(Some(&[])).await;
+    let closed = web(None).await;
+    let open = web(Some(&["127.0.0.1".into()])).await;
     for host in ["127.0.0.1", "localhost", "2130706433", "[::ffff:127.0.0.1]"] {
         let target = WebServer::always(Reply::new("200 OK", "")).await;
         let url = format!("http://{host}:{}/", target.port);
@@ -69,7 +71,8 @@ async fn a_subdomain_of_localhost_is_the_same_server_and_redirects_end() {
         host if host.starts_with("localhost") => Reply::redirect(&format!("http://cid.ipfs.{host}/?format=raw")),
         _ => Reply::new("200 OK", ""),
     });
-    let (kubo, web) = (kubo.await, web(Some(&[])).await);
+    let kubo = kubo.await;
+    let web = web(Some(&[])).await;
     assert_eq!(get(&web, &format!("http://user:word@localhost:{}/ipfs/cid", kubo.port), Operator).await, Ok(200));
     assert_eq!(["GET /?format=raw", "cid.ipfs.localhost", "authorization"].map(|words| kubo.count(words)), [1, 1, 2]);
     for (location, reason) in [("/again", "redirects too often"), ("data:,text", "redirects to no HTTP address")] {
@@ -87,7 +90,8 @@ async fn an_overloaded_server_gets_no_request_until_its_pause_or_the_limit_ends(
         ("503 No", 2),
         ("504 No\r\nretry-after: 60", 2),
     ] {
-        let (server, web) = (WebServer::always(Reply::new(head, "")).await, web(None).await);
+        let server = WebServer::always(Reply::new(head, "")).await;
+        let web = web(None).await;
         get(&web, &server.url(), Operator).await.unwrap();
         let second = get(&web, &format!("{}other", server.url()), Operator).await;
         assert_eq!((server.count(""), second.is_err()), (requests, requests == 1), "{head}");

@@ -30,7 +30,8 @@ impl WebServer {
         let shared = (Arc::new(response), Arc::clone(&server.requests));
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let ((response, requests), mut stream) = (shared.clone(), BufReader::new(stream));
+                let (response, requests) = shared.clone();
+                let mut stream = BufReader::new(stream);
                 tokio::spawn(async move {
                     let request = Request::read(&mut stream).await?;
                     let reply = response(&request);

@@ -38,7 +38,8 @@ impl ConnectionLayers {
 
     /// A transport for IP addresses, without a filter or a time limit.
     pub(super) fn stack(&self, server: Option<WebSocket>) -> Boxed<MuxedConnection> {
-        let (tls, network) = (self.tls.clone(), self.network);
+        let tls = self.tls.clone();
+        let network = self.network;
         let failure = if network.is_some() { DialFailure::OtherKey } else { DialFailure::Handshake };
         tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
             .and_then(move |socket, _| below_noise(Box::new(socket), server, tls, network).boxed())
@@ -67,7 +68,8 @@ async fn below_noise(
     }
     if let Some(network) = network {
         // A peer without a key greets in the clear, with fewer bytes than the nonce that is due.
-        let (mut rest, mut differs) = (GREETING.iter(), false);
+        let mut rest = GREETING.iter();
+        let mut differs = false;
         let keyed = checked(socket, move |bytes| {
             differs |= bytes.iter().zip(&mut rest).any(|(read, plain)| read != plain);
             differs || !rest.as_slice().is_empty()

@@ -82,7 +82,8 @@ impl AsyncRead for WebSocketStream {
 impl AsyncWrite for WebSocketStream {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.as_mut().poll_flush(context))?;
-        let (mut sender, message) = (self.idle.take().ok_or(io::ErrorKind::BrokenPipe)?, bytes.to_vec());
+        let mut sender = self.idle.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        let message = bytes.to_vec();
         self.sending = Some(Box::pin(async move {
             sender.send_binary_mut(message).await?;
             sender.flush().await?;

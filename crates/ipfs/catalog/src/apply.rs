@@ -88,7 +88,8 @@ impl<'a> ApplyContext<'a> {
                 self.cold.begin_epoch(entry.head.chain);
             }
         }
-        let (mut names, mut parents) = (Vec::with_capacity(requests.len()), Vec::new());
+        let mut names = Vec::with_capacity(requests.len());
+        let mut parents = Vec::new();
         for request in &requests {
             match request.command {
                 AnyCommand::Basic(Command::Put { multihash, .. }) => names.push(multihash),
@@ -254,7 +255,8 @@ impl<'a> ApplyContext<'a> {
             return Ok(DagOutcome::CollectionHeld);
         }
         let before = before.min(oldest_import);
-        let (mut blocks, mut bytes) = (0, 0);
+        let mut blocks = 0;
+        let mut bytes = 0;
         for name in names.as_slice() {
             if self.dag.created(name)?.is_none_or(|created| before <= created) {
                 continue;
@@ -336,7 +338,8 @@ impl<'a> ApplyContext<'a> {
     pub(crate) fn finish(self, genesis: ChainDigest, slot: StorageSlot) -> ApplyResult {
         let newest_import = self.newest_import();
         let Self { keys, state, dag, mut gradual, cold, sessions, imports, collects_since } = self;
-        let (sessions, imports) = (sessions.finish(), imports.finish());
+        let sessions = sessions.finish();
+        let imports = imports.finish();
         let (tier, cold_changes) = cold.finish();
         let changed_pins = gradual.take_changed();
         let mut changes = dag.finish(sessions.changes(keys).len() + 1);

@@ -71,7 +71,8 @@ impl RequestRun<'_, '_> {
         if let Some(refusal) = self.pins.refusal(&command)? {
             return Ok(refusal);
         }
-        let (pins, position) = (&mut self.pins, self.position);
+        let pins = &mut self.pins;
+        let position = self.position;
         let new_id = PinId { opened: position.index, number: self.number };
         match command {
             RequestCommand::Enable => Ok(DagOutcome::Enabled),

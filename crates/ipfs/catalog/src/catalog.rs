@@ -230,9 +230,13 @@ impl<T: Table> Catalog<T> {
             self.shared.fail_flushes();
             return Err(InstallError::Flush { source });
         }
-        (self.state, self.keys, self.membership) = (state, keys, membership);
-        (self.sessions, self.imports) = (sessions, imports);
-        (self.collects_since, self.tier) = (collects_since, tier);
+        self.state = state;
+        self.keys = keys;
+        self.membership = membership;
+        self.sessions = sessions;
+        self.imports = imports;
+        self.collects_since = collects_since;
+        self.tier = tier;
         self.shared.set_import(self.newest_import());
         self.installed = Some(position);
         self.shared.install(state, slot);
@@ -374,7 +378,8 @@ impl<T: Table> Catalog<T> {
         }
         self.shared.set_import(newest_import);
         self.shared.change_pins(&changed_pins);
-        (self.state, self.collects_since) = (state, collects_since);
+        self.state = state;
+        self.collects_since = collects_since;
         self.tier = tier;
         self.sessions.take(sessions);
         self.imports.take(imports);

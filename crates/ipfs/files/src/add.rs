@@ -99,7 +99,8 @@ pub(crate) async fn add_file_naming(
     let chunk_bytes = unixfs_options.chunk_bytes_min();
     let mut file = UploadReader::new(file, sink, chunk_bytes);
     let mut hashing = HashQueue::within(&READ_AHEAD);
-    let (mut rest, mut is_long) = (Bytes::new(), false);
+    let mut rest = Bytes::new();
+    let mut is_long = false;
     let ended = loop {
         let piece = {
             let file = &mut file;

@@ -55,7 +55,8 @@ pub(crate) fn cat_at<'a, A: BlockAccess + Clone + 'a>(
     range: Range<u64>,
 ) -> impl Stream<Item = Result<Bytes, CatError>> + Send + Unpin + 'a {
     let reader = FileReader::new(root, range).with_blocks_ahead(BLOCKS_AHEAD);
-    let (ready, announced) = (VecDeque::new(), Vec::new());
+    let ready = VecDeque::new();
+    let announced = Vec::new();
     let budget = access.memory_budget();
     let held = budget.charge(0);
     let reading =
@@ -119,7 +120,8 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
                 Err(error) => break Err(error),
             }
         };
-        let (kept, count) = (self.reader.held_bytes(), pieces.len());
+        let kept = self.reader.held_bytes();
+        let count = pieces.len();
         for (number, piece) in pieces.into_iter().enumerate() {
             // A short piece keeps its whole block in memory, so the last piece carries the remainder.
             let unassigned = self.held.bytes().saturating_sub(kept);
@@ -145,8 +147,10 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
 
     /// Fetches as many blocks as spare memory allows. Without any, it waits for one block, once all bytes are passed on.
     fn begin_fetching(&mut self, mut cids: Vec<Cid>) {
-        let (access, spare) = (self.access.clone(), self.budget.spare());
-        let (mut count, mut bytes) = (0, 0_usize);
+        let access = self.access.clone();
+        let spare = self.budget.spare();
+        let mut count = 0;
+        let mut bytes = 0_usize;
         for cid in &cids {
             let Some(sum) = self.expected_bytes(cid).map(|expected| bytes.saturating_add(expected)) else { break };
             if spare < sum {

@@ -97,7 +97,8 @@ impl CidMap {
 
     /// Reserves the memory of one more entry, if the budget can spare it.
     fn grow(&mut self) -> bool {
-        let (entries, bytes) = (self.first.len(), (self.first.len() + 1) * ENTRY_BYTES);
+        let entries = self.first.len();
+        let bytes = (self.first.len() + 1) * ENTRY_BYTES;
         let is_spare = bytes <= self.budget.total() / BUDGET_SHARE && self.budget.spare() >= ENTRY_BYTES;
         let fits = entries < ENTRIES_MIN || (entries < ENTRIES_MAX && is_spare);
         if fits {
@@ -123,7 +124,8 @@ impl SpilledHashTable {
 
     /// The offset of the slot for `key`, and the number in it.
     fn find(&mut self, key: &CidKey) -> io::Result<(u64, Option<u64>)> {
-        let (mut bucket, mut slots) = (self.hasher.hash_one(key) % self.buckets, [0; BUCKET_BYTES]);
+        let mut bucket = self.hasher.hash_one(key) % self.buckets;
+        let mut slots = [0; BUCKET_BYTES];
         loop {
             let start = bucket * BUCKET_BYTES as u64;
             self.file.read_at(start, &mut slots)?;

@@ -61,7 +61,9 @@ struct FileDownload<A> {
 
 impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
     fn new(access: A, root: Cid, range: Range<u64>) -> Self {
-        let (budget, piece, read_at) = (access.memory_budget(), Bytes::new(), Instant::now());
+        let budget = access.memory_budget();
+        let piece = Bytes::new();
+        let read_at = Instant::now();
         Self {
             access,
             budget,
@@ -78,7 +80,8 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
 
     fn into_stream(self) -> PieceStream {
         let park = |download: Self| {
-            let (budget, since) = (download.budget.clone(), download.read_at);
+            let budget = download.budget.clone();
+            let since = download.read_at;
             budget.park(download, since, Self::release)
         };
         let pieces = stream::unfold(Some(park(self)), move |parked| async move {
@@ -91,14 +94,20 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
     }
 
     fn release(&mut self) {
-        (self.piece, self.later, self.permit) = (Bytes::new(), None, None);
-        (self.read_rate, self.quick_bytes) = (ReadRate::Slow, 0);
+        self.piece = Bytes::new();
+        self.later = None;
+        self.permit = None;
+        self.read_rate = ReadRate::Slow;
+        self.quick_bytes = 0;
     }
 
     async fn next(&mut self) -> Option<Result<Bytes, CatError>> {
         if self.piece.is_empty() {
             match self.read().await? {
-                Ok(piece) => (self.piece, self.read_at) = (piece, Instant::now()),
+                Ok(piece) => {
+                    self.piece = piece;
+                    self.read_at = Instant::now();
+                }
                 Err(error) => return Some(Err(error)),
             }
         }
@@ -130,7 +139,9 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
             } else if self.read_at.elapsed() >= SLOW_AFTER {
                 self.quick_bytes = 0;
             } else if self.quick_bytes >= RECOVERY_BYTES {
-                (self.read_rate, self.later, self.permit) = (ReadRate::Fast, None, None);
+                self.read_rate = ReadRate::Fast;
+                self.later = None;
+                self.permit = None;
             }
         }
         let later = self.later.get_or_insert_with(|| {

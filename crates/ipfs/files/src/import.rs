@@ -72,10 +72,12 @@ async fn read(
     options: CarOptions,
 ) -> Result<(Vec<Cid>, HeldRoots), ImportError> {
     let mut decoder = CarDecoder::new(options);
-    let (mut roots, mut held) = (Vec::new(), HeldRoots::default());
+    let mut roots = Vec::new();
+    let mut held = HeldRoots::default();
     let mut hashing = HashQueue::within(&READ_AHEAD);
     let mut file = UploadReader::new(file, sink, PIECE_BYTES);
-    let (mut read_bytes, mut decoded_bytes) = (0_u64, 0_u64);
+    let mut read_bytes = 0_u64;
+    let mut decoded_bytes = 0_u64;
     let ended = loop {
         let piece = {
             let reading = pin!(file.next_piece());

@@ -55,7 +55,9 @@ impl LinkStack {
     }
 
     fn take_link(&mut self) -> Option<(Cid, Bytes, u64)> {
-        let (number, name_bytes, cid_bytes) = (self.take_number()?, self.take_number()?, self.take_number()?);
+        let number = self.take_number()?;
+        let name_bytes = self.take_number()?;
+        let cid_bytes = self.take_number()?;
         let name = self.take(name_bytes)?;
         Some((Cid::from_bytes(&self.take(cid_bytes)?).ok()?, name.into(), number))
     }

@@ -90,7 +90,10 @@ impl MemoryBudget {
 
     /// Changes the limit of a budget from [`new`](Self::new).
     pub fn set_total(&self, total: usize) {
-        self.update(|state| (state.total, state.rereads) = (total, None));
+        self.update(|state| {
+            state.total = total;
+            state.rereads = None;
+        });
     }
 
     /// The limit in bytes.

@@ -85,7 +85,8 @@ pub async fn missing<A: BlockAccess + ?Sized>(
         if nodes.is_empty() && leaves.is_empty() {
             break;
         }
-        let (node_names, leaf_names) = (names(&nodes), names(&leaves));
+        let node_names = names(&nodes);
+        let leaf_names = names(&leaves);
         let (blocks, are_there) = try_join(
             async { if node_names.is_empty() { Ok(Vec::new()) } else { access.get_blocks(&node_names).await } },
             async { if leaf_names.is_empty() { Ok(Vec::new()) } else { access.has_blocks(&leaf_names).await } },

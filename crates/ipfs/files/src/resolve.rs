@@ -98,7 +98,8 @@ pub async fn open_with_metadata<A: BlockAccess + ?Sized>(
     if cid.codec() == Codec::RAW {
         return Ok((Content::File { bytes: bytes.len() as u64 }, Metadata::NONE));
     }
-    let (cost, root) = (decoding_cost(cid.codec(), &bytes), cid.clone());
+    let cost = decoding_cost(cid.codec(), &bytes);
+    let root = cid.clone();
     let message = decode_aside(cost, move || UnixFsNode::read(&root, &bytes).map(|node| node.message)).await?;
     let metadata = Metadata::of(&message);
     let content = match message.kind {

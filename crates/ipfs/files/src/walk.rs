@@ -130,7 +130,8 @@ type FetchResult = Result<(Vec<(Multihash, Option<Block>)>, MemoryReservation), 
 
 impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
     pub(crate) fn new(access: A, walk: DagWalk) -> Self {
-        let (memory, fetching) = (access.memory_budget().charge(0), FuturesUnordered::new());
+        let memory = access.memory_budget().charge(0);
+        let fetching = FuturesUnordered::new();
         Self {
             access,
             walk,
@@ -277,7 +278,8 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
     fn ask(&mut self, mut memory: MemoryReservation) {
         let spare_blocks = self.spare() / self.block_bytes;
         for names in self.walk.wanted_up_to(spare_blocks).chunks(REQUEST_BLOCKS_MAX) {
-            let (access, names) = (self.access.clone(), names.to_vec());
+            let access = self.access.clone();
+            let names = names.to_vec();
             let estimate = memory.split(names.len() * self.block_bytes);
             let fetching = async move {
                 let blocks = access.get_blocks(&names).await?;

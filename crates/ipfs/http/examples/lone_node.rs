@@ -20,7 +20,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut config = HttpConfig::new(arguments.next().unwrap_or_else(|| "0.7.0".to_owned()));
     config.api = Some(arguments.next().unwrap_or_else(|| "127.0.0.1:0".to_owned()).parse()?);
 
-    let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(1));
+    let node = NodeId(1);
+    let incarnation = Incarnation::from_bytes([1; 16]);
+    let boot = BootNonce(1);
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
     let parts = Parts {
         log: Box::new(MemoryDisk::new().open()),

@@ -62,9 +62,11 @@ pub(crate) fn guarded(
     address_scope: AddressScope,
     audience: RouteAudience,
 ) -> Router {
-    let (served, drains) = (Arc::clone(served), FairSlots::default());
+    let served = Arc::clone(served);
+    let drains = FairSlots::default();
     router.layer(from_fn(move |request: Request, next: Next| {
-        let (served, drains) = (Arc::clone(&served), drains.clone());
+        let served = Arc::clone(&served);
+        let drains = drains.clone();
         async move {
             let freshness = freshness_for(&request);
             let (mut parts, body) = request.into_parts();
@@ -315,7 +317,8 @@ mod tests {
 
     #[tokio::test]
     async fn stalled_uploads_beyond_the_share_of_an_address_are_refused_at_once() {
-        let (drains, (parts, ())) = (FairSlots::default(), Request::new(()).into_parts());
+        let drains = FairSlots::default();
+        let (parts, ()) = Request::new(()).into_parts();
         let mut waiting = Vec::new();
         for _ in 0..DRAINS_MAX {
             let body = Body::from_stream(stream::pending::<io::Result<Vec<u8>>>());

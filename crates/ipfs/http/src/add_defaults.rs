@@ -32,12 +32,14 @@ impl AddDefaults {
     ///
     /// [`ParseAddDefaultsError`] names the first wrong item.
     pub fn parse<'a>(settings: impl IntoIterator<Item = &'a str>) -> Result<Self, ParseAddDefaultsError> {
-        let (mut defaults, mut shards_by_size) = (Self::default(), true);
+        let mut defaults = Self::default();
+        let mut shards_by_size = true;
         let error = |setting: &str, reason| ParseAddDefaultsError { setting: setting.to_owned(), reason };
         for setting in settings {
             let lower = setting.to_lowercase();
             let (key, text) = lower.split_once('=').unwrap_or((&lower, ""));
-            let (key, text) = (key.trim().trim_start_matches("import."), text.trim().trim_matches('"'));
+            let key = key.trim().trim_start_matches("import.");
+            let text = text.trim().trim_matches('"');
             defaults.set(key, text, &mut shards_by_size).map_err(|reason| error(setting, reason.to_string()))?;
         }
         if !shards_by_size {
@@ -50,10 +52,17 @@ impl AddDefaults {
     }
 
     fn set(&mut self, key: &str, text: &str, shards_by_size: &mut bool) -> Result<(), Box<dyn std::error::Error>> {
-        let (recipe, number) = (&mut self.recipe, || text.parse::<u64>().map_err(|_| "the value is a whole number"));
+        let recipe = &mut self.recipe;
+        let number = || text.parse::<u64>().map_err(|_| "the value is a whole number");
         match (key, text) {
-            ("unixfs-v0-2015", "") => (*self, *shards_by_size) = (Self::of(Profile::UNIXFS_V0_2015), true),
-            ("unixfs-v1-2025", "") => (*self, *shards_by_size) = (Self::of(Profile::UNIXFS_V1_2025), true),
+            ("unixfs-v0-2015", "") => {
+                *self = Self::of(Profile::UNIXFS_V0_2015);
+                *shards_by_size = true;
+            }
+            ("unixfs-v1-2025", "") => {
+                *self = Self::of(Profile::UNIXFS_V1_2025);
+                *shards_by_size = true;
+            }
             (_, "") => return Err(KEYS.into()),
             ("cidversion", "0") => self.cid_version = Some(CidVersion::V0),
             ("cidversion", "1") => self.cid_version = Some(CidVersion::V1),

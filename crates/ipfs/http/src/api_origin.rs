@@ -38,7 +38,8 @@ impl FromStr for ApiOrigin {
     fn from_str(text: &str) -> Result<Self, ParseApiOriginError> {
         let read = || {
             let uri: Uri = text.to_ascii_lowercase().parse().ok()?;
-            let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
+            let scheme = uri.scheme_str()?;
+            let authority = uri.authority()?;
             let host = authority.host();
             let port = match (scheme, authority.port_u16()) {
                 _ if !is_host_and_port(authority) => return None,

@@ -153,7 +153,8 @@ where
     fn path(&self) -> Result<Vec<u8>, ArchiveError> {
         let mut path = self.root_name.to_vec();
         for name in &self.names {
-            let (unsafe_name, mut rest) = (|| UnsafeName { name: name.clone() }, &name[..]);
+            let unsafe_name = || UnsafeName { name: name.clone() };
+            let mut rest = &name[..];
             while let Some(behind) = rest.strip_prefix(b"../") {
                 path.truncate(path.iter().rposition(|byte| *byte == b'/').ok_or_else(unsafe_name)?);
                 rest = behind;

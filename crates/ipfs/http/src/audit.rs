@@ -23,7 +23,8 @@ pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
     if let Some(RequestLogRecord(record)) = request.extensions.get() {
         name(record, caller);
     }
-    let (method, path) = (&request.method, request.uri.path());
+    let method = &request.method;
+    let path = request.uri.path();
     let is_anonymous = !matches!(caller, Caller::Holder(..)) && !caller.may(TokenScope::Write);
     // The RPC decides for each command, and a new pin removes nothing.
     if method.is_safe() || is_anonymous || path.starts_with("/api/v0/") || (method == Method::POST && path == "/pins") {

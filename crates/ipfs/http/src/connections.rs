@@ -87,7 +87,8 @@ impl ListenerKind {
 /// A connection gets a task only with its first request that isn't a health check. Until then this future serves it. If it
 /// runs on its own thread, health checks and their handshakes never queue behind the tasks of transfers.
 pub(crate) async fn serve(listener: TcpListener, listener_kind: ListenerKind, router: Router, drain: ConnectionDrain) {
-    let (mut listener, mut connections) = (drain.listener(listener), JoinSet::new());
+    let mut listener = drain.listener(listener);
+    let mut connections = JoinSet::new();
     let (accepted, new_connections) = mpsc::unbounded();
     let mut in_use = new_connections.map(AcceptedConnection::until_user_request).buffer_unordered(usize::MAX);
     let running = async {
@@ -159,7 +160,8 @@ async fn accept_all(
             permit = overflow.admit(from.ip(), ConnectionAllowance::All).await;
         }
         let Some(permit) = permit else { continue };
-        let (proxies, is_overflow) = (Arc::clone(&listener_kind.proxies), permit.handle().is_overflow());
+        let proxies = Arc::clone(&listener_kind.proxies);
+        let is_overflow = permit.handle().is_overflow();
         let peer = RemoteEndpoint {
             address: from.ip(),
             scope: listener_kind.scope,
@@ -168,7 +170,9 @@ async fn accept_all(
             has_user_request: Arc::default(),
         };
         let has_user_request = Arc::clone(&peer.has_user_request);
-        let (router, listener_kind, drain) = (router.clone(), listener_kind.clone(), drain.clone());
+        let router = router.clone();
+        let listener_kind = listener_kind.clone();
+        let drain = drain.clone();
         let serving = Box::pin(async move {
             let handle = permit.handle();
             let ended = tokio::select! {
@@ -238,7 +242,8 @@ where
     };
     let is_overflow = peer.is_overflow;
     let service = TowerToHyperService::new(router);
-    let (watched, draining) = (Arc::clone(&handle), drain.clone());
+    let watched = Arc::clone(&handle);
+    let draining = drain.clone();
     let handler = service_fn(move |mut request: Request<Incoming>| {
         peer.mark(&mut request);
         request.extensions_mut().insert(writes.stall.clone());

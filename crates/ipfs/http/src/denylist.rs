@@ -164,7 +164,8 @@ impl Denylist {
     /// Those of `source`, or [`io::ErrorKind::InvalidData`] for a line that is no rule.
     pub fn from_reader(source: impl BufRead) -> io::Result<Self> {
         let invalid = |_| io::Error::new(io::ErrorKind::InvalidData, "a line is not a valid rule");
-        let (mut source, mut start) = (source.lines(), String::new());
+        let mut source = source.lines();
+        let mut start = String::new();
         // Any header ends before the first rule.
         for line in source.by_ref() {
             let line = line?;

@@ -39,7 +39,8 @@ async fn deploy(
     if cross_origin_reason(&request, &caller).is_some() {
         return Err(RpcError::forbidden("cross-origin browser requests are not allowed on this route"));
     }
-    let (node, name) = (&served.node, Label::new(name).map_err(|error| RpcError::bad_request(error.to_string()))?);
+    let node = &served.node;
+    let name = Label::new(name).map_err(|error| RpcError::bad_request(error.to_string()))?;
     check_right(node, &caller, &name).await?;
     if escaped(&name).to_string() != name.as_str() || name.as_str().trim() != name.as_str() {
         return Err(RpcError::bad_request("the name has hidden characters, or white space at an end"));
@@ -72,7 +73,8 @@ async fn deploy(
         let found = before.map_or_else(|| "it doesn't exist".to_owned(), |before| format!("its CID is {before}"));
         return refused(StatusCode::PRECONDITION_FAILED, RpcError::new(found));
     }
-    let (warnings, before) = (Box::pin(redirects_warnings(&access, &cid)).await, before.as_ref().map(Cid::to_string));
+    let warnings = Box::pin(redirects_warnings(&access, &cid)).await;
+    let before = before.as_ref().map(Cid::to_string);
     let body = json!({ "name": name.as_str(), "cid": cid.to_string(), "before": before, "warnings": warnings });
     Ok(answer(StatusCode::OK, &body))
 }
@@ -106,7 +108,8 @@ enum ExpectedCid {
 
 fn parse(query: &str) -> Result<(Cid, ExpectedCid), RpcError> {
     let usage = || RpcError::bad_request("send cid=CID, and optionally expect=CID or expect=none, each once");
-    let (mut cid, mut expected) = (None, ExpectedCid::Anything);
+    let mut cid = None;
+    let mut expected = ExpectedCid::Anything;
     for (key, value) in form_urlencoded::parse(query.as_bytes()) {
         let parsed =
             value.parse::<Cid>().map_err(|_| RpcError::bad_request(format!("{key}: {value:?} is not a valid CID")));

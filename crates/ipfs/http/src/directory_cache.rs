@@ -38,7 +38,8 @@ impl DirectoryCache {
 
     /// Keeps an index, if the budget has space for it.
     pub(crate) fn insert(&self, node: &DirectoryNode, index: &Arc<DirectoryIndex>, budget: &MemoryBudget) {
-        let (bytes, bytes_max) = (index.memory_bytes() + ENTRY_BYTES, BYTES_MAX.min(budget.total() / BUDGET_DIVISOR));
+        let bytes = index.memory_bytes() + ENTRY_BYTES;
+        let bytes_max = BYTES_MAX.min(budget.total() / BUDGET_DIVISOR);
         let mut entries = self.0.lock();
         if bytes > bytes_max || entries.by_node.contains_key(node) {
             return;

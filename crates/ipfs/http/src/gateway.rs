@@ -176,7 +176,8 @@ enum RootHost<'a> {
 
 async fn serve(State(served): State<Arc<HandlerState>>, request: Request) -> Result<Response, GatewayError> {
     let request = request.into_parts().0;
-    let (visibility, gateway_request) = (BlockVisibility::of(&served, &request), GatewayRequest::read(request)?);
+    let visibility = BlockVisibility::of(&served, &request);
+    let gateway_request = GatewayRequest::read(request)?;
     respond(&PublicBlocks::below(&gateway_request.path.root, &served, visibility).await?, &gateway_request).await
 }
 

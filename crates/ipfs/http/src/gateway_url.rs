@@ -61,7 +61,8 @@ impl FromStr for GatewayUrl {
     fn from_str(text: &str) -> Result<Self, ParseGatewayUrlError> {
         let read = || {
             let uri: Uri = text.parse().ok()?;
-            let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
+            let scheme = uri.scheme_str()?;
+            let authority = uri.authority()?;
             let has_valid_port = is_host_and_port(authority) && authority.port_u16() != Some(0);
             let is_bare = uri.path() == "/" && !text.contains(['?', '#', '@', '*']);
             let url = Self::of(authority, scheme == "https");

@@ -27,7 +27,8 @@ impl<A: BlockAccess + Clone + 'static> OpenedRoot<A> {
             Content::File { bytes } => *bytes,
             Content::Symlink { target } => target.len() as u64,
             Content::Directory => {
-                let (cid, own_bytes) = (cid.clone(), root.len());
+                let cid = cid.clone();
+                let own_bytes = root.len();
                 let sum = move |node: UnixFsNode| {
                     node.links.iter().filter_map(|link| link.size).fold(own_bytes as u64, u64::saturating_add)
                 };

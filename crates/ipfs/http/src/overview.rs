@@ -131,7 +131,8 @@ pub(crate) const fn store_word(store: StoreStatus) -> &'static str {
 
 /// The members, in the order of their ids. Only the leader knows the lag.
 fn members(served: &HandlerState, status: &Status, seen: &ClusterObservations) -> Vec<Value> {
-    let (full, names) = (served.node.full_members(), served.member_names.borrow().clone());
+    let full = served.node.full_members();
+    let names = served.member_names.borrow().clone();
     let membership = &status.driver.core.membership;
     let mut ids: Vec<NodeId> = membership.voters.keys().chain(membership.outgoing.keys()).copied().collect();
     ids.extend(membership.learners.keys());

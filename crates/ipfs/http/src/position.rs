@@ -23,7 +23,8 @@ pub(crate) fn told(router: Router, served: &HandlerState) -> Router {
     let node = served.node.clone();
     let time_max = served.config.response_timeouts.position;
     router.layer(from_fn(move |request: Request, next: Next| {
-        let (node, may_write) = (node.clone(), may_write(&request));
+        let node = node.clone();
+        let may_write = may_write(&request);
         let is_asked = request.headers().contains_key(POSITION);
         async move {
             let mut response = next.run(request).await;

@@ -60,7 +60,8 @@ pub(crate) async fn history(
     Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, RpcError> {
-    let (node, name) = (&served.node, Label::new(name).map_err(|error| RpcError::bad_request(error.to_string()))?);
+    let node = &served.node;
+    let name = Label::new(name).map_err(|error| RpcError::bad_request(error.to_string()))?;
     let mut found = node.reference(name.clone(), Consistency::default()).await?.value;
     if let Some(owner) = caller.owner() {
         let record = node.owner(owner, Consistency::Local).await?.value;

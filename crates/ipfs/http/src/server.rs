@@ -103,7 +103,8 @@ impl Server {
             }
             Ok(Some(BoundListener { socket: TcpListener::bind(address).await?, address_scope }))
         };
-        let (api, gateway) = (listen(config.api).await?, listen(config.gateway).await?);
+        let api = listen(config.api).await?;
+        let gateway = listen(config.gateway).await?;
         if let (Some(api), Some(gateway)) = (&api, &gateway)
             && api.socket.local_addr()?.port() == gateway.socket.local_addr()?.port()
         {
@@ -182,11 +183,12 @@ impl Server {
         let [api, gateway] = [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, &self.served));
         let api = admitting(api, &self.served.config.api_origins);
         let traffic = &self.served.traffic;
-        let (api, gateway) =
-            (traffic.around(api, RouteGroup::at_api), traffic.around(gateway, |_| RouteGroup::Gateway));
+        let api = traffic.around(api, RouteGroup::at_api);
+        let gateway = traffic.around(gateway, |_| RouteGroup::Gateway);
         let checks = traffic.around(self.gateway_checks(), |_| RouteGroup::Other);
         let gateway = gateway::health::with_checks(gateway, checks, &self.served);
-        let (config, drain) = (&self.served.config, self.drain.clone());
+        let config = &self.served.config;
+        let drain = self.drain.clone();
         let serve = async |listener: Option<BoundListener>, router: Router| {
             if let Some(BoundListener { socket, address_scope }) = listener {
                 let listener_kind = ListenerKind::new(address_scope, config, self.served.node.memory_budget().clone());
@@ -206,10 +208,8 @@ impl Server {
         let address_scope = self.api.as_ref().map_or(AddressScope::Loopback, |api| api.address_scope);
         // Health and metrics have their own slots, so they respond under any load. The page holds no data, and asks for a
         // token where one is needed.
-        let (probes, users) = (
-            || RequestSlots::new(&self.served, RoutePurpose::Probes),
-            || RequestSlots::new(&self.served, RoutePurpose::Users),
-        );
+        let probes = || RequestSlots::new(&self.served, RoutePurpose::Probes);
+        let users = || RequestSlots::new(&self.served, RoutePurpose::Users);
         let open = self.ready(health::routes(), &probes()).merge(self.ready(page::routes(), &users()));
         let open = guarded(open, &self.served, address_scope, RouteAudience::Everybody);
         // All routes that owners may use share their slots, so that an owner has one share of the connections too.

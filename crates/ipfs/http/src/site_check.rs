@@ -16,7 +16,8 @@ pub async fn is_symbolic_link<A: BlockAccess>(access: &A, root: &Cid) -> bool {
 
 /// A few warnings about the file `_redirects` in `root` and its targets, each of which begins with the file's name.
 pub async fn redirects_warnings<A: BlockAccess + Clone>(access: &A, root: &Cid) -> Vec<String> {
-    let (site, mut problems) = (SiteFiles::new(access, root.clone()), Vec::new());
+    let site = SiteFiles::new(access, root.clone());
+    let mut problems = Vec::new();
     let unchecked = Box::pin(check(&site, &mut problems)).await.err();
     let shown = problems.iter().take(SHOWN_MAX);
     let mut warnings: Vec<String> = shown.map(|problem| format!("{RULES} would break a site: {problem}")).collect();

@@ -49,7 +49,8 @@ impl TrafficMetrics {
         router.layer(from_fn(move |mut request: Request, next: Next| {
             let traffic = Arc::clone(&traffic);
             async move {
-                let (method, path) = (request.method(), request.uri().path());
+                let method = request.method();
+                let path = request.uri().path();
                 let pending =
                     RequestTimer { counters: traffic.of(route_of(path)), begun: Instant::now(), status: None };
                 let record = audit::begin(RequestLog::Requests, request.extensions(), || format!("{method} {path}"));

@@ -85,7 +85,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     suite::run(&Fresh).await?;
     println!("the store passes the suite that every block store passes");
 
-    let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(1));
+    let node = NodeId(1);
+    let incarnation = Incarnation::from_bytes([1; 16]);
+    let boot = BootNonce(1);
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
     let store = Arc::new(Counting::default());
     let parts = Parts {
@@ -102,7 +104,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         println!("put 100,000 bytes: {:?}", node.put(block.clone()).await?.outcome);
     }
     node.get(*block.multihash(), Consistency::default()).await?.value.ok_or("it was just put")?;
-    let (bytes_in, bytes_out) = (store.bytes_in.load(Ordering::Relaxed), store.bytes_out.load(Ordering::Relaxed));
+    let bytes_in = store.bytes_in.load(Ordering::Relaxed);
+    let bytes_out = store.bytes_out.load(Ordering::Relaxed);
     println!("the store took in {bytes_in} bytes and gave out {bytes_out}");
     node.shutdown().await;
     Ok(())

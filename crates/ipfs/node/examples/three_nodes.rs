@@ -74,7 +74,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (lost, survivors): (Vec<Node>, Vec<Node>) = nodes.into_iter().partition(|node| node.status().node() == first);
     let large = Block::hash(HashCode::Blake3, vec![7; 1 << 20]);
     let written = survivors[0].put(large.clone()).await?;
-    let (second, gap) = (leader(&survivors[0], Some(first)).await?, fallen.elapsed());
+    let second = leader(&survivors[0], Some(first)).await?;
+    let gap = fallen.elapsed();
     println!("node {first} fell silent; node {second} leads and took 1 MiB at {}, {gap:.0?} later", written.position);
 
     // Acknowledged blocks are present, and a majority confirms the absence of others.

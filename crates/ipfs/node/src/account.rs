@@ -221,7 +221,8 @@ impl QuotaAccount {
             && let Some(record) = response.value
             && let Some(quota) = record.quota
         {
-            let (used, unpinned) = (record.usage.bytes(), record.usage.uploaded_bytes);
+            let used = record.usage.bytes();
+            let unpinned = record.usage.uploaded_bytes;
             return Err(ChargeError::QuotaExceeded { quota, used, unpinned, wanted });
         }
         written
@@ -272,7 +273,8 @@ impl OwnerAccount {
     async fn put(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
         let sized = |block: &Block| (*block.multihash(), block.bytes().len().try_into().unwrap_or(u32::MAX));
         let sizes: Vec<(Multihash, u32)> = blocks.iter().map(sized).collect();
-        let (shared, is_refunded) = (&self.node.shared, self.has_failed.read().await);
+        let shared = &self.node.shared;
+        let is_refunded = self.has_failed.read().await;
         if *is_refunded {
             return Err(ChargeError::Stopping);
         }
@@ -323,10 +325,12 @@ impl OwnerAccount {
     /// The catalog knows the blocks of a large upload, so that the node needs no memory for their names.
     async fn settle(&self, upload: u64, settlement: ChargeOutcome) -> Result<(), ChargeError> {
         let known = Vec::from_iter(self.names.lock().iter().copied());
-        let (reader, mut after) = (&self.node.shared.reader, None);
+        let reader = &self.node.shared.reader;
+        let mut after = None;
         loop {
             let consistency = if after.is_none() { Consistency::Linearizable } else { Consistency::Local };
-            let (owner, known) = (self.owner.clone(), (known.len() <= NAMES_MAX).then(|| known.clone()));
+            let owner = self.owner.clone();
+            let known = (known.len() <= NAMES_MAX).then(|| known.clone());
             let page = reader.look_up(consistency, move |rows| {
                 let (names, next) = match known {
                     Some(names) => (names, None),
@@ -436,7 +440,8 @@ impl TokenAccount {
 
 impl Drop for TokenAccount {
     fn drop(&mut self) {
-        let (ledger, left) = (self.ledger.clone(), self.balance.get_mut().left);
+        let ledger = self.ledger.clone();
+        let left = self.balance.get_mut().left;
         if runtime::can_spawn() && left > 0 {
             // A call may end by a disconnect, without time to wait.
             runtime::spawn(async move { ledger.subtract(left).await });
@@ -464,7 +469,8 @@ impl TokenUsageCounter {
     }
 
     async fn change(&self, mut after: impl FnMut(u64) -> Result<u64, ChargeError>) -> Result<(), ChargeError> {
-        let (node, name) = (&self.node, self.name.usage_label());
+        let node = &self.node;
+        let name = self.name.usage_label();
         // Calls through this node take turns. The compare-and-swap notices calls through other nodes.
         let index = BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.name) as usize;
         let charge_locks = &node.shared.charging;

@@ -66,7 +66,9 @@
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(1));
+//! let node = NodeId(1);
+//! let incarnation = Incarnation::from_bytes([1; 16]);
+//! let boot = BootNonce(1);
 //! let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
 //! let parts = Parts {
 //!     log: Box::new(MemoryDisk::new().open()),

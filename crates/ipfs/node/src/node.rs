@@ -342,7 +342,8 @@ impl Node {
     /// # Errors
     /// The node is behind, or is new and hasn't caught up.
     pub async fn until_settings_hold(&self) -> Result<(), ReadError> {
-        let (gate, reader) = (&self.shared.settings, &self.shared.reader);
+        let gate = &self.shared.settings;
+        let reader = &self.shared.reader;
         let Some(in_force) = *gate.in_force.borrow() else { return Ok(()) };
         let deadline = reader.deadline();
         if reader.freshness.proof(reader.now()).is_none() {
@@ -406,7 +407,8 @@ impl Node {
 
     /// Remembers a yes until the next entry, since every served block asks.
     fn has_no_settings(&self) -> Result<bool, ReadError> {
-        let (applied, none_as_of) = (self.shared.reader.rows.state().position.index, &self.shared.settings.none_as_of);
+        let applied = self.shared.reader.rows.state().position.index;
+        let none_as_of = &self.shared.settings.none_as_of;
         if Some(applied) <= *none_as_of.lock() {
             return Ok(true);
         }

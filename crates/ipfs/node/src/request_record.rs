@@ -146,14 +146,17 @@ impl RequestRecord {
 impl RequestDetails {
     /// All texts are quoted and escaped here, whatever the subscriber does.
     fn write(&self, objects: &[&str], outcome: &str) {
-        let (who, action, from) = (&self.who, &self.action, self.from.map(field::display));
+        let who = &self.who;
+        let action = &self.action;
+        let from = self.from.map(field::display);
         match self.log {
             Some(RequestLog::Audit) => {
                 let owners = (!self.owners.is_empty()).then(|| field::debug(Vec::from_iter(&self.owners)));
                 info!(target: AUDIT_TARGET, ?who, ?action, ?objects, ?outcome, owners, from, "audited");
             }
             Some(RequestLog::Requests) => {
-                let (ms, host) = (self.begun.elapsed().as_millis(), self.host.as_ref().map(field::debug));
+                let ms = self.begun.elapsed().as_millis();
+                let host = self.host.as_ref().map(field::debug);
                 debug!(target: REQUESTS_TARGET, ?who, ?action, ?objects, ?outcome, from, ms, host, "requested");
             }
             None => {}

@@ -78,7 +78,8 @@ pub(crate) fn spawn_thread<F: Future + 'static>(
 
 /// Blocks the thread until `work` ends. In a simulation, work that has to wait becomes a task.
 fn run_here(work: impl Future + 'static) {
-    let (mut work, waker) = (Box::pin(work), Waker::from(Arc::new(ThreadWaker(thread::current()))));
+    let mut work = Box::pin(work);
+    let waker = Waker::from(Arc::new(ThreadWaker(thread::current())));
     while work.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
         match SimulatedProcess::current() {
             Some(process) => return drop(process.spawn(work)),

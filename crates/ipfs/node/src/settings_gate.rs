@@ -50,7 +50,8 @@ impl SettingsWatch {
 
     /// Waits until the next look at the settings is due.
     pub async fn due(&mut self) {
-        let (node, gate) = (&self.node, &self.node.shared.settings);
+        let node = &self.node;
+        let gate = &self.node.shared.settings;
         tokio::select! {
             biased;
             _ = self.ticks.tick() => {}

@@ -114,7 +114,9 @@ pub async fn run<T>(seed: u64, main: impl Future<Output = T>) -> T {
     let root = SimulatedProcess::with_queue(Arc::clone(&queue), seed);
     root.waker(None).wake();
     let _running = RunGuard::begin(root);
-    let (mut main, mut due, mut polls) = (pin!(main), Vec::new(), (Instant::now(), 0));
+    let mut main = pin!(main);
+    let mut due = Vec::new();
+    let mut polls = (Instant::now(), 0);
     poll_fn(|context| {
         if polls.0 != Instant::now() {
             polls = (Instant::now(), 0);
@@ -198,7 +200,8 @@ impl SimulatedProcess {
 
     /// Spawns a task. After a crash, drops it instead.
     pub fn spawn<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> TaskHandle<T> {
-        let ((handle, task), waker) = (TaskHandle::simulated(Box::pin(task)), self.waker(None));
+        let (handle, task) = TaskHandle::simulated(Box::pin(task));
+        let waker = self.waker(None);
         self.keep(waker.id, Box::pin(task));
         waker.wake();
         handle
@@ -337,7 +340,8 @@ impl QueueWaker {
         if let Some(waker) = &self.forward {
             return waker.wake_by_ref();
         }
-        let (id, waker) = (self.id, Waker::from(self));
+        let id = self.id;
+        let waker = Waker::from(self);
         let Some((process, mut task)) = TASKS.with_borrow_mut(|tasks| tasks.remove(&id)) else { return };
         let _entered = process.enter();
         let is_paused = process.0.lock().paused.as_mut().map(|woken| woken.push(waker.clone())).is_some();

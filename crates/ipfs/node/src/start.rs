@@ -368,9 +368,11 @@ impl TaskDependencies {
         tasks.spawn("import expiry", abandoned);
         tasks.spawn("scrub", scrub(Arc::clone(&copies)));
         tasks.spawn("renewals", renew_blocks(renewed, writer.clone()));
-        let (memberships, transport) = (driver.memberships(), Arc::clone(&self.transport));
+        let memberships = driver.memberships();
+        let transport = Arc::clone(&self.transport);
         tasks.spawn("addresses", keep_addresses(self.identity.node, memberships, transport, BTreeSet::new()));
-        let (fence, memberships) = (Arc::clone(self.rollback_guard.removal_fence()), driver.memberships());
+        let fence = Arc::clone(self.rollback_guard.removal_fence());
+        let memberships = driver.memberships();
         tasks.spawn("removal fence", async move { fence.maintain(memberships).await });
         tasks.spawn("outages", log_outages(self.identity.node, driver.memberships(), Arc::clone(&self.transport)));
         tasks.spawn("put times", trace_times(Arc::clone(&put_timer), driver.clone()));
@@ -425,7 +427,8 @@ impl TaskDependencies {
     }
 
     fn proposer(&self, driver: &NodeDriver, rows: &Arc<TieringCatalog>) -> Arc<BatchProposer> {
-        let (driver, guard) = (driver.clone(), Arc::clone(&self.rollback_guard));
+        let driver = driver.clone();
+        let guard = Arc::clone(&self.rollback_guard);
         let requests = PeerRequests::new(driver, guard, self.limits.request_timeout);
         Arc::new(BatchProposer::new(requests, Arc::clone(&self.decoded), Arc::downgrade(rows)))
     }

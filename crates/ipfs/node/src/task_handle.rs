@@ -34,7 +34,8 @@ impl<T> TaskHandle<T> {
 
     /// Returns the handle, and the future for the executor.
     pub(crate) fn simulated(task: Pin<Box<dyn Future<Output = T>>>) -> (Self, impl Future<Output = ()>) {
-        let ((task, abort), (sender, result)) = (abortable(task), oneshot::channel());
+        let (task, abort) = abortable(task);
+        let (sender, result) = oneshot::channel();
         let finished = abort.clone();
         let task = task.map(move |output| {
             finished.abort();

@@ -49,7 +49,8 @@ impl TaskWatch {
         name: &'static str,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> BoxFuture<'static, ()> {
-        let (watch, task) = (self.clone(), task.boxed());
+        let watch = self.clone();
+        let task = task.boxed();
         self.finite(name, async move {
             task.await;
             if timeout(CAUSE_TIMEOUT, watch.may_end.run_until_cancelled(watch.driver.stopped())).await.is_err() {

@@ -158,7 +158,8 @@ impl Upload {
 
     /// Refunds the account, if it is still set, and then ends the import.
     fn end(&mut self) -> Option<TaskHandle<()>> {
-        let (account, keeping) = (self.account.take().filter(|account| account.owner().is_some()), self.keeping.take());
+        let account = self.account.take().filter(|account| account.owner().is_some());
+        let keeping = self.keeping.take();
         if (account.is_none() && keeping.is_none()) || !runtime::can_spawn() {
             return None;
         }

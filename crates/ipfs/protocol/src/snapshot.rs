@@ -122,7 +122,8 @@ fn take_row(rest: &mut Bytes, version: u8) -> Option<SnapshotRow> {
     let multihash = Multihash::from_bytes(name).ok()?;
     rest.advance(name_bytes.into());
     let length = u32::from_le_bytes(take(rest)?);
-    let (term, index) = (Term(u64::from_le_bytes(take(rest)?)), LogIndex(u64::from_le_bytes(take(rest)?)));
+    let term = Term(u64::from_le_bytes(take(rest)?));
+    let index = LogIndex(u64::from_le_bytes(take(rest)?));
     let block_refs = if version == BLOCK_REFS_VERSION { take_with_length(rest)? } else { Bytes::new() };
     Some(SnapshotRow { multihash, length, created: Position { term, index }, block_refs })
 }

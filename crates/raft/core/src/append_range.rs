@@ -110,7 +110,9 @@ impl AppendRange {
         if self.prev_chain.is_some_and(|known| known != prev_chain) {
             return Err(FillError::OtherChain { position: self.prev });
         }
-        let (mut previous, mut index, mut bytes) = (prev_chain, self.prev.index, 0_u64);
+        let mut previous = prev_chain;
+        let mut index = self.prev.index;
+        let mut bytes = 0_u64;
         for head in &heads {
             index = index.next();
             let term = self.term_at(index).ok_or(FillError::Beyond { index })?;
@@ -134,7 +136,10 @@ impl AppendRange {
             heads,
             leader_commit: self.leader_commit,
         };
-        let (to, term, stream, prev) = (self.to, self.term, self.stream, self.prev.index);
+        let to = self.to;
+        let term = self.term;
+        let stream = self.stream;
+        let prev = self.prev.index;
         Ok((message, AppendSent { to, term, stream, prev, last: index, bytes }))
     }
 }

@@ -27,7 +27,8 @@ pub(crate) enum TickOutcome {
 
 impl ElectionClock {
     pub(crate) fn new(options: &Options, seed: u64) -> Self {
-        let (min, max) = (options.election_ticks_min, options.election_ticks_max);
+        let min = options.election_ticks_min;
+        let max = options.election_ticks_max;
         let mut rng = SeededRng::new(seed);
         let timeout = rng.between(min, max);
         // A member that just started has no leader to wait for: only the jitter remains of the timeout.
@@ -60,7 +61,8 @@ impl ElectionClock {
         if (self.min, self.max) == (min, max) {
             return;
         }
-        (self.min, self.max) = (min, max);
+        self.min = min;
+        self.max = max;
         if !(min..=max).contains(&self.timeout) {
             self.timeout = self.rng.between(min, max).max(self.elapsed.saturating_add(1));
         }

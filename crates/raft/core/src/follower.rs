@@ -171,7 +171,8 @@ impl Follower {
 /// Whether an honest leader could have made this append: contiguous entries, terms that never fall nor exceed the
 /// leader's term, an unbroken digest chain, and bodies for commands alone.
 fn is_well_formed(append: &AppendEntries) -> bool {
-    let (mut previous, mut chain) = (append.prev, append.prev_chain);
+    let mut previous = append.prev;
+    let mut chain = append.prev_chain;
     for head in &append.heads {
         let next = previous.index.0.checked_add(1).map(LogIndex);
         let in_order = Some(head.position.index) == next && previous.term <= head.position.term;
@@ -179,14 +180,16 @@ fn is_well_formed(append: &AppendEntries) -> bool {
         if !in_order || !bodiless || !head.follows(chain) {
             return false;
         }
-        (previous, chain) = (head.position, head.chain);
+        previous = head.position;
+        chain = head.chain;
     }
     previous.term <= append.term
 }
 
 /// Whether this log has the entry before the heads of `append` (Raft paper, section 5.3).
 fn match_prev(member: &mut Member, from: NodeId, append: &AppendEntries) -> Result<(), AppendRefusal> {
-    let (prev, last) = (append.prev, member.log.last().position);
+    let prev = append.prev;
+    let last = member.log.last().position;
     let conflict = |term, first_index| {
         let hint = ConflictHint { term, first_index, last };
         Err(AppendRefusal::Conflict(AppendVerdict::Conflict { prev_index: prev.index, hint }))

@@ -143,7 +143,8 @@ impl Leader {
                 self.progress.remove(&node);
             }
         }
-        let (timeout, measured_max) = (member.commit_stall_ticks(), member.config.measured_ticks_max());
+        let timeout = member.commit_stall_ticks();
+        let measured_max = member.config.measured_ticks_max();
         for (&peer, progress) in &mut self.progress {
             if member.measures_faded() {
                 progress.fade();
@@ -215,7 +216,8 @@ impl Leader {
         }
         let options = member.options();
         let bytes = bodies.iter().fold(0_u64, |sum, body| sum.saturating_add(u64::from(body.bytes)));
-        let (bytes_before, entries_before) = (member.log.uncommitted_bytes(), member.uncommitted_entries());
+        let bytes_before = member.log.uncommitted_bytes();
+        let entries_before = member.uncommitted_entries();
         // Any single proposal fits when no entry is uncommitted, so that no proposal is too large for ever.
         let too_many_bytes = bytes_before > 0 && bytes_before.saturating_add(bytes) > options.uncommitted_bytes_max;
         let entries = entries_before.saturating_add(bodies.len() as u64);
@@ -228,7 +230,9 @@ impl Leader {
         if self.heartbeat == HeartbeatRound::Due || (self.reads.want_round() && self.may_read(member)) {
             self.begin_round(member);
         }
-        let (term, commit_index, held_by_all) = (member.term(), member.commit_index(), member.held_by_all);
+        let term = member.term();
+        let commit_index = member.commit_index();
+        let held_by_all = member.held_by_all;
         let readable = member.durability.issued_last();
         for (&peer, progress) in &mut self.progress {
             if !gets_entries(member, peer, self.first_index) {
@@ -255,7 +259,9 @@ impl Leader {
         if self.may_read(member) {
             self.reads.begin(self.round, member.commit_index());
         }
-        let (term, commit_index, held_by_all) = (member.term(), member.commit_index(), member.held_by_all);
+        let term = member.term();
+        let commit_index = member.commit_index();
+        let held_by_all = member.held_by_all;
         for (&peer, progress) in &mut self.progress {
             let commit = progress.heartbeat_commit(self.round, commit_index);
             self.removed_members.told(peer, self.round, |index| progress.knows_commit(index));
@@ -450,7 +456,8 @@ impl Leader {
     /// Appends a configuration, which is in force at once.
     fn append_membership(&mut self, member: &mut Member, membership: Membership) {
         member.append_own(EntryKind::Membership(Box::new(membership)), 0, BodyDigest::of(&[]));
-        let (last, timeout) = (member.log.last_index(), member.commit_stall_ticks());
+        let last = member.log.last_index();
+        let timeout = member.commit_stall_ticks();
         for (node, _) in member.membership().members().filter(|(node, _)| *node != member.id) {
             self.removed_members.cancel(node);
             self.progress.entry(node).or_insert_with(|| Progress::new(last, member.response_time_of(node)));

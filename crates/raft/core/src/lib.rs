@@ -66,7 +66,8 @@
 //! });
 //! let mut logs: [Vec<EntryHead>; 3] = Default::default();
 //! let mut network = VecDeque::new();
-//! let (mut proposed, mut applied) = (false, [LogIndex::ZERO; 3]);
+//! let mut proposed = false;
+//! let mut applied = [LogIndex::ZERO; 3];
 //!
 //! while applied.iter().any(|&index| index < LogIndex(2)) {
 //!     for (at, raft) in rafts.iter_mut().enumerate() {
@@ -96,7 +97,8 @@
 //!             }
 //!             network.extend(ready.messages.into_iter().map(|out| (ids[at], out.to, out.message)));
 //!             for range in ready.appends {
-//!                 let (prev, last) = (range.prev.index.0 as usize, range.last.0 as usize);
+//!                 let prev = range.prev.index.0 as usize;
+//!                 let last = range.last.0 as usize;
 //!                 let prev_chain = if prev == 0 { genesis } else { logs[at][prev - 1].chain };
 //!                 let (message, sent) = range.fill(prev_chain, logs[at][prev..last].to_vec()).expect("it is our log");
 //!                 network.push_back((ids[at], range.to, Message::AppendEntries(message)));

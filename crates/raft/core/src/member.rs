@@ -372,7 +372,8 @@ impl Member {
 
     /// Appends commands that this member creates as the leader of the present term.
     pub(crate) fn append_commands(&mut self, bodies: &[BodyHead]) {
-        let (term, mut last) = (self.term(), self.log.last());
+        let term = self.term();
+        let mut last = self.log.last();
         let heads = bodies.iter().map(move |body| {
             let position = Position { term, index: last.position.index.next() };
             let head = EntryHead::chained(last.chain, position, EntryKind::Command, body.bytes, body.digest);

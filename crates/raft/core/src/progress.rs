@@ -224,7 +224,8 @@ impl Progress {
 
     /// A large message to or from the follower has progressed.
     pub(crate) fn in_transit(&mut self, transit: TransitProgress) {
-        (self.silent_ticks, self.is_link_busy) = (0, true);
+        self.silent_ticks = 0;
+        self.is_link_busy = true;
         if transit == TransitProgress::Confirmed {
             self.delayed_round = self.begun_round;
             self.await_acknowledgement();
@@ -245,7 +246,8 @@ impl Progress {
         self.silent_ticks = self.silent_ticks.saturating_add(1);
         let behind = self.match_index < last && self.waiting_for.is_none();
         if !behind || self.is_fenced() || self.state == ReplicationState::Snapshot {
-            (self.frozen_ticks, self.freeze) = (0, FreezeAlarmState::Untold);
+            self.frozen_ticks = 0;
+            self.freeze = FreezeAlarmState::Untold;
             return ProgressDiagnosis::Nothing;
         }
         self.frozen_ticks = self.frozen_ticks.saturating_add(u32::from(!self.is_link_busy));
@@ -313,7 +315,8 @@ impl Progress {
         };
         let last = prev_index.plus(config.options().append_entries_max).min(readable);
         let known = [last, prev_index.next()].into_iter().find_map(|index| {
-            let (term, chain) = (log.term_at(index)?, log.chain_at(index)?);
+            let term = log.term_at(index)?;
+            let chain = log.chain_at(index)?;
             (prev_index < index).then_some(LogPoint { position: Position { term, index }, chain })
         });
         self.fill_state = AppendFillState::Out { prev: prev_index };
@@ -393,7 +396,8 @@ impl Progress {
 
     fn matched(&mut self, stream: StreamEpoch, match_index: LogIndex) {
         if self.match_index < match_index {
-            (self.frozen_ticks, self.freeze) = (0, FreezeAlarmState::Untold);
+            self.frozen_ticks = 0;
+            self.freeze = FreezeAlarmState::Untold;
         }
         // After a resend, an acknowledgement doesn't show how long the first attempt took.
         if let Some((timed, _, ticks)) = self.timed_entry.take_if(|(_, entry, _)| *entry <= match_index)

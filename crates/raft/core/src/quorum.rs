@@ -52,7 +52,8 @@ fn middle<T: Ord + Copy>(values: impl ExactSizeIterator<Item = T>) -> Option<T> 
     // Of n ascending values, the value at (n - 1) / 2 has n / 2 + 1 values at or above.
     let at = values.len().checked_sub(1)? / 2;
     // The leader asks for majorities with each answer of a follower: the values of few voters need no allocation.
-    let (mut few, mut many) = ([None; VOTERS_WITHOUT_ALLOCATION], Vec::new());
+    let mut few = [None; VOTERS_WITHOUT_ALLOCATION];
+    let mut many = Vec::new();
     let sorted = match few.get_mut(..values.len()) {
         Some(few) => {
             few.iter_mut().zip(values).for_each(|(slot, value)| *slot = Some(value));

@@ -184,7 +184,8 @@ impl Raft {
 
     /// The configuration in force, if the configuration or its standing changed since the last call.
     fn take_membership(&mut self) -> Option<ActiveMembership> {
-        let (member, told) = (&self.member, &self.told_membership);
+        let member = &self.member;
+        let told = &self.told_membership;
         let is_told = (told.index, told.membership_status) == (member.membership_index(), membership_status(member));
         // A committed configuration is never replaced in its place.
         if is_told && (told.membership_status == MembershipStatus::Committed || told.membership == *member.membership())
@@ -210,7 +211,8 @@ impl Raft {
     }
 
     fn receive(&mut self, from: NodeId, message: Message) {
-        let (named, own) = (message.term(), self.member.term());
+        let named = message.term();
+        let own = self.member.term();
         match message {
             Message::RequestVote(request) => self.receive_vote_request(from, request),
             Message::RequestVoteReply(reply) => self.receive_vote_reply(from, reply),
@@ -581,7 +583,8 @@ impl RoleState {
 }
 
 fn active_membership(member: &Member) -> ActiveMembership {
-    let (membership, index) = (member.membership().clone(), member.membership_index());
+    let membership = member.membership().clone();
+    let index = member.membership_index();
     ActiveMembership { membership, index, membership_status: membership_status(member) }
 }
 

@@ -95,7 +95,8 @@ impl RestoredState {
     /// Checks that the parts fit. Returns the configurations in force and the first commit index: all entries covered
     /// by the state machine or the compaction were committed.
     pub(crate) fn check(&self) -> Result<(MembershipHistory, LogIndex), RestoreError> {
-        let (anchor, last) = (self.anchor.position, self.last.position);
+        let anchor = self.anchor.position;
+        let last = self.last.position;
         if self.id == NodeId(0) {
             return Err(RestoreError::NoId);
         }
@@ -122,7 +123,8 @@ impl RestoredState {
     }
 
     fn check_terms(&self) -> Result<(), RestoreError> {
-        let (anchor, last) = (self.anchor.position, self.last.position);
+        let anchor = self.anchor.position;
+        let last = self.last.position;
         let begins = match self.terms.first() {
             None => anchor == last && self.anchor.chain == self.last.chain,
             Some(first) => anchor.index.0.checked_add(1) == Some(first.index.0) && anchor.term <= first.term,

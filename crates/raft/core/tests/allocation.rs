@@ -32,7 +32,8 @@ fn each_kind_of_buffer_that_is_not_given_back_is_allocated_in_every_round() {
 
 #[test]
 fn spare_buffers_are_no_part_of_the_state() {
-    let (mut recycling, mut plain) = (Group::elected(3, ALL), Group::elected(3, &[]));
+    let mut recycling = Group::elected(3, ALL);
+    let mut plain = Group::elected(3, &[]);
     for entries in [1, 250, 3, 64, 1] {
         recycling.round(entries);
         plain.round(entries);
@@ -181,7 +182,8 @@ impl Member {
                 self.step(Input::Persisted(receipt));
             }
             for range in ready.appends.drain(..) {
-                let (prev, last) = (range.prev.index.0 as usize, range.last.0 as usize);
+                let prev = range.prev.index.0 as usize;
+                let last = range.last.0 as usize;
                 let chain = self.log[..prev].last().map_or(self.genesis, |head| head.chain);
                 let heads = self.log[prev..last].to_vec();
                 let (message, append) = self.count(|_| range.fill(chain, heads)).unwrap();

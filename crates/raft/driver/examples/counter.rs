@@ -73,7 +73,8 @@ fn random() -> u64 {
 }
 
 fn start(network: &Network, identity: Peer, membership: &Membership) -> Result<Member, Box<dyn Error>> {
-    let (group, cluster) = (GroupId(0), ClusterId::from_bytes([7; 16]));
+    let group = GroupId(0);
+    let cluster = ClusterId::from_bytes([7; 16]);
     let birth = Anchor { position: Position::ZERO, chain: ChainDigest::genesis(cluster, group, membership) };
     let mut log = MemoryDisk::new().open();
     log.create_group(group, birth)?;

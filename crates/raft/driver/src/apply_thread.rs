@@ -473,7 +473,8 @@ fn report_flush<O, E>(shared: &DriverShared<O, E>, flushed: Result<Anchor, Flush
 }
 
 fn fail<O, E>(shared: &DriverShared<O, E>, reason: &StopReason) {
-    let (node, group) = (shared.node.0, shared.group.0);
+    let node = shared.node.0;
+    let group = shared.group.0;
     let _ = shared.inbox.push(InboxItem::Failed(reason.clone()));
     error!(node, group, error = reason as &dyn core::error::Error, "apply_failed");
 }

@@ -75,7 +75,8 @@ impl Compaction {
 
     /// Compacts from half of `limit` on, and keeps at most a quarter for lagging members.
     pub(crate) fn set_limit(&mut self, limit: Option<u64>) {
-        let (configured, bytes) = (self.configured, limit.unwrap_or(u64::MAX));
+        let configured = self.configured;
+        let bytes = limit.unwrap_or(u64::MAX);
         self.limit = limit;
         self.policy = CompactionPolicy {
             entries_max: configured.entries_max.min(bytes / 2 / ENTRY_BYTES_MIN),
@@ -128,7 +129,8 @@ impl Compaction {
         self.last = self.last.min(from.previous());
         let mut cut = 0;
         while let Some((_, bytes)) = self.marks.pop_back_if(|(index, _)| from <= *index) {
-            (self.bytes, cut) = (self.bytes.saturating_sub(bytes), bytes);
+            self.bytes = self.bytes.saturating_sub(bytes);
+            cut = bytes;
         }
         if self.marks.back().map_or(self.anchor, |(index, _)| *index) < self.last {
             self.appended(self.last, cut);
@@ -139,7 +141,8 @@ impl Compaction {
     pub(crate) fn found(&mut self, sizes: &[(LogIndex, u64)]) {
         let last = self.last;
         if sizes.last().is_some_and(|(index, _)| *index == last) {
-            (self.bytes, self.marks) = (0, VecDeque::new());
+            self.bytes = 0;
+            self.marks = VecDeque::new();
             sizes.iter().for_each(|(index, bytes)| self.appended(*index, *bytes));
         }
     }
@@ -212,7 +215,8 @@ impl Compaction {
         let (last, appended_bytes) = core::mem::replace(&mut self.at_last_step, (self.last, self.appended_bytes));
         let bytes_max = STEP_BYTES + 2 * (self.appended_bytes - appended_bytes);
         let entries_max = STEP_ENTRIES + 2 * self.last.since(last);
-        let (mut end, mut bytes) = (self.anchor, 0);
+        let mut end = self.anchor;
+        let mut bytes = 0;
         for (index, marked) in &self.marks {
             bytes += marked;
             if bytes > bytes_max && self.anchor < end {

@@ -91,7 +91,8 @@ impl ConditionReports {
     /// Takes a report that arrives when this member has applied `applied`.
     pub(crate) fn take(&mut self, now: u64, from: NodeId, condition: MemberCondition, applied: LogIndex) {
         let report = self.members.entry(from).or_default();
-        (report.tick, report.condition) = (now, condition);
+        report.tick = now;
+        report.condition = condition;
         report.lead.update(now, condition.applied, applied);
         report.lag.update(now, applied, condition.applied);
     }

@@ -22,7 +22,8 @@ impl Damage {
     /// Notes a failed read of the entry at `index`. Returns whether an alarm is due.
     pub(crate) fn add(&mut self, now: u64, index: LogIndex, error: String) -> bool {
         if self.entries.is_empty() {
-            (self.since, self.failures) = (now, 0);
+            self.since = now;
+            self.failures = 0;
         }
         self.entries.insert(index, error);
         self.next_read = now + (RETRY_TICKS << self.failures.min(DOUBLINGS_MAX));

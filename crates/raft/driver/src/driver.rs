@@ -173,7 +173,8 @@ impl Driver {
         let (membership_index, membership) = stored.unwrap_or((membership_index, membership));
         let first_change = state.memberships.first().map(|(at, _)| at.index);
         let reader = log.reader();
-        let (anchor, last) = (state.anchor.position.index, state.last.position.index);
+        let anchor = state.anchor.position.index;
+        let last = state.last.position.index;
         let log_sizes = if log_sizes.is_empty() { measure(&*reader, group, anchor, last) } else { log_sizes };
         let persisted =
             PersistedState { node, group, log: state, applied, membership, membership_index, reader: &*reader };
@@ -336,7 +337,8 @@ fn end<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread, r
 impl<O: Send, G: AppendGate> DriverLoop<O, G> {
     /// Feeds `items` to the replica and performs the effects. Breaks with the reason to stop.
     fn turn(&mut self, items: &mut VecDeque<InboxItem<O, G::Event>>, apply: &ApplyThread) -> ControlFlow<StopReason> {
-        let (mut reads, mut failure) = (Vec::new(), None);
+        let mut reads = Vec::new();
+        let mut failure = None;
         for item in items.drain(..) {
             match item {
                 InboxItem::Read(follower_read, responder) => {
@@ -473,7 +475,8 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
             }
             Effect::ReadEntries { request, first, last, bytes_max } => {
                 trace!("range_read");
-                let (group, client) = (self.shared.group, Arc::clone(&self.client));
+                let group = self.shared.group;
+                let client = Arc::clone(&self.client);
                 self.log.read(ReadJob { group, request, first, last, bytes_max, client });
             }
             Effect::Apply(range) => {
@@ -507,7 +510,8 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
             }
             Effect::MembershipChanged(active_membership) => {
                 let ActiveMembership { membership, index, membership_status } = &active_membership;
-                let (voters, joint) = (membership.voters.len(), membership.is_joint());
+                let voters = membership.voters.len();
+                let joint = membership.is_joint();
                 let learners = membership.learners.len();
                 info!(index = index.0, standing = ?membership_status, voters, learners, joint, "changed_membership");
                 self.shared.membership.send_replace(active_membership);

@@ -516,7 +516,8 @@ impl<O, E> DriverShared<O, E> {
     }
 
     fn check_size(&self, body: &Bytes) -> Result<(), ProposeError> {
-        let (bytes, bytes_max) = (body.len() as u64, u64::from(self.capacity.bytes_max));
+        let bytes = body.len() as u64;
+        let bytes_max = u64::from(self.capacity.bytes_max);
         if bytes > bytes_max {
             return Err(self.not_proposed(NotProposed::TooLarge { bytes, bytes_max }));
         }

@@ -93,7 +93,8 @@ impl<O, E> Inbox<O, E> {
             waker: None,
             ended: false,
         };
-        let (arrived, freed) = (Condvar::new(), Notify::new());
+        let arrived = Condvar::new();
+        let freed = Notify::new();
         Self { waiting: Mutex::new(waiting), arrived, freed, messages_max, message_bytes_max }
     }
 

@@ -87,7 +87,8 @@
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let (node, group) = (NodeId(1), GroupId(0));
+//! let node = NodeId(1);
+//! let group = GroupId(0);
 //! let membership = Membership::of_voters([(node, Incarnation::from_bytes([1; 16]))]);
 //! let chain = ChainDigest::genesis(ClusterId::from_bytes([2; 16]), group, &membership);
 //! let birth = Anchor { position: Position::ZERO, chain };

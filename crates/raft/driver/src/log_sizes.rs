@@ -10,7 +10,8 @@ use crate::held_appends::body_bytes;
 ///
 /// The list ends early at an unreadable entry, which whoever needs that entry will report.
 pub(crate) fn measure(log: &dyn LogReader, group: GroupId, anchor: LogIndex, last: LogIndex) -> Vec<(LogIndex, u64)> {
-    let (mut sizes, mut end) = (Vec::new(), anchor);
+    let mut sizes = Vec::new();
+    let mut end = anchor;
     while end < last
         && let Ok(entries) = log.entries(group, end.next(), last, STEP_BYTES / 2)
         && let Some(entry) = entries.last()

@@ -93,7 +93,8 @@ impl LogThread {
         store: Box<dyn LogStore>,
         mut delay: impl FnMut() -> D + Send,
     ) -> Result<(Self, impl Future<Output = ()> + Send), StartLogError> {
-        let ((jobs, mut waiting), mut writer) = (unbounded_channel(), None);
+        let (jobs, mut waiting) = unbounded_channel();
+        let mut writer = None;
         let log = Self::with_writer(store, |made| {
             writer = Some(made);
             Ok((LogJobRunner::Polled(jobs), None))
@@ -268,7 +269,8 @@ impl LogWriter {
 
     /// Carries out jobs with one sync for all batches up to a reset.
     fn carry_out(&mut self, jobs: impl IntoIterator<Item = LogJob>) {
-        let (mut batches, mut compactions) = (Vec::new(), Vec::new());
+        let mut batches = Vec::new();
+        let mut compactions = Vec::new();
         for job in jobs {
             match job {
                 LogJob::Register { group, client } => self.register(group, client),

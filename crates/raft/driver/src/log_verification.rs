@@ -79,8 +79,9 @@ impl LogVerification {
 
     fn go_on(&mut self, verification_state: VerificationState) -> Option<VerificationStep> {
         let LogContradiction { position, ours, .. } = verification_state.contradiction;
-        let (request, first, last) =
-            (verification_state.request, verification_state.hashed.position.index.next(), position.index);
+        let request = verification_state.request;
+        let first = verification_state.hashed.position.index.next();
+        let last = position.index;
         if first <= last {
             self.verification_state = Some(verification_state);
             return Some(VerificationStep::Read { request, first, last });
@@ -102,7 +103,8 @@ impl VerificationState {
             return Some(next);
         }
         for entry in entries {
-            let (next, head) = (self.hashed.position.index.next(), &entry.head);
+            let next = self.hashed.position.index.next();
+            let head = &entry.head;
             if head.position.index != next || !entry.body_matches_head() || !head.follows(self.hashed.chain) {
                 return Some(next);
             }

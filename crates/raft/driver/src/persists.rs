@@ -98,7 +98,8 @@ impl InFlightPersists {
     const fn rewind(&mut self, tick: u64) {
         self.oldest_since = tick;
         self.stall = StallState::Untold;
-        (self.others_had, self.overtaken_at) = (None, None);
+        self.others_had = None;
+        self.overtaken_at = None;
     }
 }
 

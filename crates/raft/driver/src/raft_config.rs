@@ -152,7 +152,8 @@ impl RaftConfig {
         let tick = [10, 5, 2].map(Duration::from_millis).into_iter().find(divides).unwrap_or(MILLISECOND);
 
         let mut config = DriverConfig::default();
-        let (usual, finer) = (Options::default(), ticks(config.tick, tick));
+        let usual = Options::default();
+        let finer = ticks(config.tick, tick);
         let core = self.core_config(tick, usual.commit_stall_ticks * finer);
         config.replica.core = core.map_err(|error| RaftConfigError(ConfigProblem::Core(error)))?;
         config.tick = tick;
@@ -192,7 +193,9 @@ impl RaftConfig {
     }
 
     fn check(&self) -> Result<(), ConfigProblem> {
-        let (heartbeat, min, max) = (self.heartbeat_interval, self.election_timeout_min, self.election_timeout_max);
+        let heartbeat = self.heartbeat_interval;
+        let min = self.election_timeout_min;
+        let max = self.election_timeout_max;
         for (field, time) in [
             ("heartbeat_interval", heartbeat),
             ("election_timeout_min", min),

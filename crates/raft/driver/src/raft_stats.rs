@@ -46,7 +46,8 @@ impl RaftStats {
     /// The figures of a driver's member. `log_size` and `commit_index` may be a tick old; the others are current.
     #[must_use]
     pub fn of<SM: StateMachine, G: AppendGate>(driver: &DriverHandle<SM, G>) -> Self {
-        let (status, last_applied) = (driver.status(), driver.applied_index());
+        let status = driver.status();
+        let last_applied = driver.applied_index();
         let RoleStatus { role: state, term, leader } = *driver.roles().borrow();
         let commit_index = status.commit_index().max(last_applied);
         Self { node_id: driver.node(), state, term, leader, log_size: status.log_entries, commit_index, last_applied }

@@ -88,7 +88,8 @@ impl PendingRanges {
         }
         // The digest at `prev` is in the entry there, so the read includes that entry.
         let first = if chain.is_some() { first } else { range.prev.index };
-        let (request, last) = (self.next_request(), range.last.min(durable).max(first));
+        let request = self.next_request();
+        let last = range.last.min(durable).max(first);
         let entries = last.next().since(first);
         let bytes_max = range.bytes_max.saturating_add(entries.saturating_mul(ENTRY_OVERHEAD_BYTES));
         let to = range.to;

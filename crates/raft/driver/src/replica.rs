@@ -137,7 +137,8 @@ impl<G: AppendGate> Replica<G> {
     /// When the parts of `restored` contradict each other.
     pub fn new(options: ReplicaOptions, seed: u64, restored: RestoredState, gate: G) -> Result<Self, RestoreError> {
         let anchor = Anchor { position: restored.anchor.position, chain: restored.anchor.chain };
-        let (group, last) = (restored.group, restored.last.position.index);
+        let group = restored.group;
+        let last = restored.last.position.index;
         let role = RoleStatus { role: Role::Follower, term: restored.hard_state.term, leader: None };
         let tail_bytes = restored.tail.iter().map(|head| u64::from(head.body_bytes)).sum();
         let mut compaction = Compaction::new(options.compaction, anchor.position.index);

@@ -135,7 +135,8 @@ pub enum ReconcileError {
 pub fn reconcile(store: &mut dyn LogStore, group: GroupId, applied: Anchor) -> Result<ReconciledState, ReconcileError> {
     let state = store.load(group).map_err(|source| ReconcileError::Load { group, source })?;
     let Some(state) = state else { return Ok(ReconciledState::AsFound) };
-    let (index, anchor) = (applied.position.index, state.anchor.position.index);
+    let index = applied.position.index;
+    let anchor = state.anchor.position.index;
     if index <= anchor {
         return Ok(ReconciledState::AsFound);
     }
@@ -162,7 +163,9 @@ pub fn reconcile(store: &mut dyn LogStore, group: GroupId, applied: Anchor) -> R
 /// See [`RestoreFailure`].
 pub fn restore(persisted: PersistedState<'_>) -> Result<RestoredState, RestoreFailure> {
     let PersistedState { node, group, log, applied, membership, membership_index, reader } = persisted;
-    let (position, anchor, last) = (applied.position, log.anchor, log.last);
+    let position = applied.position;
+    let anchor = log.anchor;
+    let last = log.last;
     if position.index < anchor.position.index {
         return Err(RestoreFailure::Gap { applied: position, anchor: anchor.position });
     }
@@ -217,7 +220,9 @@ impl LogSource<'_> {
     }
 
     fn heads(&self, first: LogIndex, last: LogIndex) -> Result<Vec<EntryHead>, RestoreFailure> {
-        let (group, mut next, mut heads) = (self.group, first, Vec::new());
+        let group = self.group;
+        let mut next = first;
+        let mut heads = Vec::new();
         while next <= last {
             let entries = self
                 .reader

@@ -14,7 +14,8 @@ pub(crate) struct StuckFollowers {
 impl StuckFollowers {
     /// The last applied entry in the log for which a follower has reported a wait for `timeout` ticks.
     pub(crate) fn overdue(&mut self, now: u64, status: &Status, timeout: u64) -> Option<LogIndex> {
-        let (before, mut overdue) = (core::mem::take(&mut self.waits), None);
+        let before = core::mem::take(&mut self.waits);
+        let mut overdue = None;
         let in_log = status.anchor.index.next()..=status.applied_index;
         for (&node, progress) in &status.progress {
             let Some(index) = progress.waiting_for.filter(|index| in_log.contains(index)) else { continue };

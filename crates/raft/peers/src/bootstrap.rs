@@ -63,7 +63,8 @@ impl<K: Ord + Clone> Bootstrap<K> {
         if round.values().any(|found| matches!(found, BootstrapResponse::Running { .. })) {
             return BootstrapDecision::AwaitAdmission;
         }
-        let (mut empty, mut copies) = (BTreeMap::new(), Vec::new());
+        let mut empty = BTreeMap::new();
+        let mut copies = Vec::new();
         for member in &self.listed {
             let incarnation = match round.get(member) {
                 _ if *member == self.own => self.incarnation,

@@ -26,7 +26,8 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
     declines_leadership: impl Fn() -> bool,
 ) {
     let shared = &requests.shared;
-    let (mut conditions, mut roles) = (shared.driver.condition(), shared.driver.roles());
+    let mut conditions = shared.driver.condition();
+    let mut roles = shared.driver.roles();
     loop {
         let mut condition = *conditions.borrow_and_update();
         let RoleStatus { leader, term, .. } = *roles.borrow_and_update();
@@ -76,8 +77,9 @@ fn encode(group: GroupId, condition: MemberCondition) -> Bytes {
 pub(crate) fn decode(group: GroupId, frame: &[u8]) -> Option<MemberCondition> {
     let mut frame = frame.strip_prefix(PREFIX)?;
     frame.try_get_u32_le().ok().filter(|found| *found == group.0)?;
-    let (mut condition, applied, flags) =
-        (MemberCondition::default(), frame.try_get_u64_le().ok()?, frame.try_get_u8().ok()?);
+    let mut condition = MemberCondition::default();
+    let applied = frame.try_get_u64_le().ok()?;
+    let flags = frame.try_get_u8().ok()?;
     condition.applied = LogIndex(applied);
     condition.is_log_full = flags & LOG_FULL != 0;
     condition.is_obstructed = flags & OBSTRUCTED != 0;

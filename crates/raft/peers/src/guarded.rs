@@ -198,7 +198,8 @@ impl GuardedTransport {
     }
 
     fn repeat_notices(&self) {
-        let (now, mut waiting) = (Instant::now(), Vec::new());
+        let now = Instant::now();
+        let mut waiting = Vec::new();
         for link in self.links.lock().values_mut().filter(|link| link.next_repeat().is_some_and(|due| due <= now)) {
             link.notified = now;
             waiting.push(link.peer);

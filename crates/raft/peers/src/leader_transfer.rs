@@ -48,7 +48,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         plan: &P,
         deadline: Instant,
     ) -> Result<NodeId, P::Error> {
-        let (mut roles, time_max, mut has_asked) = (self.driver().roles(), self.shared.request_timeout, false);
+        let mut roles = self.driver().roles();
+        let time_max = self.shared.request_timeout;
+        let mut has_asked = false;
         loop {
             let target = match plan.target() {
                 Err(error) if P::is_temporary(&error) && Instant::now() < deadline => None,

@@ -86,7 +86,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     ) -> Result<MembersOutcome, MembersError> {
         let deadline = Instant::now() + within;
         let mut memberships = self.driver().memberships();
-        let (mut outcome, mut reason) = (MembersOutcome::AlreadySo, MembersObstacle::NoLeader);
+        let mut outcome = MembersOutcome::AlreadySo;
+        let mut reason = MembersObstacle::NoLeader;
         let no_change = MembershipChange::Reconfigure { promote: BTreeSet::new(), remove: BTreeSet::new() };
         let mut question = change;
         loop {
@@ -101,7 +102,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             match response.filter(|_| !fence.is_up()) {
                 Some(ChangeMembersResult::AlreadySo) => return Ok(outcome),
                 Some(ChangeMembersResult::Begun { .. }) => {
-                    (outcome, reason) = (MembersOutcome::Changed, MembersObstacle::UnderWay);
+                    outcome = MembersOutcome::Changed;
+                    reason = MembersObstacle::UnderWay;
                 }
                 // The change was reverted, was completed, or is committed and not finished. An empty change succeeds
                 // once no other is under way.

@@ -112,13 +112,15 @@ impl PartTransfers {
     /// Takes a part or a receipt, without its [`MAGIC`]. `None` if it is malformed or doesn't continue a frame.
     pub(crate) fn receive(&self, from: NodeId, mut part: &[u8]) -> Option<PartOutcome> {
         let header = PartHeader::decode(&mut part).filter(|header| header.group == self.group)?;
-        let (now, mut links) = (Instant::now(), self.links.lock());
+        let now = Instant::now();
+        let mut links = self.links.lock();
         let link = links.entry(from).or_default();
         let transit = match header.kind {
             PartKind::Append => TransitProgress::AppendArriving,
             PartKind::Forward => TransitProgress::RequestArriving,
             PartKind::Receipt => {
-                (link.progressed, link.confirmed) = (Some(now), Some(now));
+                link.progressed = Some(now);
+                link.confirmed = Some(now);
                 return Some(PartOutcome { progress: Some((header.term, TransitProgress::Confirmed)), frame: None });
             }
         };
@@ -132,7 +134,8 @@ impl PartTransfers {
         arriving.next.offset = end;
         let is_slow = now.duration_since(arriving.reported) >= REPORT_INTERVAL;
         if is_slow {
-            (arriving.reported, link.progressed) = (now, Some(now));
+            arriving.reported = now;
+            link.progressed = Some(now);
         }
         let frame = link.arriving.take_if(|_| end == header.length).map(|complete| complete.bytes.into());
         drop(links);

@@ -84,7 +84,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// # Errors
     /// See [`VotersError`].
     pub async fn change_voters(&self, goal: &VoterGoal, link: &(impl VoterLink + Sync)) -> Result<(), VotersError> {
-        let (mut memberships, within) = (self.driver().memberships(), self.shared.request_timeout);
+        let mut memberships = self.driver().memberships();
+        let within = self.shared.request_timeout;
         let first = memberships.borrow().membership.clone();
         let first_voters = if first.is_joint() { first.outgoing } else { first.voters };
         let mut deadline = Instant::now() + within;
@@ -135,7 +136,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         based_on: LogIndex,
         respond: F,
     ) -> Option<impl Future<Output = ()> + Send + use<SM, G, F>> {
-        let (requests, permit) = (self.clone(), Arc::clone(&self.shared.serving).try_acquire_owned().ok()?);
+        let requests = self.clone();
+        let permit = Arc::clone(&self.shared.serving).try_acquire_owned().ok()?;
         Some(async move {
             if let Some(refusal) = requests.begin_voter_change(voters, based_on).await {
                 respond(refusal);
@@ -155,7 +157,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         based_on: LogIndex,
         link: &(impl VoterLink + Sync),
     ) -> AttemptOutcome {
-        let (shared, leader) = (&self.shared, self.driver().roles().borrow().leader);
+        let shared = &self.shared;
+        let leader = self.driver().roles().borrow().leader;
         let response = match leader {
             Some(leader) if leader == shared.own.node => self.begin_voter_change(voters, based_on).await,
             Some(leader)

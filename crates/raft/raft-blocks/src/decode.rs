@@ -12,7 +12,8 @@ impl<B: Backend> Replica<B> {
     /// `None` if a command or a block is invalid.
     pub(crate) fn decode(&self, encoded: impl Iterator<Item = EncodedCommand>) -> Option<Vec<B::Command>> {
         // `None` stands for the next of the puts.
-        let (mut commands, mut puts) = (Vec::new(), Vec::new());
+        let mut commands = Vec::new();
+        let mut puts = Vec::new();
         for EncodedCommand { bytes, original, .. } in encoded {
             commands.push(if let Some(original) = original {
                 Some(self.detach(*original.downcast().ok()?)?)

@@ -57,7 +57,8 @@ fn next_entry<S: CidStore>(
     commands: &mut core::iter::Peekable<impl Iterator<Item = Result<CidCommand<S>, BlockError>>>,
 ) -> Result<Vec<CidCommand<S>>, BlockError> {
     let size = |command: &CidCommand<S>| COMMAND_OVERHEAD_BYTES + command.bytes().map_or(0, Bytes::len);
-    let (mut entry, mut bytes) = (Vec::new(), 0);
+    let mut entry = Vec::new();
+    let mut bytes = 0;
     while entry.len() < ENTRY_COMMANDS_MAX
         && let Some(command) =
             commands.next_if(|next| bytes == 0 || next.as_ref().map_or(0, size) + bytes <= ENTRY_BYTES)

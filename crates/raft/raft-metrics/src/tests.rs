@@ -58,7 +58,8 @@ async fn single() -> Node {
 
 /// Three connected members with the label `id`. The leader comes first.
 async fn three() -> [Node; 3] {
-    let (network, members) = (Network::new(), "1=a:1,2=b:1,3=c:1");
+    let network = Network::new();
+    let members = "1=a:1,2=b:1,3=c:1";
     let mut nodes =
         [start(1, members, &network).await, start(2, members, &network).await, start(3, members, &network).await];
     for node in &nodes {
@@ -80,7 +81,8 @@ async fn next_status() {
 
 /// The value of a series as the exporter prints it, without the prefix `blockraft_` and without quotes.
 fn value(recorder: &PrometheusRecorder, series: &str) -> String {
-    let (page, start) = (recorder.handle().render().replace('"', ""), format!("blockraft_{series} "));
+    let page = recorder.handle().render().replace('"', "");
+    let start = format!("blockraft_{series} ");
     let found = page.lines().find_map(|line| line.strip_prefix(&start));
     found.unwrap_or_else(|| panic!("no {series} in\n{page}")).to_owned()
 }
@@ -323,7 +325,8 @@ async fn every_metric_has_a_help_text_and_is_in_the_manual_with_its_type() {
     let page = recorder.handle().render();
     let manual =
         |name| std::fs::read_to_string(format!("{}/../../../docs/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let (own, of_ipfs_node) = (manual("rust/metrics.md"), manual("reference/metrics.md"));
+    let own = manual("rust/metrics.md");
+    let of_ipfs_node = manual("reference/metrics.md");
 
     let mut new = BTreeSet::new();
     for (name, kind) in page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' ')) {

@@ -126,7 +126,9 @@ impl<A: App> TransferPlan for LeaderTransfer<'_, A> {
     const REPEATS: bool = true;
 
     fn target(&self) -> Result<NodeId, Error> {
-        let (to, leader, peers) = (self.to, self.running.role().leader, self.running.peers());
+        let to = self.to;
+        let leader = self.running.role().leader;
+        let peers = self.running.peers();
         if leader == Some(to) {
             return Ok(to);
         }

@@ -97,7 +97,8 @@ impl Admission {
         let is_behind = self.request_timeout.mul_f64(OWN_BACKLOG_MAX) < self.backlog.own_work();
         let tried = self.tried(now);
         let Some(own_cost) = self.estimator.cost() else {
-            let (commands, per_command) = (BATCHES * tried, Duration::ZERO);
+            let commands = BATCHES * tried;
+            let per_command = Duration::ZERO;
             let is_closed = is_behind || pending.batches >= BATCHES;
             return AdmissionWindow {
                 commands,

@@ -31,7 +31,8 @@ impl AppliedState {
     /// The state before the first entry.
     pub(crate) fn new(genesis: Membership) -> Self {
         let Anchor { position, chain } = birth(&genesis);
-        let (membership_index, executed) = (LogIndex::ZERO, BTreeMap::new());
+        let membership_index = LogIndex::ZERO;
+        let executed = BTreeMap::new();
         Self { position, chain, membership: genesis, membership_index, executed, is_installed: false }
     }
 
@@ -40,9 +41,12 @@ impl AppliedState {
     }
 
     pub(crate) fn advance(&mut self, head: &EntryHead) {
-        (self.position, self.chain, self.is_installed) = (head.position, head.chain, false);
+        self.position = head.position;
+        self.chain = head.chain;
+        self.is_installed = false;
         if let EntryKind::Membership(membership) = &head.kind {
-            (self.membership, self.membership_index) = ((**membership).clone(), head.position.index);
+            self.membership = (**membership).clone();
+            self.membership_index = head.position.index;
             self.executed.retain(|node, _| membership.incarnation(*node).is_some());
         }
     }

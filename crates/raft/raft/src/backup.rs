@@ -258,7 +258,8 @@ fn description(files: &dyn FileStore) -> io::Result<Option<(Description, u64)>> 
     if checked_file::open_up_to::<AppliedState>(WITHOUT_BLOCKS_FORMAT, files, RECEIVED)?.0 < DESCRIBED_FORMAT {
         return Ok(None);
     }
-    let (end, mut length) = (files.length(RECEIVED)?.saturating_sub(CHECKSUM_BYTES as u64 + 4), [0; 4]);
+    let end = files.length(RECEIVED)?.saturating_sub(CHECKSUM_BYTES as u64 + 4);
+    let mut length = [0; 4];
     files.read_at(RECEIVED, end, &mut length)?;
     let length = u32::from_le_bytes(length);
     let start = end.checked_sub(length.into()).ok_or(io::ErrorKind::InvalidData)?;
@@ -338,9 +339,11 @@ pub(crate) fn adopt(
 }
 
 fn rewrite(source: Arc<dyn FileStore>, files: &Arc<dyn FileStore>, genesis: Membership) -> io::Result<()> {
-    let (mut header, described) = (AppliedState::new(genesis), description(source.as_ref())?);
+    let mut header = AppliedState::new(genesis);
+    let described = description(source.as_ref())?;
     let (position, ..) = open(source.as_ref())?;
-    (header.position, header.is_installed) = (position, true);
+    header.position = position;
+    header.is_installed = true;
     let body = Snapshot::of_bytes(move |out| io::copy(&mut open(source.as_ref())?.2, out).map(drop));
     checked_file::write(files.as_ref(), RESTORING, &header, body)?;
     if let Some(((_, items), _)) = described {

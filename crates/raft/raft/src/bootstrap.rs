@@ -43,7 +43,8 @@ impl BootstrapTask<'_> {
         }
         let earliest = Instant::now() + delay;
         let mut bootstrap = Bootstrap::new(self.own.node, self.own.incarnation, self.listed.keys().copied().collect());
-        let (mut number, mut reminder) = (self.own.boot.0, earliest + FIRST_REMINDER);
+        let mut number = self.own.boot.0;
+        let mut reminder = earliest + FIRST_REMINDER;
         loop {
             number = number.wrapping_add(1);
             let round = self.ask_all(number).await?;
@@ -105,7 +106,8 @@ impl BootstrapTask<'_> {
         let peers = self.transport.peers().into_iter();
         let mut awaited: BTreeSet<NodeId> = peers.filter_map(|peer| Some(peer.connected?.node)).collect();
         awaited.iter().for_each(|node| self.ask(*node, number));
-        let (began, mut responses) = (Instant::now(), BootstrapRound::new());
+        let began = Instant::now();
+        let mut responses = BootstrapRound::new();
         loop {
             let elapsed = began.elapsed();
             if elapsed >= ROUND_TIME_MAX || awaited.is_empty() && elapsed >= ROUND_TIME_MIN {

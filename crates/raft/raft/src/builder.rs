@@ -311,7 +311,8 @@ impl<A: App> Builder<A> {
         let needs_no_peer =
             opened.identity.genesis.is_some() || has_backup || listed.len() == 1 && opened.files.blocks();
         let reason = ErrorKind::Failed.saying("this member's task has panicked, or its runtime has ended");
-        let (mut notice, files) = (StopNotice { shared: Arc::clone(&shared), reason }, Arc::clone(&opened.files));
+        let mut notice = StopNotice { shared: Arc::clone(&shared), reason };
+        let files = Arc::clone(&opened.files);
         spawn(Box::pin(async move {
             let run = |tasks| {
                 Member { protocol, own, listed, config, priority, shared, files, transport, known, policy, tasks }

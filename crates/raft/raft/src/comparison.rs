@@ -70,7 +70,8 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "hash_kv", alias = "checksum")]
     pub async fn compare_replicas(&self) -> Result<Comparison, Error> {
         let running = self.in_time(self.caught_up()).await?;
-        let (own, digests) = (self.shared().writes.own, &running.machine.digests);
+        let own = self.shared().writes.own;
+        let digests = &running.machine.digests;
         let mut count = digests.count.lock().await;
         *count += 1;
         let token = own.boot.0.wrapping_add(*count);
@@ -103,7 +104,8 @@ impl<'a, A: App> ComparisonPoll<'a, A> {
 
     async fn run(mut self) -> Result<Comparison, Error> {
         self.repeat_while(Option::is_none).await;
-        let (running, marker) = (self.running, batch::marker(self.running.driver.node(), self.token));
+        let running = self.running;
+        let marker = batch::marker(self.running.driver.node(), self.token);
         let propose = async {
             while send_until_refused(running, &marker, Duration::ZERO, || true).await.is_some() {
                 sleep(RETRY_PAUSE).await;
@@ -121,7 +123,8 @@ impl<'a, A: App> ComparisonPoll<'a, A> {
     /// Polls until no connected member is awaited, or nobody has been hashing for the request timeout.
     async fn repeat_while(&mut self, is_awaited: impl Fn(&Option<DigestProgress>) -> bool) {
         let (RunningMember { transport, machine, driver, .. }, token) = (self.running, self.token);
-        let (own, mut active) = (driver.node(), Instant::now());
+        let own = driver.node();
+        let mut active = Instant::now();
         let question = Message::CompareFingerprints { token };
         while active.elapsed() < self.running.request_timeout {
             let awaited = |node: &NodeId| self.members.get(node).is_some_and(&is_awaited);

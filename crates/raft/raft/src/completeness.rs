@@ -45,8 +45,11 @@ impl<A: App> RunningMember<A> {
         let Some(store) = &self.store else { return Ok(()) };
         store.recheck_lost();
         let first_token = self.health.block_questions.fetch_add(1, Ordering::Relaxed) + 1;
-        let (goal, mut earlier, mut progressed) = (self.committed(), BTreeMap::new(), Instant::now());
-        let (mut pause, all) = (PAUSE_MIN, &holders.promoted | &holders.voters);
+        let goal = self.committed();
+        let mut earlier = BTreeMap::new();
+        let mut progressed = Instant::now();
+        let mut pause = PAUSE_MIN;
+        let all = &holders.promoted | &holders.voters;
         loop {
             let shortfall = |id: &NodeId| Some((*id, self.shortfall(*id, first_token, goal)?));
             let lacking: BTreeMap<NodeId, IncompleteReason> = all.iter().filter_map(shortfall).collect();

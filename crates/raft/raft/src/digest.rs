@@ -59,13 +59,15 @@ impl DigestService {
         if let Some(request) = requests.get(&requester).filter(|request| request.token == token) {
             return (request.progress.lock().clone(), None);
         }
-        let (progress, (sender, frozen)) = (Arc::new(Mutex::new(DigestProgress::Ready)), oneshot::channel());
+        let progress = Arc::new(Mutex::new(DigestProgress::Ready));
+        let (sender, frozen) = oneshot::channel();
         let wanted = Arc::downgrade(&progress);
         requests.insert(requester, DigestRequest { token, progress, frozen: Some(sender) });
         let work = async move {
             let Ok((index, files, snapshot)): Result<FrozenState, _> = frozen.await else { return };
             let report = move |now| wanted.upgrade().map(|progress| *progress.lock() = now).is_some();
-            let (keep_hashing, (is_running, _running)) = (report.clone(), oneshot::channel::<()>());
+            let keep_hashing = report.clone();
+            let (is_running, _running) = oneshot::channel::<()>();
             let is_wanted = move || !is_running.is_closed() && keep_hashing(DigestProgress::Hashing);
             report(DigestProgress::Hashing);
             report(match with_files(&files, move |_| Digest::of(snapshot?, &is_wanted)).await {

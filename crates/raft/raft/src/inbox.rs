@@ -156,7 +156,8 @@ impl<A: App> Inbox<A> {
             requests.send_replace(fetch);
         } else if self.running.membership().incarnation(peer).is_some() {
             let (sender, requests) = watch::channel(fetch);
-            let (running, files) = (Arc::clone(&self.running), Arc::clone(&self.files));
+            let running = Arc::clone(&self.running);
+            let files = Arc::clone(&self.files);
             let export =
                 SnapshotExport { schema: Arc::clone(&self.schema), running, files, peer, accepts_list, requests };
             self.exports.insert(peer, sender);

@@ -46,7 +46,8 @@
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), blockraft_raft::Error> {
-//! let (network, mut nodes) = (Network::new(), Vec::new());
+//! let network = Network::new();
+//! let mut nodes = Vec::new();
 //! for id in 1..=3 {
 //!     let builder = RaftNode::builder(NodeId(id), Sum(0))
 //!         .members("1=a:7000,2=b:7000,3=c:7000")

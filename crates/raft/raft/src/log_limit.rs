@@ -66,15 +66,21 @@ impl LogLimit {
 
     /// Measures the snapshot and the volume. Blocks.
     pub(crate) fn measure(&self, files: &dyn FileStore, log_bytes: u64) {
-        let (stored, space) = (files.length(SNAPSHOT).unwrap_or(0), files.log_space());
-        self.change(|inputs| (inputs.stored, inputs.space, inputs.log_bytes) = (stored, space, log_bytes));
+        let stored = files.length(SNAPSHOT).unwrap_or(0);
+        let space = files.log_space();
+        self.change(|inputs| {
+            inputs.stored = stored;
+            inputs.space = space;
+            inputs.log_bytes = log_bytes;
+        });
     }
 
     /// Measures once a second while the log changes or is long, or the volume lowers the limit.
     pub(crate) async fn maintain(self: Arc<Self>, files: Arc<dyn FileStore>, status: watch::Receiver<DriverStatus>) {
         loop {
             sleep(INTERVAL).await;
-            let (limit, log_bytes) = (Arc::clone(&self), status.borrow().log_bytes);
+            let limit = Arc::clone(&self);
+            let log_bytes = status.borrow().log_bytes;
             if log_bytes != self.inputs.lock().log_bytes || self.bytes() < self.configured.max(log_bytes * 2) {
                 let measure = move |files: &dyn FileStore| {
                     limit.measure(files, log_bytes);

@@ -132,12 +132,16 @@ impl<A: App> AppMachine<A> {
 
     /// Applies `entries` in one transaction, and then replies to this member's callers.
     fn execute(&self, entries: &[Entry]) -> Result<(), ApplyError> {
-        let (mut index, mut own, mut replies, mut is_removed_now) = (LogIndex::ZERO, Vec::new(), Vec::new(), false);
+        let mut index = LogIndex::ZERO;
+        let mut own = Vec::new();
+        let mut replies = Vec::new();
+        let mut is_removed_now = false;
         let began = self.flusher.state.mark_busy();
         let changed = self.flusher.state.change(|AppReplica { app, applied }| {
             // A removal within a snapshot doesn't tell which batches came before it.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
-            let (mut commands, mut originals) = (Vec::new(), BTreeMap::new());
+            let mut commands = Vec::new();
+            let mut originals = BTreeMap::new();
             for Entry { head, body } in entries {
                 index = head.position.index;
                 self.flusher.applied_bytes.fetch_add(body.len() as u64 + ENTRY_BYTES, Ordering::Relaxed);
@@ -154,7 +158,8 @@ impl<A: App> AppMachine<A> {
                     // This entry may arrive before any status, and release 0.7.0 must not open the resulting state.
                     let _repeated_after_a_status = Identity::raise_protocol(self.flusher.files.as_ref(), 2);
                 }
-                let (before, is_own) = (commands.len(), batch.node == self.writes.own.node);
+                let before = commands.len();
+                let is_own = batch.node == self.writes.own.node;
                 for bytes in encoded {
                     commands.push(EntryCommand { index, horizon, body, bytes: bytes?, is_own });
                 }
@@ -302,7 +307,9 @@ fn apply_commands<A: App>(
     decoded: Vec<A::Command>,
     index: &mut LogIndex,
 ) -> io::Result<Vec<A::Reply>> {
-    let (mut undecodable, mut untaken, mut decoded) = (None, commands.iter(), decoded.into_iter());
+    let mut undecodable = None;
+    let mut untaken = commands.iter();
+    let mut decoded = decoded.into_iter();
     let next = |command: &EntryCommand<'_>| {
         *index = command.index;
         let stamp = Stamp { index: command.index, horizon: command.horizon };

@@ -102,7 +102,9 @@ impl<A: App> Member<A> {
             Some(genesis) => (genesis, Version::FIRST),
             None => self.find_group(opened.bootstrap_veto.as_deref(), opened.app.app_version()).await?,
         };
-        let (first, observer, fenced_by) = (genesis.clone(), Arc::clone(&self.shared.observer), opened.fenced_by);
+        let first = genesis.clone();
+        let observer = Arc::clone(&self.shared.observer);
+        let fenced_by = opened.fenced_by;
         let store = opened.store.clone();
         let undone = opened.undone.clone();
         let JoinedStorage { replica, log, log_state, active_membership, marks } =
@@ -175,10 +177,13 @@ impl<A: App> Member<A> {
         let transfers = Arc::new(TransferState::new(Arc::clone(&log_limit)));
         let outbox = Arc::new(SparingOutbox::new(GuardedOutbox::new(Arc::clone(&guard))));
         let accepts_lists = snapshot_for(&replica.app, SnapshotPurpose::CatchUp).is_some();
-        let (files, observer) = (Arc::clone(&self.files), Arc::clone(&self.shared.observer));
+        let files = Arc::clone(&self.files);
+        let observer = Arc::clone(&self.shared.observer);
         let flusher =
             Flusher::new(&mut replica, Arc::clone(state), files, observer, log_limit, Arc::clone(&self.shared.schema));
-        let (writes, schema, reader) = (Arc::clone(&self.shared.writes), Arc::clone(&self.shared.schema), log.reader());
+        let writes = Arc::clone(&self.shared.writes);
+        let schema = Arc::clone(&self.shared.schema);
+        let reader = log.reader();
         let lag_rule = LagRule::new(Arc::clone(&state.waits_for_reader), self.shared.request_timeout, self.config.tick);
         let parts = DriverParts {
             node: self.own.node,
@@ -194,8 +199,8 @@ impl<A: App> Member<A> {
         };
         let machine = parts.state_machine.handle();
         let driver = self.start_driver(parts, Arc::clone(state)).await?;
-        let (request_timeout, (read_indexes, requesters)) =
-            (self.shared.request_timeout, mpsc::channel(READ_REQUESTERS_MAX));
+        let request_timeout = self.shared.request_timeout;
+        let (read_indexes, requesters) = mpsc::channel(READ_REQUESTERS_MAX);
         let running = Arc::new(RunningMember {
             roles: driver.roles(),
             requests: PeerRequests::new(driver.clone(), Arc::clone(&guard), request_timeout),
@@ -263,8 +268,11 @@ impl<A: App> Member<A> {
             committed::replay(&mut parts.state_machine, &*parts.log.reader(), &*files).map(|()| parts)
         };
         let parts = self.blocking(replay).await??;
-        let (mut config, blocks, delays) = (self.config, self.files.blocks(), self.files.delays());
-        (config.replica.recent_bytes_max, config.replica.apply_bytes_max) = (RECENT_BYTES_MAX, APPLY_BYTES_MAX);
+        let mut config = self.config;
+        let blocks = self.files.blocks();
+        let delays = self.files.delays();
+        config.replica.recent_bytes_max = RECENT_BYTES_MAX;
+        config.replica.apply_bytes_max = APPLY_BYTES_MAX;
         let start = move || -> Result<StartedDriver<A>, StartError> {
             if blocks {
                 let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
@@ -302,7 +310,8 @@ impl<A: App> Member<A> {
 
     /// The receiver resolves when the transport has closed.
     fn spawn_tasks(&self, running: &Arc<RunningMember<A>>, genesis: Membership) -> (oneshot::Receiver<()>, Arc<Peers>) {
-        let (tasks, files) = (&self.tasks, || Arc::clone(&self.files));
+        let tasks = &self.tasks;
+        let files = || Arc::clone(&self.files);
         let (chunk_sender, chunks) = mpsc::channel(bulk_lane::QUEUED_MAX);
         let repairs = Arc::<PendingResponses>::default();
         let inbox = Inbox {
@@ -316,7 +325,8 @@ impl<A: App> Member<A> {
             responder: PeerResponder::new(running.store.clone(), self.transport()),
             repairs: Arc::clone(&repairs),
         };
-        let ((is_receiving, receiving), inbox) = (oneshot::channel(), inbox.run(Arc::clone(&self.transport)));
+        let (is_receiving, receiving) = oneshot::channel();
+        let inbox = inbox.run(Arc::clone(&self.transport));
         tasks.spawn(async move {
             inbox.await;
             drop(is_receiving);
@@ -327,7 +337,8 @@ impl<A: App> Member<A> {
             SnapshotImport { running: Arc::clone(running), files: files(), schema, chunks }.run(self.own.boot.0),
         );
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
-        let (fence, memberships) = (Arc::clone(running.requests.removal_fence()), running.driver.memberships());
+        let fence = Arc::clone(running.requests.removal_fence());
+        let memberships = running.driver.memberships();
         tasks.spawn(async move { fence.maintain(memberships).await });
         let candidate = Arc::clone(running);
         let writes = Arc::clone(&self.shared.writes);
@@ -348,7 +359,8 @@ impl<A: App> Member<A> {
             let guard = one_at_a_time.lock();
             files.replace(WITNESS, &guard.marks().encode())
         };
-        let (files, last) = (Arc::clone(&self.files), write.clone());
+        let files = Arc::clone(&self.files);
+        let last = write.clone();
         self.tasks.spawn(async move { keep_marks(|| guard.marks(), |_| with_files(&files, write.clone())).await });
         last
     }

@@ -37,7 +37,8 @@ async fn warn_of_stalls<A: App>(running: &RunningMember<A>) {
     loop {
         sleep(STALL_TIME).await;
         if let Some(busy) = running.state.busy_for().filter(|busy| *busy >= STALL_TIME) {
-            let (node, applied) = (running.driver.node().0, running.driver.applied_index().0);
+            let node = running.driver.node().0;
+            let applied = running.driver.applied_index().0;
             warn!(node, applied, seconds = busy.as_secs(), "state_machine_stalled");
             sleep(busy.min(REMINDER_INTERVAL_MAX)).await;
         }

@@ -151,8 +151,11 @@ impl ObserverSlot {
         }
         let mut status = current();
         if *stop == StopReportState::Unreported {
-            (*stop, status.has_stopped) = (StopReportState::Reported, true);
-            (status.stats.state, status.stats.leader, status.peers) = (Role::Learner, None, Vec::new());
+            *stop = StopReportState::Reported;
+            status.has_stopped = true;
+            status.stats.state = Role::Learner;
+            status.stats.leader = None;
+            status.peers = Vec::new();
         }
         self.report(Measurement::Status(&status));
     }
@@ -223,7 +226,8 @@ impl RequestTimer<'_> {
 impl Drop for RequestTimer<'_> {
     fn drop(&mut self) {
         if let Some(start) = self.start {
-            let (kind, outcome) = (self.kind, self.outcome);
+            let kind = self.kind;
+            let outcome = self.outcome;
             self.observer.report(Measurement::Request { kind, outcome, time: start.elapsed() });
         }
     }

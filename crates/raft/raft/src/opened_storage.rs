@@ -119,7 +119,8 @@ impl<A: App> OpenedStorage<A> {
 
     /// Loads the state, and brings the log in line with it.
     fn load(&mut self) -> Result<(), Error> {
-        let (files, has_group) = (self.files.as_ref(), self.identity.genesis.is_some());
+        let files = self.files.as_ref();
+        let has_group = self.identity.genesis.is_some();
         if has_group {
             // An older program must not get to restore a snapshot. `Versions::open` reports an unreadable file.
             versions::refuse_downgrade(self.app.app_version(), versions::load(files).unwrap_or(0))?;
@@ -233,7 +234,8 @@ impl<A: App> OpenedStorage<A> {
 
     /// Applies the options to a storage with a group.
     fn resume(&mut self, genesis: Membership, origin: &GroupOrigin) -> Result<(), Error> {
-        let (files, node) = (self.files.as_ref(), self.identity.node);
+        let files = self.files.as_ref();
+        let node = self.identity.node;
         if origin.backup.is_some() {
             if !self.has(FROM_BACKUP)? {
                 let text = format!("{files} already has a group: `bootstrap_from` needs an empty storage");

@@ -40,7 +40,8 @@ impl SparingOutbox {
 impl Outbox for SparingOutbox {
     fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         if let Message::Heartbeat(heartbeat) = &message {
-            let (mut followers, round) = (self.followers.lock(), (heartbeat.term, heartbeat.round));
+            let mut followers = self.followers.lock();
+            let round = (heartbeat.term, heartbeat.round);
             let follower = followers.entry(to).or_default();
             follower.notices = match follower.notices {
                 notices if follower.round.replace(round) != Some(round) => notices.max(1),

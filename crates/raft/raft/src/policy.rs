@@ -45,7 +45,8 @@ impl MembershipPolicy {
 
 impl IdentityPolicy for MembershipPolicy {
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
-        let (verdict, mut outsiders) = (self.known.admit(peer), self.outsiders.lock());
+        let verdict = self.known.admit(peer);
+        let mut outsiders = self.outsiders.lock();
         match verdict {
             Ok(()) => _ = outsiders.remove(&peer.node),
             Err(why) if why != IdentityRefusal::Superseded && outsiders.len() < IDS_MAX => {

@@ -93,7 +93,8 @@ async fn report_backlog<A: App>(
     writes: Arc<WriteQueue<A::Reply>>,
     horizon: Arc<Mutex<RetentionHorizon>>,
 ) {
-    let (own, status) = (running.driver.node(), running.driver.watch_status());
+    let own = running.driver.node();
+    let status = running.driver.watch_status();
     loop {
         let membership = running.membership();
         let committed = status.borrow().commit_index();
@@ -118,7 +119,8 @@ pub(crate) async fn send_until_refused<A: App>(
     time_needed: Duration,
     is_awaited: impl Fn() -> bool,
 ) -> Option<NotProposed> {
-    let (mut is_in_doubt, mut resend_after) = (false, FIRST_RESEND_AFTER.max(time_needed));
+    let mut is_in_doubt = false;
+    let mut resend_after = FIRST_RESEND_AFTER.max(time_needed);
     let mut back_off = BackOff::default();
     loop {
         let result = match ForwardRoute::of(running.driver.node(), running.role()) {

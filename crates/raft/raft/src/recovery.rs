@@ -32,7 +32,9 @@ pub(crate) fn force(
     (store, log): (&mut dyn LogStore, LogState),
     files: &dyn FileStore,
 ) -> Result<(), Error> {
-    let (node, membership, membership_index) = (identity.node, applied.membership.clone(), applied.membership_index);
+    let node = identity.node;
+    let membership = applied.membership.clone();
+    let membership_index = applied.membership_index;
     if lost.is_empty() || lost.contains(&node) {
         return Err(refused(format_args!("name the lost members, and not the survivor, member {node}")));
     }
@@ -51,7 +53,8 @@ pub(crate) fn force(
         )));
     }
     let RecoveryPlan::Append(succession) = survivor_state.plan(lost).map_err(refused)? else { return Ok(()) };
-    let (reader, applied) = (store.reader(), applied.anchor());
+    let reader = store.reader();
+    let applied = applied.anchor();
     restore(PersistedState { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader })
         .map_err(|failure| unrestorable(files, &failure))?;
     forced_recovery::append(store, GROUP, *succession).map_err(failed(format!("writing the log in {files}")))?;

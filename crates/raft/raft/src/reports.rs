@@ -68,8 +68,10 @@ impl<A: App> RunningMember<A> {
     }
 
     pub(crate) fn peers(&self) -> Vec<PeerHealth> {
-        let (membership, links) = (self.membership(), self.transport.peers());
-        let (progress, committed) = (self.driver.status().core.progress, self.committed());
+        let membership = self.membership();
+        let links = self.transport.peers();
+        let progress = self.driver.status().core.progress;
+        let committed = self.committed();
         let stranded = self.driver.status().stranded;
         let describe = |id: NodeId| {
             let snapshot_error = self.transfer_failures(id).first().map(|(at, failure)| failure.describe(*at));
@@ -170,8 +172,10 @@ impl<A: App> RunningMember<A> {
 
     /// Also brings the table in line with the membership.
     fn own_status(&self) -> StatusMessage {
-        let (membership, applied) = (self.membership(), self.driver.applied_index());
-        let (versions, mut table) = (&self.health.versions, self.health.table.lock());
+        let membership = self.membership();
+        let applied = self.driver.applied_index();
+        let versions = &self.health.versions;
+        let mut table = self.health.table.lock();
         table.contacts =
             membership.members().map(|(id, _)| (id, table.contacts.remove(&id).unwrap_or_default())).collect();
         table.blocks.retain(|id, _| membership.incarnation(*id).is_some());

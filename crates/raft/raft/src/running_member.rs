@@ -69,7 +69,8 @@ impl<A: App> RunningMember<A> {
     /// Waits, without a limit, until this member knows all configurations that were committed before the call. Unlike
     /// [`catch_up`](Self::catch_up), it doesn't depend on the state machine.
     pub(crate) async fn refresh_membership(&self) {
-        let (index, mut status) = (self.read_index().await, self.driver.watch_status());
+        let index = self.read_index().await;
+        let mut status = self.driver.watch_status();
         tokio::select! {
             biased;
             // Usually first, because the status is published only once per tick.

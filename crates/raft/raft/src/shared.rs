@@ -41,8 +41,8 @@ impl<A: App> MemberShared<A> {
         schema: Arc<Schema>,
         external: Option<ExternalData<A, A::Command>>,
     ) -> Self {
-        let (phase, writes) =
-            (watch::Sender::new(MemberPhase::Starting), Arc::new(WriteQueue::new(own, request_timeout)));
+        let phase = watch::Sender::new(MemberPhase::Starting);
+        let writes = Arc::new(WriteQueue::new(own, request_timeout));
         let observer = Arc::default();
         Self {
             phase,
@@ -128,9 +128,11 @@ impl<A: App> MemberShared<A> {
             let driver = running.driver.status();
             status.store = running.store.as_ref().map(|store| StoreStatus::of(&store.report()));
             status.apply_backlog = self.writes.backlog();
-            (status.peers, status.last_index, status.log_bytes) =
-                (running.peers(), driver.last().index, driver.log_bytes);
-            (status.log_write_stalls, status.messages_dropped) = (driver.persist_stalls, driver.messages_dropped);
+            status.peers = running.peers();
+            status.last_index = driver.last().index;
+            status.log_bytes = driver.log_bytes;
+            status.log_write_stalls = driver.persist_stalls;
+            status.messages_dropped = driver.messages_dropped;
         }
         status
     }
@@ -169,7 +171,8 @@ pub(crate) struct StopNotice<A: App> {
 impl<A: App> Drop for StopNotice<A> {
     fn drop(&mut self) {
         let mut stats = self.shared.stats();
-        (stats.state, stats.leader) = (Role::Learner, None);
+        stats.state = Role::Learner;
+        stats.leader = None;
         self.shared.end_leadership();
         self.shared.report_stop();
         self.shared.observer.report(Measurement::Stop(self.reason.kind()));

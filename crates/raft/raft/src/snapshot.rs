@@ -74,7 +74,8 @@ impl<'a> SnapshotReader<'a> {
 
     /// As [`item`](Self::item), for this crate's own types, which have versioned formats.
     pub(crate) fn own_item<T: DeserializeOwned>(&mut self) -> io::Result<T> {
-        let (mut length, mut bytes) = ([0; 4], Vec::new());
+        let mut length = [0; 4];
+        let mut bytes = Vec::new();
         self.read_exact(&mut length)?;
         self.take(u32::from_le_bytes(length).into()).read_to_end(&mut bytes)?;
         decode(&bytes)

@@ -34,8 +34,10 @@ impl Tasks {
         let schedule = Arc::new(Mutex::new(RunQueue { woken: vec![MAIN], ..RunQueue::default() }));
         let tasks = Self(Arc::downgrade(&schedule));
         let waker_of = |id| Waker::from(Arc::new(TaskWaker { tasks: tasks.clone(), id }));
-        let (mut main, main_waker) = (pin!(main(tasks.clone())), waker_of(MAIN));
-        let (mut running, mut due) = (BTreeMap::new(), Vec::new());
+        let mut main = pin!(main(tasks.clone()));
+        let main_waker = waker_of(MAIN);
+        let mut running = BTreeMap::new();
+        let mut due = Vec::new();
         poll_fn(|context| {
             for _ in 0..ROUNDS_PER_POLL {
                 let mut schedule = schedule.lock();

@@ -33,7 +33,8 @@ impl<A: App> RaftNode<A> {
 impl<A: App> RunningMember<A> {
     /// Succeeds once the group has reached `version`. Waits only while the outcome is unclear.
     pub(crate) async fn require_version(&self, version: u32) -> Result<(), Error> {
-        let (versions, mut began) = (&self.health.versions, None);
+        let versions = &self.health.versions;
+        let mut began = None;
         while versions.group() < version {
             let waited = began.get_or_insert_with(Instant::now).elapsed();
             let mut behind = self.peers();
@@ -59,7 +60,8 @@ impl<A: App> RunningMember<A> {
 
     /// Returns if this program is too old for the group.
     pub(crate) async fn keep_group_version(&self) -> Error {
-        let (versions, mut retry_at) = (&self.health.versions, None);
+        let versions = &self.health.versions;
+        let mut retry_at = None;
         loop {
             let newest = match versions.newest() {
                 Ok(newest) => newest,

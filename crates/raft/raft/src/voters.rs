@@ -80,7 +80,8 @@ impl<A: App> RunningMember<A> {
             let remaining = if wanted.is_superset(&voters) { BTreeSet::new() } else { wanted.clone() };
             self.until_complete(&RequiredMembers { promoted: &wanted - &voters, voters: remaining }).await?;
             // Only this goal fails if another change comes first, which the check doesn't cover.
-            let (now, is_exact) = (self.membership(), matches!(goal, VoterGoal::Exactly(_)));
+            let now = self.membership();
+            let is_exact = matches!(goal, VoterGoal::Exactly(_));
             let changed = if now.voters == before.voters && !now.is_joint() || now.voters.keys().eq(&wanted) {
                 self.request_voters(&VoterGoal::Exactly(wanted)).await
             } else {
@@ -112,7 +113,8 @@ impl<A: App> RunningMember<A> {
 
     /// Waits for the end of a joint configuration.
     async fn finish_change(&self) -> Result<(), Error> {
-        let (mut memberships, within) = (self.driver.memberships(), self.request_timeout);
+        let mut memberships = self.driver.memberships();
+        let within = self.request_timeout;
         let is_finished = timeout(within, memberships.wait_for(|now| !now.membership.is_joint())).await;
         let under_way = || change_error(MembersError::NotYet { within, reason: MembersObstacle::UnderWay });
         is_finished.ok().and_then(Result::ok).map(drop).ok_or_else(under_way)

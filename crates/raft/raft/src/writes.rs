@@ -250,7 +250,8 @@ impl<R> WriteQueue<R> {
 
     /// Passes the originals of a batch that is about to be executed to `take`, with their places in the batch.
     pub(crate) fn take_originals(&self, batch: BatchId, mut take: impl FnMut(usize, OriginalCommand)) {
-        let (mut all, mut first) = (self.commands.lock(), 0);
+        let mut all = self.commands.lock();
+        let mut first = 0;
         let open = all.open.get_mut(&batch.sequence).filter(|_| batch.boot == self.own.boot);
         for command in open.into_iter().flat_map(|open| &mut open.commands) {
             command.call.originals.drain(..).for_each(|(index, original)| take(first + index, original));

@@ -116,7 +116,8 @@ pub async fn a_restarted_member_catches_up(fixture: Arc<dyn Fixture>) {
 /// A member that joins after log compaction receives a snapshot.
 pub async fn a_new_member_gets_a_snapshot(fixture: Arc<dyn Fixture>) {
     let mut cluster = Cluster::form(fixture, 1, config(ELECTION).with_max_log_entries(16)).await;
-    let (old, new) = (NodeId(1), NodeId(2));
+    let old = NodeId(1);
+    let new = NodeId(2);
     for _ in 0..32 {
         cluster.write(old, 32 << 10).await;
     }

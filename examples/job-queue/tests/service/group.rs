@@ -88,7 +88,8 @@ impl Member {
     /// Sends a request such as `GET /jobs/1`, and returns the status and the body.
     fn send(&self, request: &str, key: Option<&str>, body: &str) -> (u16, Value) {
         let key = key.map(|key| format!(" | Idempotency-Key: {key}")).unwrap_or_default();
-        let (server, request) = (self.http.parse().unwrap(), format!("{request}{key}"));
+        let server = self.http.parse().unwrap();
+        let request = format!("{request}{key}");
         let Reply { status, body, .. } = Reply::send(server, &request, body.as_bytes(), TIMEOUT).unwrap();
         (status, serde_json::from_slice(&body).unwrap_or_else(|_| str::from_utf8(&body).unwrap().into()))
     }

@@ -37,7 +37,8 @@ pub(super) type Node = RaftNode<CidBlocks<Arc<Counted>>>;
 
 impl Group {
     pub(super) async fn new() -> Self {
-        let (_guard, directory) = (SERIAL.lock().await, tempfile::tempdir().unwrap());
+        let _guard = SERIAL.lock().await;
+        let directory = tempfile::tempdir().unwrap();
         let mut group =
             Self { members: BTreeMap::new(), network: Network::new(), puts: Arc::default(), directory, _guard };
         for id in IDS {
@@ -51,7 +52,8 @@ impl Group {
         let store = Arc::downgrade(&counted);
         let mut config = RaftConfig::default().with_request_timeout(TIMEOUT);
         // Hashing a large block takes long in an unoptimised build.
-        (config.election_timeout_min, config.election_timeout_max) = (Duration::from_secs(1), Duration::from_secs(2));
+        config.election_timeout_min = Duration::from_secs(1);
+        config.election_timeout_max = Duration::from_secs(2);
         let builder = RaftNode::builder(NodeId(id), CidBlocks::durable(counted)).config(config);
         let builder = builder.members("1=a:7000,2=b:7000,3=c:7000").transport(self.network.clone());
         let builder = builder.on_disk(self.directory.path().join(format!("raft-{id}")), RedbLog::opener());

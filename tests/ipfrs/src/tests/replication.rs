@@ -18,7 +18,8 @@ fn block(builder: CidBuilder, bytes: Vec<u8>) -> Block {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn puts_and_deletes_reach_every_store_across_a_failover() {
-    let (mut group, blocks) = (Group::new().await, dag_cbor_blocks(20));
+    let mut group = Group::new().await;
+    let blocks = dag_cbor_blocks(20);
     group.put(&blocks[..1]).await;
     let leader = group.leader().await;
     group.stop(leader).await;
@@ -63,7 +64,8 @@ async fn sizes_that_block_new_refuses_stop_no_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clean_restart_puts_nothing() {
-    let (mut group, blocks) = (Group::new().await, dag_cbor_blocks(20));
+    let mut group = Group::new().await;
+    let blocks = dag_cbor_blocks(20);
     group.put(&blocks).await;
     assert!(group.all_hold_exactly(&blocks).await);
     group.stop_all().await;
@@ -78,7 +80,8 @@ async fn a_clean_restart_puts_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_emptied_sled_directory_is_refilled() {
-    let (mut group, blocks) = (Group::new().await, dag_cbor_blocks(300));
+    let mut group = Group::new().await;
+    let blocks = dag_cbor_blocks(300);
     group.put(&blocks).await;
     assert!(group.all_hold_exactly(&blocks).await);
     group.stop(3).await;
@@ -92,7 +95,8 @@ async fn an_emptied_sled_directory_is_refilled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sled_directory_opens_right_after_a_shutdown() {
-    let (mut group, blocks) = (Group::new().await, dag_cbor_blocks(2));
+    let mut group = Group::new().await;
+    let blocks = dag_cbor_blocks(2);
     group.put(&blocks).await;
     assert!(group.all_hold_exactly(&blocks).await);
     for id in IDS {
@@ -103,7 +107,8 @@ async fn the_sled_directory_opens_right_after_a_shutdown() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_check_notices_a_missing_an_extra_and_a_wrong_block() {
-    let (mut group, blocks) = (Group::new().await, dag_cbor_blocks(2));
+    let mut group = Group::new().await;
+    let blocks = dag_cbor_blocks(2);
     group.put(&blocks[..1]).await;
     let wrong = Block::from_parts(*blocks[0].cid(), blocks[1].clone_data());
     for expected in [&blocks[1..], &[], &[wrong]] {

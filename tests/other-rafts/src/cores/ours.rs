@@ -52,7 +52,8 @@ impl Members for Ours {
             let restored = RestoredState::born(id, ClusterId::from_bytes([7; 16]), GroupId(0), membership.clone());
             let anchor = restored.anchor;
             let raft = Raft::new(config, id.0, restored)?;
-            let (heads, bodies) = (VecDeque::new(), VecDeque::new());
+            let heads = VecDeque::new();
+            let bodies = VecDeque::new();
             Ok::<_, anyhow::Error>(Member { raft, anchor, heads, bodies, count: Count::default(), is_told: false })
         };
         let mut ours = Self {
@@ -153,7 +154,8 @@ impl Member {
             }
             for range in ready.appends.drain(..) {
                 let prev = self.point(range.prev.index).context("nothing is sent behind a compacted entry")?;
-                let (first, last) = (self.offset(range.prev.index), self.offset(range.last));
+                let first = self.offset(range.prev.index);
+                let last = self.offset(range.last);
                 let heads = self.heads.range(first..last).cloned().collect();
                 let bodies = self.bodies.range(first..last).cloned().collect();
                 let (message, append) = range.fill(prev.chain, heads)?;
@@ -165,7 +167,8 @@ impl Member {
                 self.raft.step(Input::Persisted(receipt));
             }
             if let Some(committed) = ready.committed {
-                let (first, last) = (self.offset(committed.first.previous()), self.offset(committed.last.index));
+                let first = self.offset(committed.first.previous());
+                let last = self.offset(committed.last.index);
                 let entries = self.heads.range(first..last).zip(self.bodies.range(first..last));
                 for (_, body) in entries.filter(|(head, _)| head.kind == EntryKind::Command) {
                     self.count.apply(body)?;

@@ -35,7 +35,8 @@ impl App for Tally {
 
 impl Group for Nodes {
     async fn start(tallies: [Tally; 3]) -> Result<Self> {
-        let (network, mut members) = (Network::new(), Vec::new());
+        let network = Network::new();
+        let mut members = Vec::new();
         for (id, tally) in (1..).zip(tallies) {
             let builder = RaftNode::builder(NodeId(id), tally).members("1=a:7000,2=b:7000,3=c:7000");
             members.push(builder.in_memory(&MemoryStorage::new()).transport(network.clone()).start().await?);

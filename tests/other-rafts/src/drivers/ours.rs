@@ -72,7 +72,9 @@ impl Group for Ours {
     async fn start(tallies: [Tally; 3]) -> Result<Self> {
         let members = Arc::new(OnceLock::new());
         let [one, two, three] = tallies;
-        let (one, two, three) = (member(1, one, &members)?, member(2, two, &members)?, member(3, three, &members)?);
+        let one = member(1, one, &members)?;
+        let two = member(2, two, &members)?;
+        let three = member(3, three, &members)?;
         let members_now = members.get_or_init(|| [one, two, three]);
         let mut roles = members_now.each_ref().map(DriverHandle::roles);
         let elected = timeout(ELECTION, roles[0].wait_for(|role| role.leader.is_some())).await??.leader;
@@ -96,7 +98,9 @@ impl Group for Ours {
 }
 
 fn member(id: u64, tally: Tally, members: &Arc<OnceLock<[Member; 3]>>) -> Result<Member> {
-    let (node, group, cluster) = (NodeId(id), GroupId(0), ClusterId::from_bytes([7; 16]));
+    let node = NodeId(id);
+    let group = GroupId(0);
+    let cluster = ClusterId::from_bytes([7; 16]);
     let membership = Membership::of_voters((1..=3).map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16]))));
     let birth = Anchor { position: Position::ZERO, chain: ChainDigest::genesis(cluster, group, &membership) };
     let mut log = PlainLog::default();

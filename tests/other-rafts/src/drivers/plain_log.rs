@@ -90,7 +90,8 @@ impl LogReader for PlainLog {
         _bytes_max: u64,
     ) -> Result<Vec<Entry>, ReadError> {
         let kept = self.0.lock();
-        let (first, end) = (kept.offset_of(first), kept.offset_of(last.next()));
+        let first = kept.offset_of(first);
+        let end = kept.offset_of(last.next());
         Ok(kept.entries.range(first..end.max(first)).cloned().collect())
     }
 }

@@ -75,7 +75,8 @@ impl Audit<'_> {
     pub(crate) fn dump(&self, backup: &BackupManifest) -> Result<Vec<DumpPage>, String> {
         let layers = backup.layers().into_iter().map(|layer| self.pages(&layer).map(Vec::into_iter));
         let mut layers = layers.collect::<Result<Vec<_>, _>>()?;
-        let (mut merge, mut pages) = (DumpMerger::new(layers.len()), Vec::new());
+        let mut merge = DumpMerger::new(layers.len());
+        let mut pages = Vec::new();
         loop {
             match merge.step().map_err(|error| error.to_string())? {
                 MergeStep::Needs(layer) => merge.feed(layers[layer].next()).map_err(|error| error.to_string())?,

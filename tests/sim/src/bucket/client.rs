@@ -60,7 +60,8 @@ struct Connection(Boot);
 
 impl Connection {
     async fn request(self, key: String, verb: Verb) -> Reply {
-        let ((sender, response), Self(boot)) = (oneshot::channel(), self);
+        let (sender, response) = oneshot::channel();
+        let Self(boot) = self;
         boot.env(|env| env.request((boot.node_index, boot.number), ObjectRequest { key, verb }, sender));
         response.await.map_err(|error| ObjectError::new(ErrorKind::Unavailable, error.to_string()))?
     }

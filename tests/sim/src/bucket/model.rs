@@ -46,7 +46,8 @@ impl BucketModel {
         let mut catalog = Catalog::open(table, GROUP, chain).expect("an empty table in memory opens");
         catalog.limit_sessions(sessions);
         catalog.limit_steps(steps);
-        let (outcomes, first_packed) = (BTreeMap::new(), BTreeMap::new());
+        let outcomes = BTreeMap::new();
+        let first_packed = BTreeMap::new();
         Self {
             rows: catalog.reader(),
             catalog,
@@ -76,7 +77,8 @@ impl BucketModel {
         let applied = self.catalog.apply(core::slice::from_ref(entry), |_| None);
         let applied = applied.map_err(|error| (Invariant::StateMachineSafety, error.to_string()))?;
         let before = core::mem::replace(&mut self.tier, self.rows.tier().ok().and_then(|tier| tier.value));
-        let (before, outcomes) = (before.unwrap_or_default(), applied.into_iter().flat_map(|entry| entry.outcomes));
+        let before = before.unwrap_or_default();
+        let outcomes = applied.into_iter().flat_map(|entry| entry.outcomes);
         let outcomes: Vec<AnyOutcome> = outcomes.collect();
         self.note_state(entry.head.position.index);
         let is_cold = |outcome: &AnyOutcome| {

@@ -132,7 +132,8 @@ impl Objects {
     pub(crate) fn restore(&mut self) {
         for object in self.stored.values_mut().filter(|object| object.damage.is_some()) {
             self.landings += 1;
-            (object.damage, object.landing) = (None, self.landings);
+            object.damage = None;
+            object.landing = self.landings;
         }
     }
 }

@@ -74,7 +74,8 @@ impl BucketParameters {
         policy.checkpoint_interval = Duration::from_secs(rng.between(1, 4) + commit / 20_000);
         policy.checkpoints_kept = rng.between(1, 2) as usize;
         policy.removal_delay = Duration::from_secs(rng.pick(&[0, 0, 1]).unwrap_or(0));
-        (policy.point_interval, policy.small_catalog_bytes) = (policy.checkpoint_interval / 3, 0);
+        policy.point_interval = policy.checkpoint_interval / 3;
+        policy.small_catalog_bytes = 0;
         policy.restore_period = Some(Duration::from_secs(seed % 3 * 2));
         policy.scrub_interval = Some(Duration::from_secs(rng.between(2, 20) + commit / 5_000));
         policy.beat = Duration::from_micros(rng.between(8_000, 30_000) + commit / 20);

@@ -91,15 +91,18 @@ impl TakeoverCluster {
     }
 
     async fn take_over(audit: &Audit<'_>, backup: &BackupManifest) -> Result<Self, Box<dyn Error>> {
-        let (store, mut removed) = (MemoryObjects::new(), Vec::new());
+        let store = MemoryObjects::new();
+        let mut removed = Vec::new();
         for (key, object) in audit.objects.below(&audit.prefix) {
             let key = format!("{}/{key}", audit.prefix);
             store.put(&key, object.bytes.clone()).await?;
             removed.push(key);
         }
-        let (table, chain): (Arc<dyn Table>, _) = (Arc::new(MemoryTable::new()), audit.rows.state().chain);
+        let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
+        let chain = audit.rows.state().chain;
         let mut catalog = Catalog::open(table, GROUP, chain)?;
-        let (mut importer, mut blocks) = (DumpImporter::new(catalog.importer()), Vec::new());
+        let mut importer = DumpImporter::new(catalog.importer());
+        let mut blocks = Vec::new();
         for page in audit.dump(backup)? {
             blocks.extend(page.rows().iter().map(|row| row.multihash));
             importer.put(&page)?;
@@ -118,7 +121,8 @@ impl TakeoverCluster {
         for names in blocks.chunks(NAMES_AT_ONCE) {
             host.change(&tier, ColdChange::Enqueue(Names::new(names.to_vec())?, BackfillProgress::Done)).await?;
         }
-        let (tier, end) = (host.rows().tier()?.value.ok_or("no bucket")?, host.rows().state().position.index);
+        let tier = host.rows().tier()?.value.ok_or("no bucket")?;
+        let end = host.rows().state().position.index;
         if let Some(pack) = packs(host.rows()).iter().find(|pack| tier.owns(pack.epoch) || end <= pack.id.index()) {
             return Err(format!("the heir may delete or replace {}", pack_key(pack)).into());
         }
@@ -136,8 +140,8 @@ impl TakeoverCluster {
         let marker = left.iter().find(|object| object.key == holder_key(&audit.prefix)).ok_or("no marker")?;
         let marker = store.get(&marker.key, 0..marker.len).await?;
         let kept = packs(audit.rows).into_iter().filter(|pack| !matches!(pack.state, PackState::Condemned { .. }));
-        let (kept, since) =
-            (kept.map(|it| pack_key(&it)).collect(), CommandPosition::end_of(audit.rows.state().position.index));
+        let kept = kept.map(|it| pack_key(&it)).collect();
+        let since = CommandPosition::end_of(audit.rows.state().position.index);
         Ok(Self { layers: backup.layers().len(), prefix: audit.prefix.clone(), blocks, kept, since, removed, marker })
     }
 }
@@ -174,9 +178,10 @@ impl TieringHost for HeirHost {
     async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
         let mut batch = BatchBuilder::new(BatchLimits::default());
         batch.push(DagCommand::Cold(command)).map_err(|error| ColdError::Local(error.to_string()))?;
-        let (body, state) = (batch.finish(), self.rows.state());
-        let (position, digest) =
-            (Position { index: state.position.index.next(), ..state.position }, BodyDigest::of(&body));
+        let body = batch.finish();
+        let state = self.rows.state();
+        let position = Position { index: state.position.index.next(), ..state.position };
+        let digest = BodyDigest::of(&body);
         let head = EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, digest);
         let applied = self.catalog.lock().apply(&[Entry { head, body }], |_| None);
         let applied = applied.map_err(|error| ColdError::Local(error.to_string()))?;

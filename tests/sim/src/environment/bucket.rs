@@ -23,7 +23,8 @@ impl Environment {
     /// Gives the world a bucket and its operator, before any node starts.
     pub(crate) fn add_bucket(&mut self, bucket_parameters: BucketParameters, rng: SeededRng) {
         let model = BucketModel::new(&genesis(self.parameters.nodes), self.parameters.sessions, self.steps);
-        let (objects, down_until) = (Objects::default(), Time::default());
+        let objects = Objects::default();
+        let down_until = Time::default();
         self.bucket = Some(Bucket { bucket_parameters, rng, objects, model, heir: None, down_until });
         self.after(bucket_parameters.attach_at, 0, None, EventKind::Visit);
     }
@@ -60,7 +61,8 @@ impl Environment {
             Verb::Delete => (Ok(Default::default()), bucket.delete(&request.key, author, coverage)),
         };
         let is_lost = bucket.rng.permille(bucket.bucket_parameters.faults.lost_responses);
-        let (delay, reply) = (bucket.travel(), if is_lost { Err(unavailable()) } else { reply });
+        let delay = bucket.travel();
+        let reply = if is_lost { Err(unavailable()) } else { reply };
         match response {
             Some(response) => self.after(delay, node, boot, EventKind::Wake(Wake(response, reply))),
             None => self.meet(CoveragePoint::WriteLandedLate),
@@ -90,7 +92,8 @@ impl Environment {
 
     /// Judges an entry that a member has applied, after the oracle has.
     pub(crate) fn check_cold_entry(&mut self, node: usize, entry: &Entry, outcomes: &[AnyOutcome]) {
-        let (index, is_alone) = (entry.head.position.index, self.is_alone());
+        let index = entry.head.position.index;
+        let is_alone = self.is_alone();
         let Some(Bucket { model, objects, .. }) = self.bucket.as_mut().filter(|_| !is_alone) else { return };
         let is_new = model.rows.state().position.index < index;
         let verdict = if is_new { model.apply(entry, (&self.oracle, objects), &mut self.coverage) } else { Ok(()) };

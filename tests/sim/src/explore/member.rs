@@ -268,7 +268,8 @@ impl Member {
 
     /// Judges the laws that the member alone can have broken with its last step.
     fn check(&mut self, surroundings: &mut Surroundings<'_>) -> Result<(), Broken> {
-        let (term, commit) = (self.raft.term(), self.raft.commit_index());
+        let term = self.raft.term();
+        let commit = self.raft.commit_index();
         if commit < self.commit_seen {
             return Err(Broken::new("commits only grow", format!("the commit index of {:?} fell", self.id)));
         }

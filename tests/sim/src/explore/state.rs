@@ -225,7 +225,8 @@ impl ExploredState {
             }
         }
         for member in &self.members {
-            let (id, leads) = (member.value.id, member.value.raft.role() == Role::Leader);
+            let id = member.value.id;
+            let leads = member.value.raft.role() == Role::Leader;
             let writes = member.value.writes.len();
             if writes > 0 {
                 actions.push(Action::Persist(id));
@@ -304,7 +305,8 @@ impl ExploredState {
             Action::Timeout(id) => {
                 *timeouts -= 1;
                 next.with(id, setting, |member, around| {
-                    let (role, term) = (member.raft.role(), member.raft.term());
+                    let role = member.raft.role();
+                    let term = member.raft.term();
                     for _ in 0..TIMEOUT_TICKS {
                         member.step(Input::Tick, around)?;
                         if (member.raft.role(), member.raft.term()) != (role, term) {

@@ -27,7 +27,8 @@ impl VoterCoverage {
     /// Counts the demotion that `member` has just completed, if any. `committed` is the last entry that any member had
     /// committed before the step.
     pub(crate) fn count(&mut self, member: &Member, committed: LogIndex) {
-        let (index, now) = (member.membership_index(), member.raft.membership());
+        let index = member.membership_index();
+        let now = member.raft.membership();
         if index <= committed || member.raft.commit_index() < index || now.is_joint() {
             return;
         }
@@ -64,7 +65,8 @@ pub(crate) fn check_accepted(
 
 /// Checks `member` in a group that began as `initial`, and has changed only by `set_voters` and reverts.
 pub(crate) fn check_roles(member: &Member, initial: &Membership) -> Result<(), Broken> {
-    let (raft, membership) = (&member.raft, member.raft.membership());
+    let raft = &member.raft;
+    let membership = member.raft.membership();
     let has_one_role = |node| membership.voters.contains_key(&node) != membership.learners.contains_key(&node);
     if !initial.members().all(|(node, _)| has_one_role(node)) {
         let what = format!("{:?} has {membership:?} in force", member.id);

@@ -28,7 +28,9 @@ impl Member {
     pub(crate) fn start_copy(&self, env: &mut Environment, remembered: &[(NodeId, HighWaterMark)]) {
         let Some(BackUp { own, blocks, log, table }) = &self.back_up else { return };
         // The process works on clones, because the copy may be restored later.
-        let (blocks, mut log, table) = (blocks.copy(), log.copy().open(), table.copy());
+        let blocks = blocks.copy();
+        let mut log = log.copy().open();
+        let table = table.copy();
         let identity = identity(self.node_index, self.boots + 1);
         let ground = MemberResources {
             identity,

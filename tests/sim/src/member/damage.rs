@@ -40,7 +40,9 @@ impl Member {
         if !is_whole || is_quorum(members, |node| node == node_at(self.node_index)) {
             return;
         }
-        let (blocks, log, table) = (self.blocks.copy(), self.log.copy(), self.table.copy());
+        let blocks = self.blocks.copy();
+        let log = self.log.copy();
+        let table = self.table.copy();
         self.back_up = Some(BackUp { own, blocks, log, table });
     }
 
@@ -54,7 +56,9 @@ impl Member {
         self.cut_power(env);
         let back_up = self.back_up.take().filter(|_| disks == RollbackKind::RolledBack);
         let BackUp { own, blocks, log, table } = back_up.unwrap_or_default();
-        (self.blocks, self.log, self.table) = (blocks, log, table);
+        self.blocks = blocks;
+        self.log = log;
+        self.table = table;
         env.high_water_model.forget(self.node_index);
         env.shadows.forget_remembered(self.node_index);
         // Peers that can prove the rollback are reachable at the start, or only later.

@@ -12,7 +12,8 @@ use crate::member::{Member, identity};
 impl Member {
     /// Copies the disks as they are now. No checker watches the copy, and no fault strikes it.
     pub(crate) fn copy_disks(&self, network: &Network) -> (NodeConfig, Parts) {
-        let (identity, blocks) = (identity(self.node_index, self.boots + 1), MemoryStore::new());
+        let identity = identity(self.node_index, self.boots + 1);
+        let blocks = MemoryStore::new();
         for name in self.blocks.names().iter().filter(|name| self.blocks.has_whole(name)) {
             if let Lookup::Present(block) = self.blocks.read(name) {
                 blocks.put_many(&[block]).now_or_never();

@@ -32,7 +32,8 @@ impl Member {
             return CatalogContents::default();
         };
         let state = running.observer.state.lock();
-        let (mut rows, mut after) = (Vec::new(), None);
+        let mut rows = Vec::new();
+        let mut after = None;
         while let Ok(page) = catalog.list(after, 1_000) {
             rows.extend(page.value.rows);
             after = page.value.next;

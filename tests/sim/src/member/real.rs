@@ -82,7 +82,8 @@ impl Member {
     /// or to collect reports.
     pub(crate) fn change(&self, env: &Environment, change: MembershipChange) {
         let Some(Host { node, process, .. }) = self.host() else { return };
-        let (expected, limit) = (env.shadows.configuration(self.node_index).clone(), env.duration(env.parameters.tick));
+        let expected = env.shadows.configuration(self.node_index).clone();
+        let limit = env.duration(env.parameters.tick);
         process.spawn(async move {
             if node.is_leader() && node.memberships().borrow().membership == expected {
                 drop(timeout(limit, node.change_members_accepting_data_loss(change)).await);
@@ -96,7 +97,8 @@ impl Member {
         let coverage = node.witness();
         self.kept = coverage.encode();
         for other in 0..env.parameters.node_slots() {
-            let (id, mark) = (node_at(other), coverage.recall(peer(other, 0)));
+            let id = node_at(other);
+            let mark = coverage.recall(peer(other, 0));
             let learnt = running.endpoint.learnt.lock().get(&id).copied().unwrap_or_default();
             let is_right = !mark.lacks(learnt) || node.memberships().borrow().membership.is_removed(id);
             env.check(demand(is_right, Invariant::BehindItsPastIsSilent, || {

@@ -38,7 +38,8 @@ fn all_known_faults_and_ten_orders_of_events_are_covered() {
 
 /// Whether a read asks again after its proof of freshness expired while the copy was read.
 fn asks_anew() -> bool {
-    let (block, genesis) = (Block::hash(HashCode::Sha2_256, "a block"), ChainDigest::from_bytes([0; 16]));
+    let block = Block::hash(HashCode::Sha2_256, "a block");
+    let genesis = ChainDigest::from_bytes([0; 16]);
     let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
     let mut catalog = blockraft_catalog::Catalog::open(table, GroupId(0), genesis).expect("a new one");
     let put = Command::Put { multihash: *block.multihash(), length: 7, inline: None };
@@ -47,7 +48,8 @@ fn asks_anew() -> bool {
     let digest = BodyDigest::of(&body);
     let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
     catalog.apply(&[Entry { head, body }], |_| None).expect("it is the first entry");
-    let (rows, freshness) = (catalog.reader(), ReadFreshness::new(Duration::from_millis(100)));
+    let rows = catalog.reader();
+    let freshness = ReadFreshness::new(Duration::from_millis(100));
     let sight =
         |millis| ReplicaView { rows: &rows, freshness: &freshness, now: MonotonicTime(Duration::from_millis(millis)) };
     freshness.prove(MonotonicTime(Duration::ZERO));

@@ -96,7 +96,10 @@ impl Oracle {
         }
         if let Some(terms) = self.dag.gradual.terms(id) {
             terms.expires = update.expires.unwrap_or(terms.expires);
-            (terms.requested, terms.heir, terms.is_given_up, terms.waits) = (Some(command_id), None, false, true);
+            terms.requested = Some(command_id);
+            terms.heir = None;
+            terms.is_given_up = false;
+            terms.waits = true;
         }
         DagOutcome::Done
     }
@@ -120,7 +123,8 @@ impl Oracle {
                 versions.retain(|other| *other != id);
                 versions.insert(0, id);
             }
-            let (mut kept, mut whole) = (Vec::new(), BTreeSet::new());
+            let mut kept = Vec::new();
+            let mut whole = BTreeSet::new();
             for id in &versions {
                 let pin = &self.pins().all()[id];
                 let stays = match pin.phase {
@@ -151,7 +155,8 @@ impl Oracle {
             new_id
         });
         if let Some(terms) = self.dag.gradual.terms(id) {
-            (terms.expires, terms.waits) = (None, true);
+            terms.expires = None;
+            terms.waits = true;
         }
         id
     }

@@ -36,7 +36,8 @@ impl Oracle {
         for (parent, links) in &commit.links {
             self.dag.link(&self.catalog, *parent, &DagLinks::new(links.clone()).unwrap_or_default());
         }
-        let (old, request) = (self.pins().of_mfs, pin_of(&commit.root));
+        let old = self.pins().of_mfs;
+        let request = pin_of(&commit.root);
         self.rules().add(new_id, &request);
         let pin = self.rules().joined(&request).unwrap_or(new_id);
         self.take_steps(position, pin);

@@ -45,7 +45,8 @@ fn two_requests() -> Origins {
 
 /// Proposes, appends and commits a batch. All batches have equal bytes.
 fn commit(origins: &mut Origins, index: u64, submitters: &[TaskId]) -> Verdict {
-    let (task, body) = (TaskId(100 + index), Bytes::copy_from_slice(b"x"));
+    let task = TaskId(100 + index);
+    let body = Bytes::copy_from_slice(b"x");
     origins.observe(task, TaskEvent::Proposes { body: &body, submitters: submitters.to_vec() });
     let chain = ChainDigest::from_bytes([0; 16]);
     let head = EntryHead::chained(chain, at(index), EntryKind::Command, 1, BodyDigest::of(&body));

@@ -30,7 +30,8 @@ type Below<'a> = &'a dyn Fn(DagNodeId) -> Option<DagLinks>;
 impl Shares {
     /// The held vertices that the root of a pin leads to.
     pub(super) fn of(&self, id: PinId) -> BTreeSet<DagNodeId> {
-        let (mut found, mut ahead) = (BTreeSet::new(), Vec::from_iter(self.roots.get(&id).copied()));
+        let mut found = BTreeSet::new();
+        let mut ahead = Vec::from_iter(self.roots.get(&id).copied());
         while let Some(dag_node) = ahead.pop() {
             if let Some(links) = self.held.get(&dag_node).filter(|_| found.insert(dag_node)) {
                 ahead.extend(links.as_slice());
@@ -54,7 +55,8 @@ impl Shares {
 
     fn walk(&mut self, pin: &mut Pin, work: Work, first: Option<DagNodeId>, left: &mut StepLimits, below: Below<'_>) {
         let (is_retry, due) = pin.begin_step();
-        let (mut due, mut stack) = (due.into_iter(), Vec::from_iter(first));
+        let mut due = due.into_iter();
+        let mut stack = Vec::from_iter(first);
         while left.dag_nodes_max > 0 && left.links_max > 0 {
             let is_due = stack.is_empty();
             let Some(dag_node) = stack.pop().or_else(|| due.next()) else { break };

@@ -91,7 +91,8 @@ impl BlockStore for CheckedStore {
 
     async fn delete_many(&self, names: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
         let Observer { boot, replica, state, .. } = &*self.0;
-        let (replica, lacked) = (replica.get().ok_or(WriteError::Closed)?, state.lock().lacked.clone());
+        let replica = replica.get().ok_or(WriteError::Closed)?;
+        let lacked = state.lock().lacked.clone();
         let ask = |name| boot.env(|env| (name, replica.is_superseded(env, name, lacked.clone())));
         let asked: Vec<_> = names.iter().filter_map(ask).collect();
         let remove = |(name, is_superseded)| boot.env(|env| replica.remove(env, name, is_superseded));

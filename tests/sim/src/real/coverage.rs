@@ -88,7 +88,8 @@ pub(crate) fn count_entry(env: &mut Environment, entry: &Entry, outcomes: &[Reco
         if settled.position != entry.head.position {
             env.meet(CoveragePoint::RespondedFromTable);
         } else if let AnyCommand::Basic(Command::Put { multihash, length, inline }) = request.command {
-            let (is_new, is_short) = (settled.outcome == Outcome::Created, length <= env.parameters.inline_bytes_max);
+            let is_new = settled.outcome == Outcome::Created;
+            let is_short = length <= env.parameters.inline_bytes_max;
             let coverage = [
                 (CoveragePoint::Inlined, inline.is_some()),
                 (CoveragePoint::Diverted, is_new && is_short && inline.is_none() && env.load_factor > 1),

@@ -44,7 +44,8 @@ pub(crate) struct Endpoint {
 
 impl Endpoint {
     pub(super) fn new(boot: Boot, blocks: BlockDisk, round_trip: Duration, host: Weak<OnceLock<Host>>) -> Self {
-        let (frames, transfers) = (Inbox::new(INBOX_BYTES), BulkInbox::new(INBOX_BYTES));
+        let frames = Inbox::new(INBOX_BYTES);
+        let transfers = BulkInbox::new(INBOX_BYTES);
         Self {
             boot,
             blocks,

@@ -37,7 +37,8 @@ impl Executor {
         let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("a runtime without I/O needs no resources");
         let _entered = runtime.enter();
-        let (tasks, began) = (simulation::run(seed, pending()).boxed_local(), Instant::now());
+        let tasks = simulation::run(seed, pending()).boxed_local();
+        let began = Instant::now();
         let spare = Some(Box::new(Environment::new(seed, env.parameters.clone(), Lines::Dropped)));
         let mut executor = Self { tasks, timer: Box::pin(sleep_until(began)), began, spare, runtime };
         executor.advance(env, Time::default());

@@ -38,7 +38,8 @@ pub(super) fn delay_applied(boot: Boot, assembly: &mut MemberComponents<VouchedB
 /// Lets the leader's background tasks continue after it is deposed. Call this before the tasks first run.
 pub(super) fn delay_deposal(host: &Host) -> Option<()> {
     host.boot.env(|env| env.parameters.faults.has(Fault::Lingering).then_some(()))??;
-    let (boot, mut roles) = (host.boot.clone(), host.node.roles());
+    let boot = host.boot.clone();
+    let mut roles = host.node.roles();
     let (seen, task_roles) = watch::channel(*roles.borrow_and_update());
     host.process.set_task_roles(task_roles);
     host.process.spawn(async move {

@@ -61,7 +61,8 @@ impl LogStore for CheckedLog {
     }
 
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
-        let (boot, anchor) = (&self.observer.boot, self.log.compact(group, through)?);
+        let boot = &self.observer.boot;
+        let anchor = self.log.compact(group, through)?;
         boot.env(|env| {
             env.meet(CoveragePoint::Compacted);
             env.shadows.compacted(boot.node_index, anchor.position.index);

@@ -53,7 +53,9 @@ pub(crate) struct State {
 impl Observer {
     /// Checks what the node has found on its disks, and attaches to its state machine.
     pub(super) fn attach(self: &Arc<Self>, assembly: &mut MemberComponents<VouchedBlock>) {
-        let (node_index, rows, inline) = (self.boot.node_index, assembly.rows.clone(), Arc::clone(&assembly.inline));
+        let node_index = self.boot.node_index;
+        let rows = assembly.rows.clone();
+        let inline = Arc::clone(&assembly.inline);
         let replica =
             self.replica.get_or_init(|| ReplicaChecks { node_index, rows, blocks: self.blocks.clone(), inline });
         assembly.machine.observe(Arc::clone(self) as _);
@@ -70,7 +72,9 @@ impl Observer {
 
     /// Checks each role and configuration of the node, until it stops.
     pub(super) async fn follow(self: Arc<Self>, node: Node) {
-        let (mut roles, mut memberships, node_index) = (node.roles(), node.memberships(), self.boot.node_index);
+        let mut roles = node.roles();
+        let mut memberships = node.memberships();
+        let node_index = self.boot.node_index;
         self.state.lock().roles = Some(roles.clone());
         let is_recovering = |env: &mut Environment| {
             env.shadows.is_recovering(node_index) && !env.high_water_model.is_rolled_back(node_index)
@@ -108,7 +112,8 @@ impl Observer {
     /// Returns the previous `detachment`.
     fn note(&self, machine: &CatalogMachine<VouchedBlock>, detachment: Option<u64>) -> Option<u64> {
         let mut state = self.state.lock();
-        (state.sessions, state.imports) = (machine.sessions().clone(), machine.imports().clone());
+        state.sessions = machine.sessions().clone();
+        state.imports = machine.imports().clone();
         core::mem::replace(&mut state.detachment, detachment)
     }
 }

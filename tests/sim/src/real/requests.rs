@@ -58,7 +58,8 @@ impl Request {
             }
             // A slow caller reads block by block, while others delete them.
             ClientOperation::Batch(names, consistency) if self.host.boot.env(|env| env.delays.permille(700))? => {
-                let (batch, mut blocks) = (self.served(node.batch(names.clone(), consistency).await)?, Vec::new());
+                let batch = self.served(node.batch(names.clone(), consistency).await)?;
+                let mut blocks = Vec::new();
                 for index in 0..names.len() {
                     sleep(self.host.boot.delay(|parameters| parameters.batch_read)).await;
                     blocks.push(self.served(batch.read(index).await)?);

@@ -98,9 +98,12 @@ impl Running {
 
     /// Starts the node, and reports its exit.
     fn supervise(&self, env: &Environment, config: NodeConfig, parts: Parts) {
-        let (observer, started, terminate) =
-            (Arc::clone(&self.observer), Arc::clone(&self.host), Arc::clone(&self.terminate));
-        let (process, sessions, limit) = (self.process.clone(), env.parameters.sessions, config.limits.request_timeout);
+        let observer = Arc::clone(&self.observer);
+        let started = Arc::clone(&self.host);
+        let terminate = Arc::clone(&self.terminate);
+        let process = self.process.clone();
+        let sessions = env.parameters.sessions;
+        let limit = config.limits.request_timeout;
         self.process.spawn(async move {
             let boot = &observer.boot;
             let serve = async {

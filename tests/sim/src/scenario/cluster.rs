@@ -72,7 +72,8 @@ impl Cluster {
         let mut config = NodeConfig::new(identity, genesis(self.disks.len()));
         // A start checks the blocks that the log names in another way than the older ones.
         let compaction = &mut config.driver.replica.compaction;
-        (compaction.entries_max, compaction.entries_kept) = (self.log_entries_max, self.log_entries_max / 2);
+        compaction.entries_max = self.log_entries_max;
+        compaction.entries_kept = self.log_entries_max / 2;
         self.record.borrow_mut().say(format_args!("node {} starts", node_index + 1));
         config.limits.import_lease = self.import_lease.unwrap_or(config.limits.import_lease);
         let server = Server::start(config, disks, &self.links, &self.record);
@@ -91,7 +92,8 @@ impl Cluster {
     pub(super) fn stop(&mut self, node_index: usize) {
         let Some(server) = self.servers[node_index].take() else { return };
         server.kill();
-        let (mut record, table) = (self.record.borrow_mut(), &self.disks[node_index].table);
+        let mut record = self.record.borrow_mut();
+        let table = &self.disks[node_index].table;
         record.say(format_args!("node {} stops", node_index + 1));
         table.cut_power(record.rng.below(table.unflushed() as u64 + 1) as usize);
     }
@@ -103,7 +105,8 @@ impl Cluster {
         work: impl AsyncFnOnce(&Server, &Node) -> T + 'static,
     ) -> Option<T> {
         let server = self.servers[node_index].as_ref()?;
-        let (shared, node) = (Rc::clone(server), server.node.get()?.clone());
+        let shared = Rc::clone(server);
+        let node = server.node.get()?.clone();
         server.process.spawn(async move { work(&shared, &node).await }).await.ok()
     }
 

@@ -75,7 +75,8 @@ fn disturb(cluster: &mut Cluster, without: Faults) {
         cluster.stop(node_index);
     }
     while cluster.permille(300) && !without.has(Fault::Partition) {
-        let (one, other) = (cluster.any_node_index(), cluster.any_node_index());
+        let one = cluster.any_node_index();
+        let other = cluster.any_node_index();
         cluster.record.borrow_mut().strike(Fault::Partition, one);
         cluster.links.lock().cut(node_at(one), node_at(other));
     }
@@ -83,7 +84,8 @@ fn disturb(cluster: &mut Cluster, without: Faults) {
 
 /// Asks for a while, as `members can-stop --wait` does, and stops the member at the first yes.
 async fn stop_if_allowed(cluster: &mut Cluster, node_index: usize) -> Option<()> {
-    let (deadline, mut first_commit) = (Instant::now() + ASKING_TIME, None);
+    let deadline = Instant::now() + ASKING_TIME;
+    let mut first_commit = None;
     loop {
         let seen = cluster.observe(cluster.any_node_index()).await.unwrap_or_default();
         first_commit = first_commit.or_else(|| committed(&seen));
@@ -111,7 +113,8 @@ async fn stop_if_allowed(cluster: &mut Cluster, node_index: usize) -> Option<()>
 /// A second process starts on a copy of a running member's disks, at another address.
 pub(super) async fn start_clone(cluster: &Cluster) -> Option<()> {
     let node_index = cluster.any_node_index();
-    let (disks, blocks) = (&cluster.disks[node_index], MemoryStore::new());
+    let disks = &cluster.disks[node_index];
+    let blocks = MemoryStore::new();
     let mut after = None;
     loop {
         let page = disks.blocks.list(after, 100).await.expect("the store is open");
@@ -153,8 +156,11 @@ pub(super) async fn return_old_majority(cluster: &mut Cluster) -> Option<()> {
             cluster.stop(*node_index);
         }
     }
-    let (disks, genesis) = (cluster.disks[survivor].clone(), genesis(cluster.disks.len()));
-    let (node, incarnation, table) = (node_at(survivor), incarnation(survivor), Arc::new(disks.table));
+    let disks = cluster.disks[survivor].clone();
+    let genesis = genesis(cluster.disks.len());
+    let node = node_at(survivor);
+    let incarnation = incarnation(survivor);
+    let table = Arc::new(disks.table);
     let stopped = StoppedMember { cluster: CLUSTER, node, incarnation, group: GROUP, genesis: &genesis, table };
     let lost: BTreeSet<_> = old.iter().copied().map(node_at).collect();
     if let Err(error) = stopped.recover(&mut disks.log.open(), &*disks.blocks, &lost).await {

@@ -109,7 +109,8 @@ impl Transport for Socket {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         let links = self.links.lock();
         let connection = links.connection(self.inboxes.owner, to).ok_or(SendError::NotConnected { peer: to })?;
-        let (sender, arrival) = (Arc::downgrade(&connection.sender), sleep(links.latency));
+        let sender = Arc::downgrade(&connection.sender);
+        let arrival = sleep(links.latency);
         simulation::spawn(async move {
             arrival.await;
             sender.upgrade()?.offer(frame).ok()
@@ -147,7 +148,8 @@ impl Transport for Socket {
     }
 
     fn peers(&self) -> Vec<PeerStatus> {
-        let (addresses, links) = (self.addresses.lock(), self.links.lock());
+        let addresses = self.addresses.lock();
+        let links = self.links.lock();
         let status = |it: &Connection| PeerStatus {
             node: it.to.owner.node,
             address: addresses.get(&it.to.owner.node).cloned(),

@@ -151,7 +151,9 @@ impl Server {
     }
 
     async fn serve(self: Rc<Self>, config: NodeConfig, parts: Parts) -> Result<ExitReason, (Invariant, String)> {
-        let (policy, file, rows) = (&self.policy.members, &self.policy.fence, &self.rows);
+        let policy = &self.policy.members;
+        let file = &self.policy.fence;
+        let rows = &self.rows;
         let starting = async move {
             let restore_fence = |fence: &Arc<RemovalFence>| {
                 file.restore(fence);
@@ -170,7 +172,8 @@ impl Server {
         policy.set_clone_detector(node.heard_starts());
         self.node.get_or_init(|| node.clone());
         simulation::spawn(Rc::clone(&self).keep_writing(node.clone()));
-        let (mut memberships, watched) = (node.memberships(), Arc::clone(&self.policy));
+        let mut memberships = node.memberships();
+        let watched = Arc::clone(&self.policy);
         memberships.mark_changed();
         simulation::spawn(async move {
             while memberships.changed().await.is_ok() {
@@ -202,13 +205,16 @@ impl Server {
         let number = self.record.borrow_mut().rng.draw();
         // Half of the blocks are too long for a log entry.
         let block = Block::hash(HashCode::Sha2_256, number.to_le_bytes().repeat(1 + (number % 1_024) as usize));
-        let (name, has_heard, kind) = (*block.multihash(), self.has_heard_of_removal(), (number >> 32) % 6);
+        let name = *block.multihash();
+        let has_heard = self.has_heard_of_removal();
+        let kind = (number >> 32) % 6;
         let written = match kind {
             0 => node.delete(name).await.ok(),
             1 => node.put_many(vec![block]).await.pop().and_then(Result::ok),
             _ => node.put(block).await.ok(),
         };
-        let (mut record, id) = (self.record.borrow_mut(), self.peer.node);
+        let mut record = self.record.borrow_mut();
+        let id = self.peer.node;
         let Some(written) = written else {
             record.coverage.extend(has_heard.then_some(CoveragePoint::RefusedAsRemoved));
             return false;

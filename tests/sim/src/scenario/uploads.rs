@@ -30,7 +30,8 @@ pub(super) async fn play(cluster: &mut Cluster) -> Option<()> {
     let [slow, busy @ ..] = &tenants;
 
     // Its import delays the deletion of all newer garbage.
-    let (slow_node_index, (resume, resumed)) = (cluster.any_node_index(), oneshot::channel::<()>());
+    let slow_node_index = cluster.any_node_index();
+    let (resume, resumed) = oneshot::channel::<()>();
     let plan = Plan { kind: UploadKind::Unpinned, blocks: 2, ending: Ending::Finished };
     let slow_upload = spawn(cluster, slow_node_index, |node| Rc::clone(slow).upload(node, plan, resumed.map(drop)));
     for _ in 0..SLOW_ROUNDS {
@@ -65,13 +66,15 @@ async fn round(cluster: &mut Cluster, tenants: &[Rc<Tenant>], spared: Option<usi
         && cluster.permille(250)
     {
         // Usually the fault comes early if an upload has stored blocks and waits for its client.
-        let (deadline, is_aimed) = (Instant::now() + cluster.millis(0, 600), cluster.permille(700));
+        let deadline = Instant::now() + cluster.millis(0, 600);
+        let is_aimed = cluster.permille(700);
         let waiting =
             || exposed.iter().find(|(tenant, _)| tenant.is_amid_upload.get()).map(|(_, node_index)| *node_index);
         while Instant::now() < deadline && !(is_aimed && waiting().is_some()) {
             sleep(Duration::from_millis(10)).await;
         }
-        let (victim, is_clean) = (waiting().unwrap_or(*first), cluster.permille(500));
+        let victim = waiting().unwrap_or(*first);
+        let is_clean = cluster.permille(500);
         let mark = if is_clean { CoveragePoint::ShutDownAmidUpload } else { CoveragePoint::KilledAmidUpload };
         cluster.record.borrow_mut().coverage.extend(waiting().map(|_| mark));
         cluster.record.borrow_mut().strike(Fault::InterruptedUploads, victim);
@@ -152,7 +155,8 @@ fn compare_usage(rows: &KeeperCatalog, tenants: &[Rc<Tenant>]) -> anyhow::Result
     let abandoned = rows.abandoned_uploads(None, imports.position.index)?;
     anyhow::ensure!(abandoned.is_empty(), "abandoned uploads stay charged: {abandoned:?}");
     for tenant in tenants {
-        let (owner, expected) = (&tenant.owner, tenant.usage());
+        let owner = &tenant.owner;
+        let expected = tenant.usage();
         let used = rows.owner(owner)?.value.map_or(0, |record| record.usage.bytes());
         anyhow::ensure!(*expected.start() <= used, "{owner} pays too little: {used} bytes, not {expected:?}");
         anyhow::ensure!(used <= *expected.end(), "{owner} pays too much: {used} bytes, not {expected:?}");
@@ -161,7 +165,8 @@ fn compare_usage(rows: &KeeperCatalog, tenants: &[Rc<Tenant>]) -> anyhow::Result
 }
 
 fn recount(rows: &KeeperCatalog) -> anyhow::Result<()> {
-    let (recount, underflows) = (rows.export()?.recount(&|| true)?, rows.underflows());
+    let recount = rows.export()?.recount(&|| true)?;
+    let underflows = rows.underflows();
     anyhow::ensure!(recount.faults + underflows == 0, "{recount:?}, and {underflows} underflows");
     Ok(())
 }

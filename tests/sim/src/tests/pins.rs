@@ -49,8 +49,10 @@ impl Pair {
         let index = oracle.len() as u64 + 1;
         let mut builder = BatchBuilder::new(BatchLimits::default());
         builder.push(request).expect("one command fits");
-        let (body, position) = (builder.finish(), Position { term: Term(1), index: LogIndex(index) });
-        let (chain, digest) = (catalog.state().chain, BodyDigest::of(&body));
+        let body = builder.finish();
+        let position = Position { term: Term(1), index: LogIndex(index) };
+        let chain = catalog.state().chain;
+        let digest = BodyDigest::of(&body);
         let head = EntryHead::chained(chain, position, EntryKind::Command, body.len() as u32, digest);
         let entries = [Entry { head, body }];
         let outcome = catalog.apply(&entries, |_| None).expect("it is the next entry")[0].outcomes[0];
@@ -58,7 +60,8 @@ impl Pair {
         oracle.applied(0, Term(1), &entries[0], &[outcome.settled(position)])?;
         oracle.check_dag_outcomes(0, position, &[outcome])?;
         let rows = catalog.reader().list(None, 100).expect("the table is sound").value.rows;
-        let (pins, expected) = (audit.pictures(), oracle.catalog());
+        let pins = audit.pictures();
+        let expected = oracle.catalog();
         if pins != expected.pins || rows != expected.rows {
             return Err((Invariant::Convergence, format!("{pins:?} and {rows:?}, not {expected:?}")));
         }
@@ -70,7 +73,8 @@ impl Pair {
 
 /// The situations of a history, or its first breach.
 fn history(seed: u64) -> Result<Vec<CoveragePoint>, (Invariant, String)> {
-    let (mut pair, mut pinner) = (Pair::new(seed), Pinner::new(SeededRng::new(seed, 1)));
+    let mut pair = Pair::new(seed);
+    let mut pinner = Pinner::new(SeededRng::new(seed, 1));
     let blocks: Vec<Block> = (0..12_u8).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 7])).collect();
     for _ in 0..300 {
         pair.commit(pinner.ask(&pair.oracle, &blocks).expect("there are blocks"))?;
@@ -83,7 +87,8 @@ fn requests(
     seed: u64,
     alter: fn(ClientOperation) -> ClientOperation,
 ) -> Result<Vec<CoveragePoint>, (Invariant, String)> {
-    let (mut pair, mut rng) = (Pair::new(seed), SeededRng::new(seed, 0));
+    let mut pair = Pair::new(seed);
+    let mut rng = SeededRng::new(seed, 0);
     let mut clients = [1, 2, 3, 4].map(|purpose| Requester::new(SeededRng::new(seed, purpose)));
     for _ in 0..100 {
         let client = &mut clients[rng.below(4) as usize];
@@ -143,7 +148,8 @@ fn a_catalog_and_the_model_agree_after_every_step_of_a_pin() {
 fn a_catalog_and_the_model_agree_on_shared_holds_and_conversions() {
     let blocks: Vec<Block> = (0..12_u8).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 7])).collect();
     for seed in 0..48 {
-        let (mut pair, mut rng) = (Pair::new(seed), SeededRng::new(seed, 0));
+        let mut pair = Pair::new(seed);
+        let mut rng = SeededRng::new(seed, 0);
         let mut pinner = Pinner::new(SeededRng::new(seed, 1));
         for _ in 0..300 {
             let wanted = match pinner.ask(&pair.oracle, &blocks).expect("there are blocks") {

@@ -52,7 +52,8 @@ fn an_mfs_name_that_is_found_or_renamed_after_its_rename_is_a_violation() {
 
 #[test]
 fn gc_of_a_block_is_a_violation_if_its_node_knew_of_a_pin_that_needs_the_block() {
-    let (soon, violated) = (Duration::from_secs(1), Some(Invariant::GcSparesPins));
+    let soon = Duration::from_secs(1);
+    let violated = Some(Invariant::GcSparesPins);
     assert_eq!(collect(OPENED.next(), None, soon), violated);
     assert_eq!(collect(OPENED, Some(OPENED), soon), violated, "the pin is younger than the age limit");
     assert_eq!(collect(OPENED, Some(OPENED.previous()), soon), None, "the pin came after the selection");
@@ -61,7 +62,8 @@ fn gc_of_a_block_is_a_violation_if_its_node_knew_of_a_pin_that_needs_the_block()
 
 #[test]
 fn a_pin_that_outlives_its_expiry_is_unfinished_work() {
-    let (mut pair, library) = (Pair::new(0), WorkloadData::default());
+    let mut pair = Pair::new(0);
+    let library = WorkloadData::default();
     let leaf = library.leaf();
     pair.commit(ClientOperation::Put(library.block(leaf).unwrap(), None)).unwrap();
     let pin = NewPin::new(PinRoot::any(leaf), PinMode::Recursive, Label::default(), Notes::default());
@@ -111,7 +113,8 @@ fn gc_during_a_catalog_alarm_is_a_violation_and_the_alarm_is_unfinished_work() {
 
 /// Shows a new checker a series of MFS roots.
 fn check_roots(roots: &[&[DagNodeId]]) -> (Checker, Verdict) {
-    let (mut checker, mut oracle) = (Checker::default(), Pair::new(0).oracle);
+    let mut checker = Checker::default();
+    let mut oracle = Pair::new(0).oracle;
     oracle.mfs_entries.extend(roots.iter().map(|files| files.to_vec()));
     let verdict = checker.check_roots(&mut oracle);
     (checker, verdict)
@@ -119,7 +122,9 @@ fn check_roots(roots: &[&[DagNodeId]]) -> (Checker, Verdict) {
 
 /// Puts a DAG and opens its pin. After `wait`, GC takes the leaf, with the age limit `before`.
 fn collect(before: LogIndex, selected_at: Option<LogIndex>, wait: Duration) -> Option<Invariant> {
-    let (mut pair, mut checker, library) = (Pair::new(0), Checker::default(), WorkloadData::default());
+    let mut pair = Pair::new(0);
+    let mut checker = Checker::default();
+    let library = WorkloadData::default();
     let leaf = library.leaf();
     let root = library.file(vec![leaf]);
     for dag_node in [leaf, root] {
@@ -132,7 +137,8 @@ fn collect(before: LogIndex, selected_at: Option<LogIndex>, wait: Duration) -> O
     if let Some(applied) = selected_at {
         // Only the position and the address of the body matter.
         let entry = HighWaterMark { next: OPENED.next().0, ..HighWaterMark::new() }.entry(vec![put()]);
-        let (task, origins) = (TaskId(1), &mut pair.oracle.origins);
+        let task = TaskId(1);
+        let origins = &mut pair.oracle.origins;
         origins.observe(task, TaskEvent::SelectsGarbage(applied));
         origins.observe(task, TaskEvent::Proposes { body: &entry.body, submitters: vec![task] });
         origins.observe(task, TaskEvent::Appended(&[entry]));

@@ -44,7 +44,8 @@ impl Checker {
     pub(crate) fn check_gc(&mut self, oracle: &mut Oracle, library: &WorkloadData, now: Duration) -> Verdict {
         let mut is_spared = false;
         for (id, pin) in oracle.pins().all().iter().filter(|(_, pin)| pin.phase == PinPhase::Filling) {
-            let (last, root) = (LogIndex(oracle.len() as u64), pin.request.root.dag_node());
+            let last = LogIndex(oracle.len() as u64);
+            let root = pin.request.root.dag_node();
             let progress = self.progress.entry(*id).or_default();
             progress.entry(pin.held.len()).or_insert((last, now));
             for (names, unseen) in oracle.last_collections() {

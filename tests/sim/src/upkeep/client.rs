@@ -91,7 +91,8 @@ impl Client {
 
     /// Submits a command without the API's own checks, sometimes in a session. The catalog has to enforce its rules.
     pub(crate) async fn request(&self, command: RequestCommand) -> Option<DagOutcome> {
-        let (command, mut request_id) = (self.author.iter().cloned().fold(command, RequestCommand::by), None);
+        let command = self.author.iter().cloned().fold(command, RequestCommand::by);
+        let mut request_id = None;
         if self.permille(250) {
             let mut sequencer = RequestSequencer::new(self.node.open_session().await.ok()?);
             let sequence = sequencer.begin(1).expect("no other turn is open");

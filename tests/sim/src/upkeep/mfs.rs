@@ -34,14 +34,16 @@ pub(crate) async fn serve(client: Client) {
 
 /// Overwrites a file with new bytes, or with a new DAG above `shared`.
 async fn write(client: &Client, shared: Option<DagNodeId>) -> Option<()> {
-    let (mut file, to) = (client.library.leaf(), ["/x", "/y"][client.below(2)].parse().ok()?);
+    let mut file = client.library.leaf();
+    let to = ["/x", "/y"][client.below(2)].parse().ok()?;
     if let Some(shared) = shared {
         client.put(file).await?;
         file = client.library.file(vec![file, shared]);
     }
     client.put(file).await?;
     let from = CopySource::Content(MfsStat::read(client, &PinRoot::any(file).cid()).await.ok()?);
-    let (name, change) = (token(client).await?, Change::Copy { from, to, parents: false, force: true });
+    let name = token(client).await?;
+    let change = Change::Copy { from, to, parents: false, force: true };
     // A repeated write has no effect, but a rename in the same commit reveals the repetition.
     let mfs = mfs(client);
     join(mfs.change(client, &change), rename(client, &mfs, name)).await.0.ok()?;
@@ -62,7 +64,8 @@ async fn rename(client: &Client, mfs: &Mfs, from: String) -> Option<()> {
 /// Makes changes without effect. After a rename at another node, a further one joins a commit that may have an old root.
 async fn look(client: &Client) -> Option<()> {
     let began = Instant::now();
-    let (name, mfs) = (&token(client).await?, &client.node.folders().sharing_commits(true));
+    let name = &token(client).await?;
+    let mfs = &client.node.folders().sharing_commits(true);
     if !client.node.is_leader() && client.boot.env(|env| env.parameters.faults.has(Fault::Pause))? {
         let delay = began.elapsed() * client.below(100) as u32 / 100;
         SimulatedProcess::new(0).spawn(pause_until_rename(client.library.clone(), SimulatedProcess::current()?, delay));

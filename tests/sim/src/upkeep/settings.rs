@@ -18,7 +18,8 @@ use crate::upkeep::setting_audit::{KEY, check_text};
 
 /// Puts settings in force slowly, and checks that requests wait for that.
 pub(crate) async fn obey(client: Client) {
-    let (watch, obeyed) = (SettingsWatch::new(client.node.clone()), Cell::new(LogIndex::ZERO));
+    let watch = SettingsWatch::new(client.node.clone());
+    let obeyed = Cell::new(LogIndex::ZERO);
     let server = async {
         while let Ok(found) = watch.look()
             && client.pause(PAUSE_MILLIS_MAX / 4).await
@@ -95,7 +96,8 @@ impl SettingsStore for References {
     }
 
     async fn change(&self, SettingChange { name, expected, target }: SettingChange) -> Result<bool, anyhow::Error> {
-        let (expected, target) = (expected.map(ReferenceTarget), target.map(ReferenceTarget));
+        let expected = expected.map(ReferenceTarget);
+        let target = target.map(ReferenceTarget);
         if name.starts_with(SETTINGS)
             && let Some(Ok(KeyRecord { claimed, value: Some(runs) })) =
                 target.as_ref().map(ReferenceTarget::record::<KeyRecord>)

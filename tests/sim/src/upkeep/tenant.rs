@@ -59,7 +59,8 @@ async fn act(client: &Client) -> Option<()> {
         },
         (5, Some((id, pin))) if pin.owner.is_some() && id.opened.0.is_multiple_of(2) => {
             let mut update = PinUpdate::new(pin.owner.clone(), pin.spelled_root(), pin.mode, pin.name.clone());
-            (update.id, update.expires) = (Some(*id), client.author.as_ref().map(|author| author.expires));
+            update.id = Some(*id);
+            update.expires = client.author.as_ref().map(|author| author.expires);
             let is_transfer = pin.phase == PinPhase::Complete && id.opened.0.is_multiple_of(4);
             update.new_owner = is_transfer.then(|| Owner::new(WITHOUT_QUOTA).ok());
             RequestCommand::UpdatePin(Box::new(update))

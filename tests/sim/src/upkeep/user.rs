@@ -66,7 +66,9 @@ async fn act(client: &Client) -> Option<()> {
             finish(client, new).await
         }
         _ => {
-            let (root, mode, notes) = (upload(client, shared).await?, PinMode::Recursive, Notes::default());
+            let root = upload(client, shared).await?;
+            let mode = PinMode::Recursive;
+            let notes = Notes::default();
             if client.permille(400) {
                 // Such a pin has private holds, which the keeper converts.
                 let open = DagCommand::OpenPin { root, mode, name: name(), notes };

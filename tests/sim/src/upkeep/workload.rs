@@ -19,7 +19,8 @@ pub(crate) fn start(host: &Host) -> Option<()> {
         let upkeep = env.upkeep.as_ref().filter(|_| env.forked() != Some(boot.node_index))?;
         Some((upkeep.seed, upkeep.library.clone(), upkeep.clocks, upkeep.has_alarms && env.bucket.is_none()))
     })??;
-    let (mode, grace) = (GcMode::Continuous, Duration::from_secs(1 + seed % 4));
+    let mode = GcMode::Continuous;
+    let grace = Duration::from_secs(1 + seed % 4);
     node.set_gc_policy(GcPolicy { mode, grace, blocks_per_second: user::COLLECTED_MAX });
     let rng = Arc::new(Mutex::new(SeededRng::new(seed + boot.number, boot.node_index as u64)));
     let client = Client { boot, node, rows, library, rng, author: None };

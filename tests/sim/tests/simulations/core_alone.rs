@@ -21,7 +21,9 @@ use crate::core_alone::schedule::Schedule;
 
 #[test]
 fn both_elect_the_same_leaders_and_commit_the_same_entries() {
-    let (seeds, mut leaders, mut committed) = (rounds(180, 900), 0, 0);
+    let seeds = rounds(180, 900);
+    let mut leaders = 0;
+    let mut committed = 0;
     for seed in 0..seeds {
         let size = [1, 3, 5][(seed % 3) as usize];
         let mut pair = Pair::new(size, seed);

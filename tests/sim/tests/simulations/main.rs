@@ -19,7 +19,8 @@ use blockraft_sim::trace::Lines;
 const OF_POINTS: [CoveragePoint; 2] = [CoveragePoint::PointsExpired, CoveragePoint::TakenOverFromIncrement];
 
 fn campaign(from: u64, to: u64, times: Times) -> Campaign {
-    let (limits, mutation) = (Limits::default(), ActiveMutation::default());
+    let limits = Limits::default();
+    let mutation = ActiveMutation::default();
     Campaign { from, to, within: None, threads: 2, limits, mutation, times }
 }
 
@@ -145,7 +146,8 @@ fn a_seed_takes_the_same_way_each_time() {
 #[test]
 fn a_seed_takes_the_same_way_on_every_build() {
     let hash = |seed| run(seed, &Limits::default(), ActiveMutation::default(), Lines::Dropped).hash;
-    let (small, large) = (hash(1), hash(12));
+    let small = hash(1);
+    let large = hash(12);
     assert_eq!(format!("{small:016x} {large:016x}"), "746ba307ef12e9fe e0f7ea742bf46a81");
     let kept = run(3, &Limits { keeper: true, ..Limits::default() }, ActiveMutation::default(), Lines::Dropped);
     assert_eq!(format!("{:016x}", kept.hash), "2f29512ee7d623c1", "with `--keeper --seed 3`");
@@ -262,7 +264,8 @@ fn a_missing_refund_a_missing_acknowledgement_or_a_refusal_for_delayed_garbage_i
 
 #[test]
 fn a_node_that_joins_and_loses_its_power_is_sent_hardly_anything_twice() {
-    let (mut beyond, mut state_bytes) = (0, 0);
+    let mut beyond = 0;
+    let mut state_bytes = 0;
     // Bytes on their way at the power cut are sent again, and their number depends on the moment.
     for cut_permille in (900..940).step_by(4) {
         let caught = catch_up(Backlog { blocks: 1_200, block_bytes: 16_384, cut_permille }, |_| {});

@@ -66,10 +66,14 @@ impl BucketBench {
 
         eprintln!("a file of {} MiB, then {} MiB of ballast", self.cold_mib, self.local_mib);
         let file = dir.join("file");
-        let (content, end, mut writer) = (Content::new(0), blocks(self.cold_mib), File::create(&file)?);
+        let content = Content::new(0);
+        let end = blocks(self.cold_mib);
+        let mut writer = File::create(&file)?;
         (0..end).try_for_each(|number| content.write(number, &mut writer))?;
         Objects(server.address()).upload(PLAIN, &file)?;
-        let (before, mut root, mut ballast) = (proxy.counts(), String::new(), String::new());
+        let before = proxy.counts();
+        let mut root = String::new();
+        let mut ballast = String::new();
         for side in &sides {
             root = process::capture(side.tenant.command("add --quiet").arg(&file))?.trim().to_owned();
             ballast = side.tenant.add(&content, end..end + blocks(self.local_mib))?;
@@ -79,7 +83,8 @@ impl BucketBench {
         rows.push(Row::new("requests of all members per GiB written", requests, "requests").within(REQUESTS_MAX));
 
         eprintln!("hot gets");
-        let (mut gets, cold_reads) = (Pairs::default(), sides[0].cold_reads()?);
+        let mut gets = Pairs::default();
+        let cold_reads = sides[0].cold_reads()?;
         for round in 0..repeats {
             let mut pair = [0.0; 2];
             for side in order(round) {
@@ -129,7 +134,8 @@ impl BucketBench {
         let mut pairs = Pairs::default();
         for round in 0..repeats {
             let before = self.cool(side, ballast)?;
-            let (mut commands, mut pair) = ([read(side), plain.download(PLAIN)], [0.0; 2]);
+            let mut commands = [read(side), plain.download(PLAIN)];
+            let mut pair = [0.0; 2];
             for index in order(round) {
                 pair[index] = self.pace(&mut commands[index])?;
             }

@@ -63,11 +63,14 @@ impl FarBucket {
     /// Each case has its own server, whose files go before the next case. A failed case goes to `failed`.
     pub(crate) fn measure(&self, stage: &Stage, server: Kind, failed: &mut Vec<String>) -> Result<Vec<Row>> {
         ensure_curl()?;
-        let (dir, mut rows) = (stage.dir().join("far-bucket"), Vec::new());
-        let (mut small, mut large) = (None, None);
+        let dir = stage.dir().join("far-bucket");
+        let mut rows = Vec::new();
+        let mut small = None;
+        let mut large = None;
         for case in Case::value_variants().iter().filter(|case| self.cases.is_empty() || self.cases.contains(case)) {
             eprintln!("{case:?}");
-            let (rig, known) = (Rig::new(&stage.programs, server, &dir)?, rows.len());
+            let rig = Rig::new(&stage.programs, server, &dir)?;
+            let known = rows.len();
             let measured = match case {
                 Case::Site => reads::site(&rig, self.site_mib, &mut rows),
                 Case::Ranges => reads::ranges(&rig, self.ranges, &mut rows),

@@ -56,7 +56,8 @@ struct Measured {
 impl Jobs {
     /// Does every job on every system in turn, once in each round, with new content.
     pub(crate) fn measure(self, stage: &Stage, compare: &Compare, seconds: u64, rounds: u32) -> Result<Vec<Row>> {
-        let (dir, network) = (stage.dir().join("jobs"), stage.network);
+        let dir = stage.dir().join("jobs");
+        let network = stage.network;
         fs::create_dir(&dir)?;
         let kubo = Kubo::prepare(&dir.join("kubo"))?.context(kubo::LACKING)?;
         let releases = compare.releases(&stage.programs)?;
@@ -117,7 +118,8 @@ impl Contest {
     }
 
     fn small_files(&mut self, kubo: &Kubo) -> Result<()> {
-        let (root, car) = (self.write_dataset(self.round, SMALL_FILES, SMALL_BYTES, 0)?, self.dir.join(INPUT));
+        let root = self.write_dataset(self.round, SMALL_FILES, SMALL_BYTES, 0)?;
+        let car = self.dir.join(INPUT);
         self.time(&format!("ipfs dag import, {SMALL_FILES} files of 4 KiB"), |system| {
             let said = process::capture(kubo.client_of(system.api).args(["dag", "import"]).arg(&car))?;
             ensure!(said.contains(&root) && said.contains("success"), "the root isn't pinned: {said}");
@@ -132,7 +134,8 @@ impl Contest {
 
     /// Adds a new file with this command of `ipfs`, and returns the root.
     fn add_large_file(&mut self, kubo: &Kubo, mib: u64, command: &str) -> Result<String> {
-        let (file, mut roots) = (self.dir.join(INPUT), BTreeSet::new());
+        let file = self.dir.join(INPUT);
+        let mut roots = BTreeSet::new();
         io::copy(&mut File::open("/dev/urandom")?.take(mib << 20), &mut File::create(&file)?)?;
         self.time(&format!("ipfs {command}, {mib} MiB"), |system| {
             roots.insert(process::capture(kubo.client_of(system.api).args(command.split(' ')).arg("-Q").arg(&file))?);

@@ -53,7 +53,8 @@ pub(crate) fn own_cpu_seconds() -> Option<f64> {
 /// `dir`.
 pub(crate) fn await_idle(ids: &[u32], dir: &Path) -> Result<()> {
     let spent = || ids.iter().copied().map(cpu_seconds).sum::<Result<f64>>();
-    let (look, end) = (Duration::from_millis(200), Instant::now() + Duration::from_secs(30));
+    let look = Duration::from_millis(200);
+    let end = Instant::now() + Duration::from_secs(30);
     loop {
         let before = spent()?;
         wait::pause(look);

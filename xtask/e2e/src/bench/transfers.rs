@@ -112,7 +112,8 @@ fn start(programs: &Programs, protocol: Protocol, budget_mib: u32, directory: &P
     if protocol == Protocol::Http2 {
         tls::write_certificate(directory)?;
         // A loopback listener would have no TLS. These listeners require a token.
-        let (api, gateway) = (members.api_address(0)?.port(), members.gateway_address(0)?.port());
+        let api = members.api_address(0)?.port();
+        let gateway = members.gateway_address(0)?.port();
         let settings = format!(
             "{budget}{API} = '0.0.0.0:{api}'\n{GATEWAY} = '0.0.0.0:{gateway}'\n\
                  http_certificate = '{0}/tls.crt'\nhttp_key = '{0}/tls.key'\n",
@@ -143,7 +144,8 @@ fn measure(members: &Members, protocol: Protocol, program: &Path, directory: &Pa
     let client = Client::new(members, protocol, program, directory, "transfers")?;
     client.health()?;
 
-    let (first_term, started) = (term(members)?, Instant::now());
+    let first_term = term(members)?;
+    let started = Instant::now();
     // The shift is odd, so no two uploads have a block in common.
     let upload_of = |number: usize| &content[(number + 1) * 4099..][..UPLOAD_BYTES];
     let (downloads, uploads, health) = thread::scope(|scope| -> Result<_> {
@@ -301,7 +303,8 @@ impl<'a> Client<'a> {
     fn new(members: &Members, protocol: Protocol, program: &'a Path, directory: &'a Path, name: &str) -> Result<Self> {
         let token = members.blockraft(["token", "add", name, "--scope", "admin"])?;
         fs::write(directory.join(name), format!("Authorization: Bearer {}\nExpect:\n", token.trim()))?;
-        let (api, gateway) = (members.api_address(0)?, members.gateway_address(0)?);
+        let api = members.api_address(0)?;
+        let gateway = members.gateway_address(0)?;
         Ok(Self { program, protocol, directory, api, gateway, headers: format!("@{name}") })
     }
 
@@ -312,7 +315,8 @@ impl<'a> Client<'a> {
                 .trim()
                 .parse()?)
         };
-        let (mut downloads, mut uploads) = (Vec::new(), Vec::new());
+        let mut downloads = Vec::new();
+        let mut uploads = Vec::new();
         for _ in 0..TIMED_ROUNDS {
             downloads.push(time(&mut self.curl(self.gateway, &format!("/ipfs/{cid}")))?);
             fs::write(self.directory.join("upload"), file_form(&random(TIMED_BYTES)?))?;

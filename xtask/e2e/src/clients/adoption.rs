@@ -90,7 +90,8 @@ impl Adoption {
         let toolchain = || process::capture(Command::new("rustc").arg("--print=sysroot"));
         let source = self.adopt_from.clone().map_or_else(|| toolchain().map(|path| path.trim().into()), Ok)?;
         let size = u64::from(self.adopt_mib.get()) << 20;
-        let (mut left, mut count) = (size, 0);
+        let mut left = size;
+        let mut count = 0;
         for path in files(&source)?.into_keys() {
             let copy = tree.join(path.strip_prefix(&source)?);
             fs::create_dir_all(copy.parent().context("a file has no parent")?)?;

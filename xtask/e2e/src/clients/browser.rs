@@ -25,7 +25,8 @@ impl Browser {
         let kit = Kit::copy(workspace, "tests/clients/browser", scripts)?;
         // Playwright's Python code never runs.
         let packages = stage::timed("installing Playwright", || kit.install_python(Dependencies::Omitted))?;
-        let (driver, modules) = (packages.join("playwright/driver"), scripts.join("node_modules"));
+        let driver = packages.join("playwright/driver");
+        let modules = scripts.join("node_modules");
         fs::create_dir(&modules).with_context(|| format!("can't create {}", modules.display()))?;
         symlink(driver.join("package"), modules.join("playwright-core")).context("can't link playwright-core")?;
         let chromium = stage::timed("installing Chromium", tools::chromium)?;

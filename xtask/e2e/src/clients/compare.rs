@@ -30,7 +30,8 @@ impl Comparison<'_> {
         let table = workspace.root().join(cases::DIRECTORY);
         let cases = cases::read(&table, self.only.unwrap_or_default())?;
         let script = |name| fs::read_to_string(table.join(name)).with_context(|| format!("can't read {name}"));
-        let (functions, fixtures) = (script("functions.sh")?, dir.join("fixtures"));
+        let functions = script("functions.sh")?;
+        let fixtures = dir.join("fixtures");
         fs::create_dir_all(&fixtures).context("can't create the folder for fixtures")?;
         let side = |name, servers, variables| {
             let dir = dir.join(name);

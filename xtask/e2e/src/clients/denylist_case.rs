@@ -33,7 +33,8 @@ struct Subject {
 impl DenylistCase {
     /// `root` holds [`FILES`], and `directory` is its entry `d`.
     pub(crate) fn new(seed: u64, root: Cid, directory: Cid) -> Result<Self> {
-        let (mut rng, domain) = (SeededRng::new(seed), domain(seed));
+        let mut rng = SeededRng::new(seed);
+        let domain = domain(seed);
         let subjects = match &domain {
             Some(domain) => vec![Subject::of_domain(domain)],
             None => {
@@ -41,7 +42,8 @@ impl DenylistCase {
                 vec![of_root()?, of_root()?, of_root()?, Subject::of_cid(directory, &["", "e", "e/f", "g"])?]
             }
         };
-        let (mut rules, mut names_directory) = (Vec::new(), false);
+        let mut rules = Vec::new();
+        let mut names_directory = false;
         for index in 0..=rng.below(4) {
             let sign = if index > 0 && rng.below(2) == 0 { "!" } else { "" };
             let subject = pick(&mut rng, &subjects);
@@ -95,7 +97,8 @@ impl Subject {
 
     fn rule(&self, rng: &mut SeededRng) -> Result<String> {
         let path = *pick(rng, self.paths);
-        let (name, slash) = (path.replace("%20", " "), if path.is_empty() { "" } else { "/" });
+        let name = path.replace("%20", " ");
+        let slash = if path.is_empty() { "" } else { "/" };
         let hash = |text: String| Code::Sha2_256.digest(text.as_bytes());
         Ok(match rng.below(6) {
             0 => format!("//{}", Cid::new_v0(hash(format!("{}{slash}{name}", self.hashed)))?),

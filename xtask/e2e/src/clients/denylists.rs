@@ -41,7 +41,8 @@ impl Denylists {
     /// `dir` must not exist yet.
     pub(crate) fn check(&self, programs: &Programs, dir: &Path, control: bool) -> Result<()> {
         let seeds = self.first_rule_set..self.first_rule_set.saturating_add(self.rule_sets);
-        let (tree, repository) = (dir.join("tree"), dir.join("repository"));
+        let tree = dir.join("tree");
+        let repository = dir.join("repository");
         write_trees(&tree, seeds.clone())?;
         let kubo = Kubo::prepare(&repository)?.context(LACKING)?;
         let members = Members::open_each(programs, &dir.join("cluster"), 1, |_| String::new())?;
@@ -82,7 +83,8 @@ impl Denylists {
 }
 
 fn compare(cases: &BTreeMap<u64, DenylistCase>, kubo: SocketAddr, node: SocketAddr) -> Result<()> {
-    let (mut counts, mut failures) = (BTreeMap::<&str, usize>::new(), Vec::new());
+    let mut counts = BTreeMap::<&str, usize>::new();
+    let mut failures = Vec::new();
     for (seed, case) in cases {
         for request in &case.requests {
             let verdict = match (is_blocked(kubo, &request.to_kubo)?, is_blocked(node, &request.to_node)?) {

@@ -55,7 +55,8 @@ fn differences(table: &str, root: &Listed) -> Result<Vec<String>> {
             .or_default()
             .extend(options.filter_map(|word| word.split('=').next()).map(String::from));
     }
-    let (global, mut differences) = (root.flags(), Vec::new());
+    let global = root.flags();
+    let mut differences = Vec::new();
     for (command, ours) in commands {
         let theirs = root.find(command).with_context(|| format!("Kubo has no command {command}"))?.flags();
         differences.extend(theirs.difference(&ours).map(|option| format!("{command}: the table lacks {option}")));

@@ -89,7 +89,8 @@ pub(crate) fn behind_nginx(
     tls::write_certificate(dir)?;
     // `start` waits for a plain address, which the server has beside the secure one.
     let addresses = free_addresses(2)?;
-    let (plain, secure) = (&addresses[..1], addresses[1]);
+    let plain = &addresses[..1];
+    let secure = addresses[1];
     let location = manual.location.replace(MANUAL_API, &members.api(0)?);
     let server = format!("listen {secure} ssl; ssl_certificate tls.crt; ssl_certificate_key tls.key; {location}");
     let _nginx = nginx::start(&program, dir, "", plain, &[server])?;

@@ -63,7 +63,8 @@ fn check_file(sha256: &str, file: &[u8]) -> Result<()> {
 /// The CAR file must contain the whole DAG of `root`, and nothing else.
 fn check_car(root: &Cid, mut car: &[u8]) -> Result<()> {
     ensure!(delimited(&mut car)? == car_header(root)?, "the header doesn't name {root} as the only root");
-    let (mut found, mut wanted) = (BTreeSet::new(), BTreeSet::from([*root]));
+    let mut found = BTreeSet::new();
+    let mut wanted = BTreeSet::from([*root]);
     while !car.is_empty() {
         let mut block = delimited(&mut car)?;
         let cid = Cid::read_bytes(&mut block)?;

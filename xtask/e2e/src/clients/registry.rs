@@ -143,7 +143,8 @@ mod tests {
 
     #[test]
     fn a_broken_lock_file_fails_with_and_without_a_registry() {
-        let (lock, requirements) = ("npm error code EUSAGE", "ERROR: Invalid requirement: 'six=1'");
+        let lock = "npm error code EUSAGE";
+        let requirements = "ERROR: Invalid requirement: 'six=1'";
         assert_eq!(install(&NPM, ["", lock, lock]), Outcome::Failed);
         assert_eq!(install(&NPM, [REFUSED, lock, lock]), Outcome::Failed);
         assert_eq!(install(&PYPI, [PIP_REFUSED, requirements, requirements]), Outcome::Failed);

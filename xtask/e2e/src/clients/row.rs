@@ -29,7 +29,8 @@ pub(crate) fn table(rows: &[Row]) -> String {
     let mut text = format!("{:<36} {:<16} {:<5} {:>8}  result\n", "scenario", "client", "node", "time");
     for Row { scenario, client, node_index, ended } in rows {
         let result = if ended.failure.is_none() { "ok" } else { "FAILED" };
-        let (node, took) = (node_index + 1, number_format::time(ended.took));
+        let node = node_index + 1;
+        let took = number_format::time(ended.took);
         writeln!(text, "{scenario:<36} {client:<16} {node:<5} {took:>8}  {result}").expect("a string takes any text");
     }
     text

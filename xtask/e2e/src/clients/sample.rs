@@ -22,7 +22,9 @@ pub(crate) struct Sample {
 impl Sample {
     pub(crate) fn of(kubo: &Kubo, path: &Path) -> Result<Self> {
         let path = path.canonicalize().with_context(|| format!("can't find {}", path.display()))?;
-        let (mut files, mut bytes, mut pending) = (0, 0, vec![path.clone()]);
+        let mut files = 0;
+        let mut bytes = 0;
+        let mut pending = vec![path.clone()];
         while let Some(next) = pending.pop() {
             let unreadable = || format!("can't read {}", next.display());
             let found = next.symlink_metadata().with_context(unreadable)?;

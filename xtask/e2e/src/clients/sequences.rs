@@ -26,7 +26,8 @@ impl Sequences {
     pub(crate) fn check(&self, seeds: Range<u64>) -> Result<()> {
         let wide = self.kubo.hash(ADD, &wide_dir())?;
         self.node(0).hash(ADD, &wide_dir())?;
-        let (count, mut outcomes) = (seeds.end - seeds.start, [0, 0]);
+        let count = seeds.end - seeds.start;
+        let mut outcomes = [0, 0];
         for seed in seeds {
             let mut played = Vec::new();
             self.play(seed, &wide, &mut played, &mut outcomes)
@@ -74,7 +75,8 @@ impl Sequences {
             ensure!(!line.starts_with("files/read") || ours.as_ref().ok() == theirs.as_ref().ok(), "other bytes");
             outcomes[usize::from(ours.is_ok())] += 1;
             let [ours, theirs] = [self.node(step + 1), self.kubo].map(|side| side.hash("files/stat?arg=/", &[]));
-            let (ours, theirs) = (ours?, theirs?);
+            let ours = ours?;
+            let theirs = theirs?;
             ensure!(ours == theirs, "the root is {ours}, and Kubo's is {theirs}");
         }
         ensure!(contents(self.node(2))? == contents(self.kubo)?, "listings or contents differ");
@@ -84,7 +86,8 @@ impl Sequences {
 
 /// Each path that commands have made, with whether a folder is there. The wide folder's own files have longer names.
 fn paths(side: Rpc) -> Result<Vec<(String, bool)>> {
-    let (mut found, mut dirs) = (Vec::new(), vec![String::new()]);
+    let mut found = Vec::new();
+    let mut dirs = vec![String::new()];
     while let Some(dir) = dirs.pop() {
         // After a long listing, the point at which Kubo shards a folder depends on Kubo's cache.
         let listed = side.json(&format!("files/ls?arg={dir}/"), &[])?;
@@ -121,8 +124,8 @@ struct Chooser {
 
 impl Chooser {
     fn next(&mut self) -> Command {
-        let (mut files, kind) =
-            (Vec::new(), if self.known.is_empty() { self.rng.below(8) } else { self.rng.below(20) });
+        let mut files = Vec::new();
+        let kind = if self.known.is_empty() { self.rng.below(8) } else { self.rng.below(20) };
         let line = match kind {
             0..=2 => format!("files/mkdir?arg={}{}{}", self.new_path(), self.maybe(2, "&parents=true"), self.naming()),
             3 if self.writes_whole => {
@@ -144,7 +147,8 @@ impl Chooser {
                 format!("files/write?arg={path}{create}{index}{leaves}{}", self.naming())
             }
             12..=14 => {
-                let (from, to) = (self.known_path(), self.destination());
+                let from = self.known_path();
+                let to = self.destination();
                 format!(
                     "files/cp?arg={from}&arg={to}{}{}",
                     self.maybe(2, "&parents=true"),
@@ -152,7 +156,8 @@ impl Chooser {
                 )
             }
             15 | 16 => {
-                let (from, to) = (self.known_path(), self.destination());
+                let from = self.known_path();
+                let to = self.destination();
                 // Between two folders of the same name, Kubo copies.
                 let dir = from.rsplit('/').nth(1).unwrap_or_default();
                 if !dir.is_empty() && to.trim_end_matches('/').rsplit('/').take(2).any(|name| name == dir) {

@@ -95,7 +95,8 @@ impl Swarm {
     /// Runs the part that `only` names, or the part with the planted fault, or all parts of the round.
     pub(crate) fn check(&self, plan: &Plan<'_>, only: Option<&str>, rows: &mut Vec<Row>) -> Result<()> {
         let only = only.map(|name| Part::from_str(name, false).map_err(|_| anyhow!("`{name}` is no part; see --help")));
-        let (only, faulty) = (only.transpose()?, plan.control.map(Control::parts));
+        let only = only.transpose()?;
+        let faulty = plan.control.map(Control::parts);
         let parts = match (only, faulty, plan.sizes.round) {
             (Some(part), faulty, _) => {
                 ensure!(faulty.is_none_or(|parts| parts.contains(&part)), "that fault belongs to another part");
@@ -122,7 +123,8 @@ impl Swarm {
 
     /// These parts mostly wait, so two run at a time.
     fn small_round(&self, plan: &Plan<'_>, rows: &mut Vec<Row>) -> Result<()> {
-        let (beside, mut later) = (Plan { dir: plan.dir.with_extension("2"), ..*plan }, Vec::new());
+        let beside = Plan { dir: plan.dir.with_extension("2"), ..*plan };
+        let mut later = Vec::new();
         let ends = thread::scope(|scope| {
             let second =
                 scope.spawn(|| self.run(&beside, &[Part::Privacy, Part::Names, Part::Owners, Part::Move], &mut later));

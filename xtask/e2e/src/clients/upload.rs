@@ -22,7 +22,10 @@ pub(crate) fn check(
     let percent = 30 + u64::from(round) * 37 % 60;
     // The leader may have changed. The look for the leader stops the upload, and so comes well before the kill.
     let [look_at, kill_at] = [percent - 25, percent].map(|percent| sample.bytes / 100 * percent);
-    let (api, mut sent, mut looked, mut is_killed) = (members.api_address(cast.own)?, 0, None, false);
+    let api = members.api_address(cast.own)?;
+    let mut sent = 0;
+    let mut looked = None;
+    let mut is_killed = false;
     let count = |bytes| {
         sent += bytes;
         if look_at <= sent && looked.is_none() {

@@ -45,7 +45,8 @@ pub(crate) fn check(programs: &Programs, dir: &Path, time: Duration, control: bo
                 .collect::<Result<Vec<_>>>(),
         )
     });
-    let ((kills, collected), outcomes) = (kills?, outcomes?);
+    let (kills, collected) = kills?;
+    let outcomes = outcomes?;
     members.recover()?;
     if control && let Some((name, _)) = outcomes[0].files.iter().find(|(_, bytes)| bytes.is_some()) {
         nodes[0].call(&format!("files/rm?arg={DIRECTORY}/{name}"), &[])?;
@@ -80,7 +81,9 @@ fn kill(members: &mut Members, nodes: &[Rpc], time: Duration) -> Result<(usize, 
     ensure!(!is_gone(nodes[0], &first), "the listing lacks a new block");
     wait::until(GC_TIME_MAX, || is_gone(nodes[0], &first).then_some(()))
         .context("nothing is collected beside the writers")?;
-    let (begun, mut rng, mut loose) = (Instant::now(), SeededRng::new(0), Vec::new());
+    let begun = Instant::now();
+    let mut rng = SeededRng::new(0);
+    let mut loose = Vec::new();
     while begun.elapsed() < time || loose.len() < 2 {
         wait::pause(Duration::from_millis(1_500 + rng.below(1_000)));
         let cast = members.cast()?;
@@ -97,9 +100,11 @@ fn kill(members: &mut Members, nodes: &[Rpc], time: Duration) -> Result<(usize, 
 }
 
 fn write(node: Rpc, own: usize, is_over: &AtomicBool) -> WriterOutcomes {
-    let (mut outcomes, mut rng) = (WriterOutcomes::default(), SeededRng::new(own as u64));
+    let mut outcomes = WriterOutcomes::default();
+    let mut rng = SeededRng::new(own as u64);
     for round in (0_usize..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
-        let (name, index) = (format!("{own}-{round}"), round * NODES + own);
+        let name = format!("{own}-{round}");
+        let index = round * NODES + own;
         let old = outcomes.files.iter().rev().find_map(|(name, bytes)| Some((name.clone(), bytes.clone()?)));
         let bytes = name.repeat(if rng.below(20) == 0 { 100_000 } else { 10 }).into_bytes();
         let create = "create=true&parents=true";

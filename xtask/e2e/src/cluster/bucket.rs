@@ -139,7 +139,9 @@ impl BucketRun {
         restore::check(fixture)?;
         space::check(fixture)?;
         let counts = fixture.proxy.counts();
-        let (requests, up, down) = (number_format::count(counts.requests), mib(counts.up), mib(counts.down));
+        let requests = number_format::count(counts.requests);
+        let up = mib(counts.up);
+        let down = mib(counts.down);
         fixture.passed(&format!("{requests} requests to the bucket in all, with {up} up and {down} down"))
     }
 }
@@ -154,7 +156,8 @@ fn read_all(fixture: &mut BucketFixture<'_>) -> Result<()> {
     for index in 0..fixture.members.count() {
         let begun = Instant::now();
         let cold = fixture.data.read_through(index, usize::MAX).context(Check::Reads)?;
-        let (all, time) = (mib(fixture.data.bytes()), number_format::time(begun.elapsed()));
+        let all = mib(fixture.data.bytes());
+        let time = number_format::time(begun.elapsed());
         fixture.passed(&format!(
             "read {all} through node {} in {time}, {} cold",
             index + 1,

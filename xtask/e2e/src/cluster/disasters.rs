@@ -22,7 +22,8 @@ use crate::cluster::{operator, prefix};
 /// Stops all members under load, together and then one by one, and restores the bucket each time. The restored nodes are
 /// checked at the end, when the model knows all cases.
 pub(crate) fn shut_down(run_state: &RunState, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
-    let (node_indices, violations) = (members.present(), outcome.violations.len());
+    let node_indices = members.present();
+    let violations = outcome.violations.len();
     for (name, at_once) in [("stopped-together", node_indices.len()), ("stopped-in-turn", 1)] {
         let_clients_work(run_state)?;
         for (wave, node_indices) in node_indices.chunks(at_once).enumerate() {
@@ -41,7 +42,8 @@ pub(crate) fn shut_down(run_state: &RunState, members: &mut Members, outcome: &m
 
 /// Runs old copies of all data directories beside the newer bucket. Then the current directories return.
 pub(crate) fn run_old_cluster(run_state: &RunState, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
-    let (node_indices, at) = (members.present(), run_state.any()?);
+    let node_indices = members.present();
+    let at = run_state.any()?;
     let copy = |node_index: &usize| run_state.dir.join(format!("old-node-{}", node_index + 1));
     node_indices.iter().for_each(|node_index| members.kill(*node_index));
     node_indices.iter().try_for_each(|node_index| operator::copy_dir(&members.data(*node_index), &copy(node_index)))?;
@@ -111,7 +113,8 @@ pub(crate) fn raise_alarm(
     outcome: &mut Outcome,
 ) -> Result<()> {
     ensure!(stage.alarms().is_empty(), "a catalog was inconsistent before the injected damage");
-    let (at, members) = (run_state.any()?, &mut stage.members);
+    let at = run_state.any()?;
+    let members = &mut stage.members;
     // If the member fell behind, a snapshot would undo the damage.
     let paused = run_state.pause_clients();
     let multihash = marker(run_state, node_index)?.root.hash().to_bytes();

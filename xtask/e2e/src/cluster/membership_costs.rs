@@ -110,7 +110,8 @@ impl MembershipCosts {
                 let these = self.unwritten.iter().filter(|failed| within(failed.from_unix_ms));
                 these.filter(|failed| failed.result == result).count()
             };
-            let (refused, unknown) = (failed("refused"), failed("unknown"));
+            let refused = failed("refused");
+            let unknown = failed("unknown");
             (taken, Cost { longest_gap_ms: gaps.max().unwrap_or(0), refused, unknown })
         })
     }
@@ -133,7 +134,8 @@ mod tests {
     fn membership_costs() -> MembershipCosts {
         let mut membership_costs = MembershipCosts::default();
         for (step, begun_unix_ms) in [(Step::Election, 1_000), (Step::Add, 3_000)] {
-            let (what, lasted) = ("node 1".to_owned(), Duration::from_secs(1));
+            let what = "node 1".to_owned();
+            let lasted = Duration::from_secs(1);
             membership_costs.took(Taken { step, what, begun_unix_ms, lasted });
         }
         membership_costs

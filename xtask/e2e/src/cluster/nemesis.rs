@@ -207,7 +207,8 @@ impl Nemesis {
         }
         self.heal(stage, outcome)?;
         println!("{:>9}  {}", number_format::time(self.begun.elapsed()), scheduled_fault.fault);
-        let (present, membership_plan) = (stage.members.present(), &mut self.membership_plan);
+        let present = stage.members.present();
+        let membership_plan = &mut self.membership_plan;
         let run_state = || {
             self.run_state
                 .as_deref()

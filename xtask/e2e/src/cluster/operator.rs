@@ -31,7 +31,8 @@ pub(crate) fn perform(
     stage: &mut Stage,
     costs: &mut MembershipCosts,
 ) -> Result<()> {
-    let (begun, begun_unix_ms) = (Instant::now(), unix_ms());
+    let begun = Instant::now();
+    let begun_unix_ms = unix_ms();
     let what = take(step, membership_plan, stage).with_context(|| format!("can't {step}"))?;
     let lasted = begun.elapsed();
     // Running clients have learnt of the change; clients that start later read the file.
@@ -106,7 +107,8 @@ fn remove(stage: &mut Stage, index: usize) -> Result<String> {
 /// Restarts a node from an old copy of its directory, without the node's promises since then.
 fn roll_back(stage: &mut Stage, index: usize) -> Result<()> {
     let members = &mut stage.members;
-    let (data, copy) = (members.data(index), members.dir().join("copy"));
+    let data = members.data(index);
+    let copy = members.dir().join("copy");
     members.kill(index);
     copy_dir(&data, &copy)?;
     let copied = members.status()?.iter().map(|report| report.applied).max().unwrap_or(0);

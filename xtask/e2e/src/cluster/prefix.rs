@@ -15,7 +15,8 @@ pub(crate) fn list(run_state: &RunState) -> Result<BTreeSet<String>> {
     if let Some(server) = run_state.tenant.bucket {
         return Ok(Objects(server).list(target.trim_start_matches(&format!("s3://{BUCKET}/")))?.into_keys().collect());
     }
-    let (mut keys, mut directories) = (BTreeSet::new(), vec![target]);
+    let mut keys = BTreeSet::new();
+    let mut directories = vec![target];
     while let Some(directory) = directories.pop() {
         for entry in fs::read_dir(directory)? {
             let path = entry?.path();

@@ -53,7 +53,9 @@ impl Schedule {
 
     /// Rounds in which each of `faults` happens once, except for disasters.
     pub(crate) fn among(faults: &[Fault], seed: u64, time: Duration, nodes: usize) -> Self {
-        let (mut rng, mut scheduled_faults, mut round) = (SeededRng::new(seed), Vec::new(), Vec::new());
+        let mut rng = SeededRng::new(seed);
+        let mut scheduled_faults = Vec::new();
+        let mut round = Vec::new();
         let faults: Vec<Fault> = faults.iter().copied().filter(|fault| !fault.is_disaster()).collect();
         let mut at = Duration::from_secs(3);
         while !faults.is_empty() && at < time {

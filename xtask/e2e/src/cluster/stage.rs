@@ -93,7 +93,8 @@ impl Stage {
     }
 
     fn equip(&mut self, index: usize) -> Result<()> {
-        let (mut settings, data) = (self.setup.settings.clone(), self.members.data(index));
+        let mut settings = self.setup.settings.clone();
+        let data = self.members.data(index);
         if self.setup.has_relay {
             let front = UdpSocket::bind(self.members.address(index).context("no such node")?)?;
             let listener = free_address()?;

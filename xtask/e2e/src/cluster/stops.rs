@@ -35,7 +35,8 @@ pub(crate) fn stop(
     let Some(run_state) = run_state.filter(|run_state| run_state.has("bucket")) else {
         return terminate(members, indices, None, outcome);
     };
-    let (index, violations) = (indices[0], outcome.violations.len());
+    let index = indices[0];
+    let violations = outcome.violations.len();
     let control = run_state.control.filter(|_| violations == 0 && indices == members.present());
     let (sender, receiver) = mpsc::channel();
     // Without a quorum, the request ends only when its node does.
@@ -52,7 +53,8 @@ pub(crate) fn stop(
     if let Some(marker) = marker.filter(|_| !is_excused && violations == outcome.violations.len()) {
         outcome.checked_points += 1;
         if !is_saved(run_state, &marker)? {
-            let (node, warning) = (index + 1, if has_warned { "a" } else { "no" });
+            let node = index + 1;
+            let warning = if has_warned { "a" } else { "no" };
             outcome.violations.push(format!(
                 "the bucket lacks the pin {} that node {node} acknowledged before it stopped with {warning} warning",
                 marker.root

@@ -12,7 +12,8 @@ pub(crate) fn interrupt(project: &mut Project) -> Result<()> {
     writes::during(project, |project, writer| {
         for member in MEMBERS {
             project.exits.killed.push(member);
-            let (container, network) = (format!("$RUN-{member}-1"), "${RUN}_default");
+            let container = format!("$RUN-{member}-1");
+            let network = "${RUN}_default";
             for (fault, repair) in [
                 ("kill".to_owned(), "start".to_owned()),
                 ("pause".to_owned(), "unpause".to_owned()),

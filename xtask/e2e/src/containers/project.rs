@@ -28,7 +28,8 @@ pub(crate) struct Project<'a> {
 impl<'a> Project<'a> {
     /// Copies the files, limits the memory of `node-2`, and verifies the isolation on containers that never start.
     pub(crate) fn prepare(workspace: &Workspace, engine: &'a Engine) -> Result<Self> {
-        let (source, directory) = (workspace.root().join("deploy"), engine.directory.join("deploy"));
+        let source = workspace.root().join("deploy");
+        let directory = engine.directory.join("deploy");
         fs::create_dir(&directory)?;
         fs::copy(source.join("compose.tls.yaml"), directory.join("compose.tls.yaml"))?;
         let compose = isolation::apply(&fs::read_to_string(source.join("compose.yaml"))?)?;

@@ -44,7 +44,8 @@ pub(crate) fn during(project: &mut Project, action: impl FnOnce(&mut Project, &W
     let signalled = project.run("docker exec $RUN-writer touch /tmp/stop");
     let status = wait::until(TIMEOUT, || client.ended());
     ensure!(status.is_some_and(|status| status.success()), "the client ended with {status:?} after {signalled:?}");
-    let (cids, failed) = (writer.acknowledged()?, fs::read_to_string(&writer.log)?.matches("put-failed").count());
+    let cids = writer.acknowledged()?;
+    let failed = fs::read_to_string(&writer.log)?.matches("put-failed").count();
     println!("{} blocks were acknowledged, and {failed} puts failed", cids.len());
     project.acknowledged.extend(cids);
     Ok(failed)

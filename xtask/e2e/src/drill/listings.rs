@@ -27,7 +27,8 @@ impl Listings {
             listings.push(Listing::new(command, &output, expected));
         }
         let host = site.hosts.get(prompt)?;
-        let (api, gateway) = (host.api, host.gateway.context("the host has no gateway")?);
+        let api = host.api;
+        let gateway = host.gateway.context("the host has no gateway")?;
         let mut requests = Vec::from_iter(API.iter().map(|&(request, expected)| (api, request.to_owned(), expected)));
         for (owner, request, expected) in TENANTS {
             requests.push((api, format!("{request} | Authorization: Bearer {}", usage.owners.token(owner)?), expected));

@@ -103,8 +103,8 @@ impl Owners {
     /// Repeats a request during an election, as a client would.
     fn call(&self, site: &Site, owner: &str, command: &str, body: &str) -> Result<String> {
         let token = self.token(owner)?;
-        let (request, mut reply) =
-            (format!("POST /api/v0/{command} | Authorization: Bearer {token}"), Reply::default());
+        let request = format!("POST /api/v0/{command} | Authorization: Bearer {token}");
+        let mut reply = Reply::default();
         let responded = until("the node is available", || {
             reply = Reply::send(site.api()?, &request, body.as_bytes(), TIMEOUT)?;
             Ok(reply.status != 503)

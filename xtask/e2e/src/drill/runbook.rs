@@ -31,7 +31,9 @@ pub(super) fn commands(manual: &Path, link: &str) -> Result<Vec<String>> {
     let page = if page.is_empty() { PAGE } else { page };
     let text = fs::read_to_string(manual.join(page)).with_context(|| format!("can't read {page}"))?;
     let text = text.replace(" \\\n", " ");
-    let (mut found, mut fence, mut depth) = (Vec::new(), None, None);
+    let mut found = Vec::new();
+    let mut fence = None;
+    let mut depth = None;
     for line in text.lines().map(str::trim) {
         if let Some(language) = line.strip_prefix("```") {
             fence = fence.is_none().then_some(language);
@@ -88,8 +90,8 @@ mod tests {
 
     #[test]
     fn every_procedure_has_commands_and_needs_a_drill() {
-        let (manual, all) =
-            (Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operate"), Disaster::value_variants());
+        let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operate");
+        let all = Disaster::value_variants();
         check_coverage(&manual, all).unwrap();
         assert!(check_coverage(&manual, &all[2..]).is_err());
         for drill in all {

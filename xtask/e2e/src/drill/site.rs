@@ -26,7 +26,8 @@ pub(super) struct Site {
 impl Site {
     /// Creates the secret. The clock is [`DAYS`] behind.
     pub(super) fn new(directory: &Path, programs: &Programs, faketime: &Path) -> Result<Self> {
-        let (home, blockraft) = (directory.display(), directory.join("blockraft"));
+        let home = directory.display();
+        let blockraft = directory.join("blockraft");
         let wrapper = format!(
             "#!/bin/sh\nread days < '{home}/days-ago'\n\
              [ $days = 0 ] || export LD_PRELOAD='{}' FAKETIME=-${{days}}d DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1\n\
@@ -125,7 +126,8 @@ impl Site {
         shell.envs(host.map(|host| ("BLOCKRAFT_CLIENT", format!("{}/client", host.volume()))));
         let child = shell.stdout(File::create(&output)?).stderr(File::create(&errors)?).spawn()?;
         let status = process::wait(child, TIMEOUT);
-        let (output, errors) = (fs::read_to_string(output)?, fs::read_to_string(errors)?);
+        let output = fs::read_to_string(output)?;
+        let errors = fs::read_to_string(errors)?;
         write!(&self.transcript, "{errors}{output}")?;
         let status = status.with_context(|| format!("`{line}`: {errors}"))?;
         ensure!(status.success(), "`{line}` ended with {status}: {errors}{output}");

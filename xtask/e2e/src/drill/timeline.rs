@@ -170,7 +170,8 @@ impl DrillRun {
         until("the lost members have a leader, are fenced or exit", || {
             let mut is_settled = lost.is_empty();
             for host in lost.iter_mut() {
-                let (exit, log) = (host.ended(), host.log());
+                let exit = host.ended();
+                let log = host.log();
                 ensure!(exit.is_none_or(|exit| exit.code() == Some(REMOVED)), "a lost member has failed: {log}");
                 is_settled |= exit.is_some() || log.contains("became_leader") || log.contains("fenced_as_removed");
             }

@@ -46,7 +46,8 @@ pub(super) fn use_every_feature(site: &mut Site, kubo: &Peer) -> Result<Usage> {
 
 /// Uses Kubo's RPC, the Pinning Service API and the routes of references and the console.
 fn use_http(site: &Site, owners: &Owners) -> Result<()> {
-    let (second, third) = (Rpc(site.hosts.get("db-2")?.api), Rpc(site.hosts.get("db-3")?.api));
+    let second = Rpc(site.hosts.get("db-2")?.api);
+    let third = Rpc(site.hosts.get("db-3")?.api);
     let file = |text: &str| [("file".to_owned(), text.as_bytes().to_vec())];
     second.call("block/put", &file("a block from the RPC"))?;
     second.call("files/mkdir?arg=/datasets", &[])?;

@@ -35,7 +35,8 @@ struct Paced<R> {
 impl Traffic {
     /// Stores the file for the downloads.
     pub(crate) fn prepare(proxy: &'static str, [api, gateway]: [SocketAddr; 2], token: &str) -> Result<Self> {
-        let (authorization, file) = (format!("Authorization: Bearer {token}"), random_bytes(0, DOWNLOAD_BYTES));
+        let authorization = format!("Authorization: Bearer {token}");
+        let file = random_bytes(0, DOWNLOAD_BYTES);
         let mut traffic = Self { proxy, api, gateway, authorization, file, cid: String::new() };
         traffic.cid = traffic.upload(&traffic.file, Duration::ZERO).context("can't store the file for downloads")?;
         Ok(traffic)
@@ -45,7 +46,8 @@ impl Traffic {
     /// for each proxy.
     pub(crate) fn during<T>(all: &[Self], action: impl FnOnce() -> T) -> (T, Vec<Vec<Result<()>>>) {
         thread::scope(|scope| {
-            let (mut running, mut starters) = (Vec::new(), Vec::new());
+            let mut running = Vec::new();
+            let mut starters = Vec::new();
             for (number, traffic) in (0_u64..).zip(all) {
                 let (sender, stopped) = mpsc::channel::<()>();
                 running.push(sender);
@@ -64,7 +66,8 @@ impl Traffic {
     /// Starts transfers until the sender is dropped. The uploads use the seeds after `seed`.
     fn until(&self, stopped: &Receiver<()>, seed: u64) -> Vec<Result<()>> {
         thread::scope(|scope| {
-            let (mut transfers, mut round) = (Vec::new(), 0_u64);
+            let mut transfers = Vec::new();
+            let mut round = 0_u64;
             while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 round += 1;
                 transfers.push(
@@ -88,7 +91,8 @@ impl Traffic {
     }
 
     fn upload(&self, file: &[u8], time: Duration) -> Result<String> {
-        let (request, form) = (format!("POST /api/v0/add | {FORM} | {}", self.authorization), file_form(file));
+        let request = format!("POST /api/v0/add | {FORM} | {}", self.authorization);
+        let form = file_form(file);
         let head = request_head(self.api, &request, form.len());
         let mut stream = connect(self.api, TIMEOUT)?;
         stream.set_write_timeout(Some(TIMEOUT))?;

@@ -17,7 +17,8 @@ use crate::s3::server::{BUCKET, Server};
 /// Backs up a lone node twice, prunes, destroys the node, and reads a file from the restored node.
 pub(crate) fn check(program: &Path, server: &Server, dir: &Path) -> Result<()> {
     let mut user = User { program, server, dir, client: None };
-    let (target, addresses) = (format!("s3://{BUCKET}/cluster"), free_addresses(2)?);
+    let target = format!("s3://{BUCKET}/cluster");
+    let addresses = free_addresses(2)?;
     let content = (0..300_000).map(|number| number.to_string()).collect::<Vec<_>>().join("\n");
     fs::create_dir(dir.join("files"))?;
     fs::write(dir.join("files/numbers"), &content)?;

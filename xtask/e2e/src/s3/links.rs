@@ -25,7 +25,8 @@ struct Backup {
 type Case = fn(&Backup, &SingleNode, &Proxy) -> Result<()>;
 
 pub(crate) fn check(program: &Path, server: &Server, dir: &Path) -> Result<()> {
-    let (source, content) = (SingleNode::at(program, dir.join("source"), &server.proxy)?, Content::new(0));
+    let source = SingleNode::at(program, dir.join("source"), &server.proxy)?;
+    let content = Content::new(0);
     source.init()?;
     let node = source.serve(None)?;
     let root = source.tenant.add(&content, 0..FILE_BYTES / BLOCK_BYTES)?;
@@ -33,7 +34,8 @@ pub(crate) fn check(program: &Path, server: &Server, dir: &Path) -> Result<()> {
     source.tenant.work(&format!("backup create {}", backup.target))?;
     drop(node);
     let play = |name: &str, case: Case| -> Result<()> {
-        let (proxy, begun) = (Proxy::start(server.address())?, Instant::now());
+        let proxy = Proxy::start(server.address())?;
+        let begun = Instant::now();
         case(&backup, &SingleNode::at(program, dir.join(name.replace(' ', "-")), &proxy)?, &proxy)?;
         println!("ok: {name}, in {}", number_format::time(begun.elapsed()));
         Ok(())
@@ -46,7 +48,8 @@ pub(crate) fn check(program: &Path, server: &Server, dir: &Path) -> Result<()> {
 
 fn slow_downlink(backup: &Backup, single_node: &SingleNode, proxy: &Proxy) -> Result<()> {
     process::capture(&mut single_node.restore(&format!("{} --bucket s3://{BUCKET}/downlink", backup.target)))?;
-    let (_node, before) = (single_node.serve(Some(LOCAL_MIB_MIN))?, proxy.counts());
+    let _node = single_node.serve(Some(LOCAL_MIB_MIN))?;
+    let before = proxy.counts();
     proxy.limit(Direction::Down, BYTES_PER_SECOND);
     single_node.read(&backup.root, &backup.file)?;
     moved_once(proxy.counts().since(before).down)

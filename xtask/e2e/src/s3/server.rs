@@ -80,7 +80,8 @@ fn install(package: &str, version: &str, program: &str) -> Result<PathBuf> {
 
 fn garage(program: &Path, dir: &Path) -> Result<(Daemon, SocketAddr)> {
     let addresses = free_addresses(2)?;
-    let (address, rpc) = (addresses[0], addresses[1]);
+    let address = addresses[0];
+    let rpc = addresses[1];
     let settings = format!(
         "metadata_dir = 'meta'\ndata_dir = 'data'\ndb_engine = 'sqlite'\nreplication_factor = 1\n\
          rpc_bind_addr = '{rpc}'\nrpc_public_addr = '{rpc}'\nrpc_secret = '{SECRET}'\n\

@@ -27,7 +27,8 @@ pub(crate) struct SingleNode {
 impl SingleNode {
     /// The folder doesn't exist yet. The node and all commands reach the bucket through `proxy`.
     pub(crate) fn at(program: &Path, dir: PathBuf, proxy: &Proxy) -> Result<Self> {
-        let (client, bucket) = (dir.join("client"), Some(proxy.address()));
+        let client = dir.join("client");
+        let bucket = Some(proxy.address());
         let tenant = Tenant { program: program.to_owned(), client, bucket };
         Ok(Self { tenant, dir, addresses: free_addresses(3)? })
     }
@@ -43,7 +44,8 @@ impl SingleNode {
 
     /// Starts the node, with or without `local_bytes`.
     pub(crate) fn serve(&self, local_mib: Option<u64>) -> Result<Daemon> {
-        let (api, gateway) = (self.addresses[1], self.gateway());
+        let api = self.addresses[1];
+        let gateway = self.gateway();
         let mut settings = format!("http_api = \"{api}\"\nhttp_gateway = \"{gateway}\"\n");
         settings.extend(local_mib.map(|mib| format!("local_bytes = {}\n", mib << 20)));
         let mut node = self.tenant.serve(&self.data(), &settings, self.dir.with_extension("log"))?;

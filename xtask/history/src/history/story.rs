@@ -45,7 +45,8 @@ impl HistoryBuilder {
     /// Sets the times of the last operation.
     pub(crate) fn during(mut self, invoked: u64, returned: u64) -> Self {
         let last = self.last();
-        (last.invoked, last.returned) = (invoked, returned);
+        last.invoked = invoked;
+        last.returned = returned;
         self
     }
 

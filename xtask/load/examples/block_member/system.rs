@@ -76,8 +76,10 @@ impl System {
                 Self::CidSegments(replicate(CidBlocks::on_disk(store, list()?)?, log, &options).await?)
             }
             (Store::Flatfs, None) => {
-                let (store, (sender, puts)) = (Flatfs::open(&path)?, mpsc::channel(BATCH_BLOCKS_MAX));
-                let (written, runtime) = (store.clone(), Handle::current());
+                let store = Flatfs::open(&path)?;
+                let (sender, puts) = mpsc::channel(BATCH_BLOCKS_MAX);
+                let written = store.clone();
+                let runtime = Handle::current();
                 thread::spawn(move || runtime.block_on(write_and_flush(written, puts)));
                 Self::Flatfs(store, sender)
             }

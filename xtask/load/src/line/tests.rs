@@ -43,7 +43,8 @@ fn a_queue_that_was_emptied_takes_as_much_again() {
 
 #[test]
 fn jitter_delays_within_its_bound_and_keeps_the_order() {
-    let (delay, jitter) = (Duration::from_millis(150), Duration::from_millis(40));
+    let delay = Duration::from_millis(150);
+    let jitter = Duration::from_millis(40);
     let times = burst(LineOptions { delay, jitter, ..LineOptions::default() }, 100);
     assert!(times.iter().all(|time| (delay..=delay + jitter).contains(time)), "{times:?}");
     assert!(times.is_sorted() && times.first() < times.last());

@@ -102,7 +102,8 @@ mod tests {
     #[test]
     fn a_used_build_directory_supplies_no_crate_of_an_older_commit() {
         let dir = tempfile::tempdir().unwrap();
-        let (scratch, repository) = (dir.path(), dir.path().join("repository"));
+        let scratch = dir.path();
+        let repository = dir.path().join("repository");
         let write = |path: &str, text: &str| {
             fs::create_dir_all(repository.join(path).parent().unwrap()).unwrap();
             fs::write(repository.join(path), text).unwrap();

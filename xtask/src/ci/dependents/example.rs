@@ -56,7 +56,8 @@ fn first_block<'a>(text: &'a str, language: &str) -> Result<&'a str> {
 /// Builds a package without a C++ compiler or libclang, and returns the program. Only these builds share their
 /// artifacts, since those of other builds could have been compiled with the missing tools.
 pub(crate) fn build_without_cpp(scratch: &Path, name: &str) -> Result<PathBuf> {
-    let (package, target) = (scratch.join(name), scratch.join("target-without-cpp"));
+    let package = scratch.join(name);
+    let target = scratch.join("target-without-cpp");
     let mut cargo = process::cargo();
     // Cargo has to read the git URL, which `--offline` forbids.
     cargo.current_dir(&package).args(["build", "--config=profile.dev.debug=false"]);

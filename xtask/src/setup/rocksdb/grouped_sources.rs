@@ -79,7 +79,8 @@ mod tests {
     #[test]
     fn every_source_is_in_one_group_and_the_order_stays() {
         let dir = tempfile::tempdir().unwrap();
-        let (original, patched) = (dir.path().join("original"), dir.path().join("patched"));
+        let original = dir.path().join("original");
+        let patched = dir.path().join("patched");
         fs::create_dir_all(original.join("rocksdb/db")).unwrap();
         fs::write(original.join("rocksdb/db/db.h"), "header").unwrap();
         let mut names: Vec<String> = (0..21).map(|number| format!("db/{number}.cc")).collect();

@@ -330,7 +330,8 @@ impl MemoryDiskState {
 
     /// Leaves the old or the new state of each unsynced sector, and of the length.
     fn tear(&mut self, file: &mut FileState) {
-        let (old, new) = (file.durable.len(), file.current.len());
+        let old = file.durable.len();
+        let new = file.current.len();
         let between = old.min(new) + (self.rng.next_u64() as usize) % (old.abs_diff(new) + 1);
         let length = if self.coin() { new } else { between };
         let mut survivor = file.durable.clone();
@@ -492,7 +493,8 @@ impl DiskFile for MemoryFile {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let mut state = self.state.lock();
         let step = state.step()?;
-        let (from, to) = (offset as usize, offset as usize + bytes.len());
+        let from = offset as usize;
+        let to = offset as usize + bytes.len();
         state.make_space(self.file, to)?;
         let file = state.file(self.file)?;
         if file.current.len() < to {

@@ -53,7 +53,8 @@ mod tests {
 
     /// The dropped ranges of ten synced writes of 1 MiB, from offset 100 on.
     fn dropped(interval: Duration) -> Vec<Range<u64>> {
-        let (mut streaming, start) = (WritebackWindow::default(), Instant::now());
+        let mut streaming = WritebackWindow::default();
+        let start = Instant::now();
         let write = |number: u32| {
             let offset = 100 + u64::from(number) * MIB;
             streaming.written(offset..offset + MIB, start + interval * number);

@@ -23,7 +23,8 @@ fn mutated_index_rows_round_trip() {
         needed_tombstone_bytes: 3,
         tracking: DeadRecordTracking::Gaps,
     };
-    let (key, usage) = (super::usage_key(1), super::encode_usage(usage));
+    let key = super::usage_key(1);
+    let usage = super::encode_usage(usage);
     check_parser(&[&usage[..], &usage[..16]], |value| {
         let Some((_, usage)) = super::decode_usage(&key, value) else { return false };
         assert!(super::encode_usage(usage).starts_with(value));

@@ -12,7 +12,8 @@ const BLOCKS: u64 = 40;
 
 /// A store of 40 blocks in three segments, with the last still open.
 fn filled(seed: u64) -> (MemoryDisk, MemoryTable) {
-    let (disk, table) = (MemoryDisk::new(seed), MemoryTable::new());
+    let disk = MemoryDisk::new(seed);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     for n in 0..BLOCKS {
         segments.write(&[Write::Put(block(n))]).unwrap();
@@ -96,7 +97,8 @@ fn without_its_index_a_store_misses_a_block_only_where_it_reports_damage() {
 
 #[test]
 fn damage_before_the_synced_mark_is_reported_by_name_and_cuts_nothing_off() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     for n in 1..10 {
         segments.write(&[Write::Put(block(n))]).unwrap();
@@ -135,7 +137,8 @@ fn damage_that_is_cut_off_as_torn_is_noticed() {
 
 #[test]
 fn damage_of_a_record_that_means_nothing_any_more_is_not_reported() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     for n in 1..10 {
         segments.write(&[Write::Put(block(n))]).unwrap();
@@ -192,7 +195,8 @@ fn damage_header(disk: &MemoryDisk, name: &str) {
 
 #[test]
 fn a_store_opens_though_the_header_of_its_only_segment_is_damaged() {
-    let (disk, table) = (MemoryDisk::new(3), MemoryTable::new());
+    let disk = MemoryDisk::new(3);
+    let table = MemoryTable::new();
     open(&disk, &table).unwrap().write(&[Write::Put(block(7))]).unwrap();
     table.power_cycle(0);
     damage_header(&disk, FIRST);
@@ -264,7 +268,8 @@ fn a_disk_that_fails_to_read_while_compaction_copies_costs_no_block() {
 
 #[test]
 fn a_disk_that_fails_to_read_while_compaction_enumerates_brings_no_deleted_block_back() {
-    let (disk, table) = (MemoryDisk::new(3), MemoryTable::new());
+    let disk = MemoryDisk::new(3);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     for n in 0..16 {
         segments.write(&[Write::Put(block(n))]).unwrap();
@@ -295,13 +300,15 @@ fn a_disk_that_fails_to_read_while_compaction_enumerates_brings_no_deleted_block
 fn a_record_forged_inside_a_block_is_not_taken_for_one() {
     // A client stores the bytes of another store's segment as a block, tombstones included. Then a header is damaged,
     // and the scan has to pass through the bytes of the block.
-    let (foreign_disk, foreign_table) = (MemoryDisk::new(77), MemoryTable::new());
+    let foreign_disk = MemoryDisk::new(77);
+    let foreign_table = MemoryTable::new();
     let mut foreign = open(&foreign_disk, &foreign_table).unwrap();
     foreign.write(&[Write::Put(block(5)), Write::Delete(*block(5).multihash())]).unwrap();
     let forged = foreign_disk.bytes_of("0000000000000001.segment").unwrap();
     let forged = Block::hash(HashCode::Sha2_256, forged);
 
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     for write in [block(5), forged.clone(), block(6), block(7)] {
         segments.write(&[Write::Put(write)]).unwrap();
@@ -324,7 +331,8 @@ fn a_batched_read_verifies_every_block_and_remembers_damage() {
     let blocks: Vec<_> = (0..9).map(|n| Block::hash(HashCode::Sha2_256, vec![b'a' + n; 1_000])).collect();
     let names: Vec<_> = [block(0)].iter().chain(&blocks).map(|block| *block.multihash()).collect();
     for damaged in &blocks {
-        let (disk, file) = (MemoryDisk::new(1), format!("{:016x}.segment", 1));
+        let disk = MemoryDisk::new(1);
+        let file = format!("{:016x}.segment", 1);
         let mut segments = open(&disk, &MemoryTable::new()).unwrap();
         segments.write(&blocks.iter().cloned().map(Write::Put).collect::<Vec<_>>()).unwrap();
         let body =

@@ -11,13 +11,15 @@ use crate::disk::Disk;
 use crate::{CompactionThreshold, MemoryDisk, MemoryTable, OpenFiles, SegmentStore, Segments, Write, Written};
 
 fn open(disk: &MemoryDisk, table: &MemoryTable, files: usize) -> Segments {
-    let (disk, table) = (Arc::new(disk.clone()), Arc::new(table.clone()));
+    let disk = Arc::new(disk.clone());
+    let table = Arc::new(table.clone());
     Segments::open_bounded(disk, table, small(), OpenFiles::new(files)).unwrap()
 }
 
 #[test]
 fn a_store_of_many_segments_is_opened_read_and_compacted_with_few_files() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     // The 4 cached files, the active segment and the segment under compaction, and 9 to prove that more can be opened.
     disk.set_open_files_max(4 + 2 + 9);
     let mut segments = open(&disk, &table, 4);
@@ -49,7 +51,8 @@ fn a_store_of_many_segments_is_opened_read_and_compacted_with_few_files() {
 
 #[test]
 fn puts_are_refused_by_name_while_no_more_files_may_be_opened_and_go_on_afterwards() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let store = SegmentStore::open_on(Arc::new(disk.clone()), Arc::new(table.clone()), small()).unwrap();
     block_on(async {
         for n in 0..40 {
@@ -97,7 +100,8 @@ fn puts_are_refused_by_name_while_no_more_files_may_be_opened_and_go_on_afterwar
 
 #[test]
 fn a_refused_put_keeps_no_other_write_of_its_batch_from_being_done() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table, 4);
     let puts: Vec<Write> = (0..16).map(|n| Write::Put(block(n))).collect();
     segments.write(&puts).unwrap();
@@ -115,7 +119,8 @@ fn a_refused_put_keeps_no_other_write_of_its_batch_from_being_done() {
 fn removed_segments_are_copied_while_open_and_else_reported_as_damage() {
     // With one open file, only the active segment has its blocks still.
     for (files, first_kept, lost) in [(16, 0, 0), (1, 32, 2)] {
-        let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+        let disk = MemoryDisk::new(1);
+        let table = MemoryTable::new();
         let mut segments = open(&disk, &table, files);
         segments.write(&Vec::from_iter((0..40).map(|n| Write::Put(block(n))))).unwrap();
         segments.rescue(1).unwrap();
@@ -140,7 +145,8 @@ fn removed_segments_are_copied_while_open_and_else_reported_as_damage() {
 
 #[test]
 fn an_emptied_segment_stays_while_the_index_could_not_be_flushed() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table, 4);
     let puts: Vec<Write> = (0..24).map(|n| Write::Put(block(n))).collect();
     segments.write(&puts).unwrap();

@@ -10,7 +10,8 @@ use crate::{CompactionThreshold, Disk, MemoryDisk, MemoryTable};
 
 /// Sealed segments of 16 blocks each, and an active segment with one block.
 fn filled(sealed: u64) -> (MemoryDisk, MemoryTable) {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     for n in (0..16 * sealed).chain([1_000]) {
         put(&mut segments, n..n + 1);
@@ -47,7 +48,8 @@ fn indexed_segments_that_are_truncated_or_missing_are_reported() {
 
 #[test]
 fn a_segment_with_a_damaged_table_is_compacted() {
-    let ((disk, table), name) = (filled(1), file_name(1));
+    let (disk, table) = filled(1);
+    let name = file_name(1);
     assert!(disk.flip_bit(&name, (disk.bytes_of(&name).unwrap().len() - TRAILER_BYTES - 1) as u64, 1));
     let mut segments = open(&disk, &table).unwrap();
     delete(&mut segments, 2..16);

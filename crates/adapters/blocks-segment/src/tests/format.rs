@@ -19,7 +19,8 @@ fn golden_blocks() -> Vec<Block> {
 
 /// The files for five blocks and a deletion: a sealed segment, and the open one behind it.
 fn written() -> [(&'static str, Vec<u8>); 2] {
-    let (disk, table) = (MemoryDisk::new(42), MemoryTable::new());
+    let disk = MemoryDisk::new(42);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     for block in golden_blocks() {
         segments.write(&[Write::Put(block)]).unwrap();
@@ -81,7 +82,8 @@ fn a_newer_version_is_refused_by_name_and_left_alone() {
 
 #[test]
 fn a_tombstone_is_carried_along_until_no_older_segment_is_left() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     let put = |n: u8| Write::Put(Block::hash(HashCode::Blake3, vec![n; 50]));
     let gone = Block::hash(HashCode::Blake3, "gone");

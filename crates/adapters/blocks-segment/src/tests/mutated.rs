@@ -38,7 +38,8 @@ fn mutated_segment_headers_round_trip() {
 
 #[test]
 fn mutated_trailers_describe_a_table_within_the_file() {
-    let (mark, file_bytes) = (trailer().mark, SEALED.len() as u64);
+    let mark = trailer().mark;
+    let file_bytes = SEALED.len() as u64;
     check_parser(&[&SEALED[SEALED.len() - TRAILER_BYTES..SEALED.len() - 4]], |covered| {
         let Some(trailer) = SegmentTrailer::decode(&with_crc(covered), mark, file_bytes) else { return false };
         assert_eq!(trailer.table_from + trailer.table_bytes + TRAILER_BYTES as u64, file_bytes);
@@ -97,7 +98,8 @@ fn with_crc(covered: &[u8]) -> Vec<u8> {
 }
 
 fn entries_of(table: &[u8]) -> Option<Vec<FooterEntry>> {
-    let (table_bytes, table_crc) = (table.len() as u64, crc32c::crc32c(table));
+    let table_bytes = table.len() as u64;
+    let table_crc = crc32c::crc32c(table);
     footer::decode(table, &SegmentTrailer { table_from: 0, table_bytes, table_crc, mark: MARK })
 }
 

@@ -96,7 +96,8 @@ fn a_power_cut_in_a_padded_batch_leaves_no_damage() {
 
 #[test]
 fn padding_starts_no_compaction_and_sealed_segments_keep_their_blocks() {
-    let (disk, options) = (paged_disk(1), Options { segment_records_max: 16, ..options() });
+    let disk = paged_disk(1);
+    let options = Options { segment_records_max: 16, ..options() };
     let mut segments = open(&disk, options);
     let blocks: Vec<Block> = (0..40).map(|byte| put(&mut segments, block(byte, 17 * PAGE - 24))).collect();
     assert_eq!(segments.status().dead_bytes, 40 * (PAGE + 24));

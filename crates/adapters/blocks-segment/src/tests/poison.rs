@@ -10,7 +10,8 @@ use crate::{CompactionThreshold, MemoryDisk, MemoryTable, Write, Written};
 #[test]
 fn after_any_failed_step_no_write_succeeds_until_the_store_is_opened_anew() {
     for step in 0..60 {
-        let (disk, table) = (MemoryDisk::new(step), MemoryTable::new());
+        let disk = MemoryDisk::new(step);
+        let table = MemoryTable::new();
         let mut segments = open(&disk, &table).unwrap();
         disk.fail_after(step);
         let mut acknowledged = Vec::new();
@@ -44,7 +45,8 @@ fn after_any_failed_step_no_write_succeeds_until_the_store_is_opened_anew() {
 
 #[test]
 fn a_file_system_that_cannot_reserve_space_is_no_failure() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     // The first step of a put is to reserve an extent.
     disk.fail_after(0);
@@ -54,7 +56,8 @@ fn a_file_system_that_cannot_reserve_space_is_no_failure() {
 #[test]
 fn what_a_failed_sync_lost_is_written_again_by_the_next_life() {
     for step in 0.. {
-        let (disk, table) = (MemoryDisk::new(step), MemoryTable::new());
+        let disk = MemoryDisk::new(step);
+        let table = MemoryTable::new();
         disk.fail_after(step);
         // The step may be part of the opening.
         if let Ok(mut segments) = open(&disk, &table) {

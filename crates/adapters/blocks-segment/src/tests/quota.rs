@@ -8,7 +8,8 @@ use crate::{CompactionThreshold, MemoryDisk, MemoryTable, Write, Written};
 #[test]
 fn an_exceeded_quota_refuses_puts_and_puts_compaction_off_until_it_is_raised() {
     for quota_bytes in (40_000..80_000).step_by(499) {
-        let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+        let disk = MemoryDisk::new(1);
+        let table = MemoryTable::new();
         let mut segments = open(&disk, &table).unwrap();
         segments.write(&(0..16).map(|n| Write::Put(block(n))).collect::<Vec<_>>()).unwrap();
         segments.write(&(0..6).map(|n| Write::Delete(*block(n).multihash())).collect::<Vec<_>>()).unwrap();

@@ -114,7 +114,8 @@ fn a_store_opens_whole_with_any_file_of_its_index_flipped_cut_or_removed() {
 
 #[test]
 fn no_rebuild_revives_a_store_whose_disk_has_failed() {
-    let (directory, disk) = (tempfile::tempdir().unwrap(), MemoryDisk::new(1));
+    let directory = tempfile::tempdir().unwrap();
+    let disk = MemoryDisk::new(1);
     let open = || {
         let index = directory.path().join("index");
         let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), &index, Options::default(), OpenFiles::default());
@@ -133,14 +134,16 @@ fn no_rebuild_revives_a_store_whose_disk_has_failed() {
 }
 
 fn open_on(disk: &MemoryDisk, directory: &TempDir) -> SegmentStore {
-    let (index, options) = (directory.path().join("index"), Options { segment_records_max: 250, ..super::small() });
+    let index = directory.path().join("index");
+    let options = Options { segment_records_max: 250, ..super::small() };
     let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), &index, options, OpenFiles::default());
     SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
 }
 
 /// A running store of three segments, with damage in its index that no call has met.
 fn about_to_rebuild() -> (MemoryDisk, TempDir, SegmentStore) {
-    let (directory, disk) = (tempfile::tempdir().unwrap(), MemoryDisk::new(1));
+    let directory = tempfile::tempdir().unwrap();
+    let disk = MemoryDisk::new(1);
     block_on(open_on(&disk, &directory).put_many(&blocks())).unwrap();
     flip(&index_file(&directory, ".sst"), 50);
     let store = open_on(&disk, &directory);

@@ -109,7 +109,8 @@ fn segments_and_extents_follow_the_smaller_of_bound_and_options() {
 
 #[test]
 fn the_count_of_bytes_matches_the_disk_also_after_an_opening() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table, Some(BOUND));
     segments.write(&puts(0..300)).unwrap();
     segments.write(&deletes(0..100)).unwrap();
@@ -166,7 +167,8 @@ fn compaction_becomes_thorough_before_the_files_reach_the_reserve() {
 
 #[test]
 fn scattered_deletes_cause_no_refusal_at_three_quarters_even_without_rounds_for_compaction() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table, Some(BOUND));
     let mut rng = super::TestRng::new(1);
     let mut live: Vec<u64> = (0..BLOCKS / 4 * 3).collect();

@@ -130,7 +130,8 @@ fn an_index_that_cannot_be_read_is_rebuilt() {
 
 #[test]
 fn everything_that_waits_goes_out_with_one_sync() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let options = Options { reserve_bytes: 0, ..Options::default() };
     let store = SegmentStore::open_on(Arc::new(disk.clone()), Arc::new(table), options).unwrap();
     let before = disk.counters().syncs;
@@ -143,7 +144,8 @@ fn everything_that_waits_goes_out_with_one_sync() {
 
 #[test]
 fn a_call_larger_than_the_queue_waits_for_space_and_succeeds() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let options = Options { reserve_bytes: 0, ..Options::default() };
     let store = SegmentStore::open_on(Arc::new(disk), Arc::new(table), options).unwrap();
     let blocks: Vec<Block> = (0..72u8).map(|n| Block::hash(HashCode::Blake3, vec![n; 1 << 20])).collect();
@@ -199,7 +201,8 @@ fn compaction_gives_space_back_under_concurrent_puts_and_deletes() {
 /// The other half is for the log, and for the compaction of log and segments.
 #[test]
 fn a_reserved_put_gets_half_of_the_reserve_and_leaves_the_store_full_for_others() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     disk.set_capacity_bytes(2 << 20);
     let options = Options { segment_bytes_max: 256 << 10, reserve_bytes: 600 << 10, ..Options::default() };
     let store = SegmentStore::open_on(Arc::new(disk), Arc::new(table), options).unwrap();
@@ -221,7 +224,8 @@ fn a_reserved_put_gets_half_of_the_reserve_and_leaves_the_store_full_for_others(
 
 #[test]
 fn a_full_disk_refuses_puts_takes_deletes_and_recovers() {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     disk.set_capacity_bytes(2 << 20);
     let options = Options { segment_bytes_max: 256 << 10, reserve_bytes: 600 << 10, ..Options::default() };
     let store = SegmentStore::open_on(Arc::new(disk.clone()), Arc::new(table), options).unwrap();
@@ -259,10 +263,11 @@ fn a_shared_read_reports_each_damaged_or_absent_block_and_returns_its_neighbours
         let disk = MemoryDisk::new(1);
         let mut segments = super::open(&disk, &MemoryTable::new()).unwrap();
         segments.write(&Vec::from_iter((0..40).map(block).map(crate::Write::Put))).unwrap();
-        let (reader, names) =
-            (segments.reader(), Vec::from_iter((0..45).rev().chain(3..9).map(|n| *block(n).multihash())));
+        let reader = segments.reader();
+        let names = Vec::from_iter((0..45).rev().chain(3..9).map(|n| *block(n).multihash()));
         let at = segments.index.get(block(5).multihash()).unwrap().unwrap();
-        let (file, offset) = (crate::active::file_name(at.segment), at.offset + 900);
+        let file = crate::active::file_name(at.segment);
+        let offset = at.offset + 900;
         assert!(if is_unreadable { disk.fail_reads(&file, offset, 1_000) } else { disk.flip_bit(&file, offset, 0) });
 
         let together = reader.get_many(&names).unwrap();
@@ -276,7 +281,8 @@ fn a_shared_read_reports_each_damaged_or_absent_block_and_returns_its_neighbours
 
 #[test]
 fn a_scan_that_reads_ahead_finds_every_record_and_all_damage() {
-    let (disk, options) = (MemoryDisk::new(1), Options { segment_records_max: 2_000, ..small() });
+    let disk = MemoryDisk::new(1);
+    let options = Options { segment_records_max: 2_000, ..small() };
     let mut segments = crate::Segments::open(Arc::new(disk.clone()), Arc::new(MemoryTable::new()), options).unwrap();
     segments.write(&Vec::from_iter((0..1_000).map(block).map(crate::Write::Put))).unwrap();
     let at = |n| segments.index.get(block(n).multihash()).unwrap().unwrap();

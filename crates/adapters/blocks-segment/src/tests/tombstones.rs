@@ -37,7 +37,8 @@ pub(super) fn churn(segments: &mut Segments, round: u64) {
 
 /// A store with blocks 0 to 15 in its first segment.
 pub(super) fn cold() -> (MemoryDisk, MemoryTable, Segments) {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     put(&mut segments, 0..16);
     (disk, table, segments)
@@ -52,7 +53,8 @@ pub(super) fn blocks_after_rebuild(disk: &MemoryDisk) -> u64 {
 }
 
 pub(super) fn damage(disk: &MemoryDisk, n: u64) {
-    let (bytes, body) = (disk.bytes_of(&file_name(1)).unwrap(), block(n).bytes().to_vec());
+    let bytes = disk.bytes_of(&file_name(1)).unwrap();
+    let body = block(n).bytes().to_vec();
     let at = bytes.windows(body.len()).position(|window| window == body).unwrap();
     assert!(disk.flip_bit(&file_name(1), at as u64 + 100, 0));
 }
@@ -134,7 +136,8 @@ fn after_power_cuts_amid_compactions_a_rebuild_finds_the_same_blocks() {
                 // A few blocks change often, the others seldom.
                 let first = [0, 74, 74, 74][rng.below(4) as usize];
                 let block = &blocks[(first + rng.below(80 - first)) as usize];
-                let (put, delete) = (Write::Put(block.clone()), Write::Delete(*block.multihash()));
+                let put = Write::Put(block.clone());
+                let delete = Write::Delete(*block.multihash());
                 let _ = match rng.below(20) {
                     0 => segments.compact(CompactionThreshold::Thorough),
                     1..6 => segments.compact(CompactionThreshold::Lazy),

@@ -10,7 +10,8 @@ use crate::{MemoryDisk, MemoryTable, Segments, Write, Written};
 
 /// Blocks 0 to 15 in a sealed segment, and 16 to 23 in the active one.
 fn filled() -> (MemoryDisk, MemoryTable) {
-    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let disk = MemoryDisk::new(1);
+    let table = MemoryTable::new();
     let mut segments = open(&disk, &table).unwrap();
     (0..BLOCKS).for_each(|n| put(&mut segments, n..n + 1));
     segments.flush().unwrap();
@@ -31,7 +32,9 @@ fn blocks_beyond_the_end_of_a_file_stay_missing_until_they_are_put_again() {
     // The cuts are in front of a record, in its header, and in its body.
     for (segment, lost) in [(1, 12..16), (2, 20..BLOCKS)] {
         for kept in [0, 10, 200] {
-            let ((disk, table), name, lost) = (filled(), file_name(segment), Vec::from_iter(lost.clone()));
+            let (disk, table) = filled();
+            let name = file_name(segment);
+            let lost = Vec::from_iter(lost.clone());
             let end = offset_of(&disk, &table, lost[0]) + kept;
             disk.set_file(&name, disk.bytes_of(&name).unwrap()[..end].to_vec());
             let mut segments = open(&disk, &table).unwrap();
@@ -69,8 +72,10 @@ fn a_truncated_segment_that_takes_further_records_is_noticed() {
 
 #[test]
 fn blocks_in_a_zeroed_stretch_are_missing_but_new_records_there_are_not() {
-    let ((disk, table), name) = (filled(), file_name(2));
-    let (from, mut bytes) = (offset_of(&disk, &table, 20), disk.bytes_of(&name).unwrap());
+    let (disk, table) = filled();
+    let name = file_name(2);
+    let from = offset_of(&disk, &table, 20);
+    let mut bytes = disk.bytes_of(&name).unwrap();
     bytes[from..].fill(0);
     bytes.extend([0; RECORDS_FROM as usize]);
     disk.set_file(&name, bytes);

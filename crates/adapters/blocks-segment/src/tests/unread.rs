@@ -52,7 +52,8 @@ fn a_single_read_error_hides_no_block_from_a_rebuild() {
 fn records_that_a_rebuild_could_not_read_are_indexed_once_readable() {
     for segment in 1..=4 {
         for (offset, kept) in [0, RECORDS_FROM].into_iter().flat_map(|offset| (0..4).map(move |kept| (offset, kept))) {
-            let ((disk, mut expected), table) = (history(), MemoryTable::new());
+            let (disk, mut expected) = history();
+            let table = MemoryTable::new();
             fail(&disk, segment, offset, u64::MAX);
             for round in 0..2 {
                 let mut segments = open(&disk, &table).unwrap();
@@ -87,7 +88,8 @@ fn a_put_outlasts_an_unread_tombstone() {
 #[test]
 fn an_unreadable_tail_is_not_cut_off() {
     let (disk, _, segments) = cold();
-    let (expected, table) = (present(&segments), MemoryTable::new());
+    let expected = present(&segments);
+    let table = MemoryTable::new();
     fail(&disk, 1, RECORDS_FROM, u64::MAX);
     assert_eq!(open(&disk, &table).unwrap().recovered().torn_bytes, 0);
     heal(&disk, 1);
@@ -96,7 +98,8 @@ fn an_unreadable_tail_is_not_cut_off() {
 
 #[test]
 fn a_segment_that_was_missing_at_a_rebuild_is_indexed_when_it_returns() {
-    let ((disk, expected), table) = (history(), MemoryTable::new());
+    let (disk, expected) = history();
+    let table = MemoryTable::new();
     let bytes = disk.bytes_of(&file_name(1)).unwrap();
     disk.remove(&file_name(1)).unwrap();
     open(&disk, &table).unwrap();

@@ -57,7 +57,8 @@ mod tests {
         disk.set_capacity_bytes(2 * SPARE_BYTES_MIN);
         let segments =
             Segments::open(Arc::new(disk.clone()), Arc::new(MemoryTable::new()), Options::default()).unwrap();
-        let (mut delay, start) = (CompactionDelay::default(), Instant::now());
+        let mut delay = CompactionDelay::default();
+        let start = Instant::now();
         for (time, deletes, left) in [
             (Duration::ZERO, 1, Duration::ZERO),
             (Duration::ZERO, BULK_DELETES_MIN, QUIET),

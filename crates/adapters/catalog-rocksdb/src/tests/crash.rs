@@ -151,8 +151,11 @@ fn request_id(number: u64, choice: u64) -> RequestId {
 fn a_killed_catalog_is_a_replay_of_the_log_up_to_the_position_that_it_names() {
     let rounds = rounds(6, 20);
     let temp_dir = formatted();
-    let (mut log, mut replay) = (Log::new(), Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap());
-    let (mut between_flushes, mut installations, mut installed_last) = (0, 0, 0);
+    let mut log = Log::new();
+    let mut replay = Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap();
+    let mut between_flushes = 0;
+    let mut installations = 0;
+    let mut installed_last = 0;
     for round in 0..rounds {
         let heard = live_and_die(&catalog_dir(&temp_dir), Conduct::Honest, round);
         let killed = reopen(&catalog_dir(&temp_dir), Conduct::Honest);
@@ -264,7 +267,8 @@ impl Child {
         self.other.apply(&some, |_| None).unwrap();
         let reader = self.other.reader();
         let export = reader.export().unwrap();
-        let (mut after, mut meanwhile) = (None, some.iter());
+        let mut after = None;
+        let mut meanwhile = some.iter();
         self.importer.restart();
         loop {
             let page = export.rows(after, ROWS).unwrap();

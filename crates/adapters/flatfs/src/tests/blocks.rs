@@ -21,7 +21,8 @@ use crate::tests::sample::{FILE, block_paths, kind, new_store, put, raw, sample,
 #[test]
 fn cids_with_one_multihash_share_a_block_until_it_is_deleted() {
     let (directory, store) = new_store();
-    let ((cid, bytes), key) = (sample(), Flatfs::key(&sample().0));
+    let (cid, bytes) = sample();
+    let key = Flatfs::key(&sample().0);
     put(&store, sample()).unwrap();
     block_on(store.flush()).unwrap();
     drop(store);
@@ -61,7 +62,8 @@ fn only_a_change_touches_a_block_file_or_deletes_the_size_that_kubo_cached() {
             #[cfg(windows)]
             file.modified().unwrap()
         };
-        let (before, cid) = (stamp(), sample().0);
+        let before = stamp();
+        let cid = sample().0;
         let store = Flatfs::open(&directory).unwrap().with_reserve(0);
         assert!(block_on(store.has(&cid)).unwrap() && block_on(store.get(&cid)).unwrap().is_some());
         // Other file systems need the put to rewrite a file from before the open.

@@ -28,7 +28,8 @@ fn a_new_store_has_the_golden_files_of_kubo() {
 #[test]
 fn each_shard_function_has_its_golden_directory() {
     // The identity multihash of no bytes has the key `AAAA`.
-    let (long, short) = (sample().0, "bafkqaaa".parse::<Cid>().unwrap());
+    let long = sample().0;
+    let short = "bafkqaaa".parse::<Cid>().unwrap();
     for (function, of_long, of_short) in
         [("prefix/5", "CIQFT", "AAAA_"), ("suffix/5", "MLX3Y", "_AAAA"), ("next-to-last/5", "CMLX3", "__AAA")]
     {

@@ -32,7 +32,8 @@ impl Disk {
         let directory = tempfile::tempdir().unwrap();
         RedbLog::open(&directory).unwrap();
         let cached = fs::read(directory.path().join(DATABASE)).unwrap();
-        let (durable, pages) = (cached.clone(), BTreeSet::new());
+        let durable = cached.clone();
+        let pages = BTreeSet::new();
         let file = File { cached, durable, calls_left: usize::MAX, bytes_written: 0, syncs: 0, pages };
         Self(Arc::new(Mutex::new(file)), directory.into())
     }
@@ -66,7 +67,8 @@ impl Disk {
         }
         let sectors = durable.chunks_mut(512).zip(cached.chunks(512)).enumerate();
         sectors.filter(|(sector, _)| survives(*sector)).for_each(|(_, (old, new))| old.copy_from_slice(new));
-        (*cached, *calls_left) = (durable.clone(), usize::MAX);
+        *cached = durable.clone();
+        *calls_left = usize::MAX;
     }
 
     fn change(&self, change: impl FnOnce(&mut File)) -> Result<(), BackendError> {

@@ -43,8 +43,8 @@ pub(super) fn batch(mut last: Anchor, term: u64, bytes: usize) -> Batch {
     for (kind, bytes) in
         [(EntryKind::Blank, 0), (EntryKind::Membership(members.into()), 0), (EntryKind::Command, bytes)]
     {
-        let (position, body) =
-            (Position { term: Term(term), index: last.position.index.next() }, vec![term as u8; bytes]);
+        let position = Position { term: Term(term), index: last.position.index.next() };
+        let body = vec![term as u8; bytes];
         let head = EntryHead::chained(last.chain, position, kind, bytes as u32, BodyDigest::of(&body));
         last = Anchor { position, chain: head.chain };
         batch.entries.push(Entry { head, body: body.into() });

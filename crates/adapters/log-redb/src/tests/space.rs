@@ -30,7 +30,9 @@ fn entries_take_at_most_a_quarter_more_than_their_bodies() {
 
 #[test]
 fn the_space_of_compacted_pieces_is_reused() {
-    let (disk, body, kept) = (Disk::new(), (256 << 10) + 60, 24_u64);
+    let disk = Disk::new();
+    let body = (256 << 10) + 60;
+    let kept = 24_u64;
     let mut log = after(1, disk.fully_cached_log());
     for index in 1..=4 * kept {
         append(&mut log, &[body]);
@@ -73,7 +75,8 @@ fn a_small_append_writes_no_more_than_without_pieces() {
         disk.file().bytes_written
     };
     for body in [BODIES[0], 8192 + 60, 16_384 + 60] {
-        let (with, without) = (written(true, body), written(false, body));
+        let with = written(true, body);
+        let without = written(false, body);
         assert!(with <= without, "{body}: {with} against {without}");
     }
 }

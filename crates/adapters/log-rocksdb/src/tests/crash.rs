@@ -200,7 +200,8 @@ fn write_until_killed(dir: &Path, seed: u64, honesty: Honesty) {
 fn next_batch(state: &LogState, draw: &dyn Fn(u64) -> u64) -> (Batch, String) {
     let mut batch = Batch::new(PersistTicket::new(GROUP, PersistNumber(1)));
     let mut words = String::new();
-    let (anchor, mut last) = (state.anchor, state.last);
+    let anchor = state.anchor;
+    let mut last = state.last;
     let mut term = last.position.term.0.max(1);
     let held = last.position.index.since(anchor.position.index);
     // Only a truncation down to the anchor needs no digest of an entry in the middle.

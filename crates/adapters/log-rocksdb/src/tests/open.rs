@@ -119,7 +119,8 @@ fn text_logs_are_bounded() {
 fn a_watermark_gets_its_name_only_when_it_is_whole() {
     let (dir, log) = test_writer::born();
     drop(log);
-    let (group, unfinished) = (GroupId(9), dir.path().join("watermark-00000009.new"));
+    let group = GroupId(9);
+    let unfinished = dir.path().join("watermark-00000009.new");
     fs::write(&unfinished, [0; 100]).unwrap();
     RocksLog::open(dir.path()).unwrap().create_group(group, BIRTH).unwrap();
     assert!(!unfinished.exists());
@@ -148,7 +149,8 @@ fn the_opener_formats_once_and_finishes_a_format_that_was_cut_short() {
 
 #[test]
 fn the_opener_keeps_large_entries_out_of_the_tables_checks_them_and_frees_their_space() {
-    let ((dir, mut test_writer), open) = (test_writer::written(), |path: &_| RocksLog::opener()(path));
+    let (dir, mut test_writer) = test_writer::written();
+    let open = |path: &_| RocksLog::opener()(path);
     let large_files = |path: &_| test_writer::files(path).into_iter().filter(|(_, bytes)| bytes.len() > 1 << 20);
     let mut log = open(dir.path()).unwrap();
     log.persist(vec![test_writer.entries(2, 2, 1 << 20)]).unwrap();

@@ -17,7 +17,8 @@ fn a_failed_write_is_final_and_loses_nothing_acknowledged() {
     let mut test_writer = TestWriter::new();
     log.persist(vec![test_writer.vote(1, 1), test_writer.entries(1, 5, 100)]).expect("persisted");
     // The database loses its directory: the next write-ahead log or table file can't be made.
-    let (home, away) = (dir.path().join("db"), dir.path().join("away"));
+    let home = dir.path().join("db");
+    let away = dir.path().join("away");
     fs::rename(&home, &away).expect("renamable");
     let mut acknowledged = test_writer.clone();
     let failure = (0..1_000).find_map(|_| match log.persist(vec![test_writer.entries(1, 1, 1 << 20)]) {

@@ -34,7 +34,8 @@ impl Mock {
     /// Reads the next request, and returns its head.
     pub(super) async fn take(&self) -> (String, TcpStream) {
         let (socket, _) = time::timeout(Duration::from_secs(25), self.0.accept()).await.unwrap().unwrap();
-        let (mut socket, mut head) = (BufReader::new(socket), String::new());
+        let mut socket = BufReader::new(socket);
+        let mut head = String::new();
         while socket.read_line(&mut head).await.unwrap() > 2 {}
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
         socket.read_exact(&mut vec![0; length.unwrap_or(0)]).await.unwrap();
@@ -43,7 +44,8 @@ impl Mock {
 
     /// Answers the next request, and returns its head. Headers may follow the status.
     pub(super) async fn respond(&self, status: &str, body: &str) -> String {
-        let ((head, mut socket), length) = (self.take().await, body.len());
+        let (head, mut socket) = self.take().await;
+        let length = body.len();
         let response =
             format!("HTTP/1.1 {status}\r\nConnection: close\r\nETag: 1\r\nContent-Length: {length}\r\n\r\n{body}");
         socket.write_all(response.as_bytes()).await.unwrap();

@@ -70,8 +70,10 @@ async fn a_request_timeout_is_repeated_unlike_other_bad_requests() {
 #[tokio::test]
 async fn a_range_with_status_200_counts_if_it_is_the_right_range() {
     let mock = Mock::new().await;
-    let (store, moved) = (mock.store(), AtomicBool::new(false));
-    let (status, progress) = ("200 OK\r\nContent-Range: bytes 2-4/10", |_: usize| moved.store(true, Ordering::Relaxed));
+    let store = mock.store();
+    let moved = AtomicBool::new(false);
+    let status = "200 OK\r\nContent-Range: bytes 2-4/10";
+    let progress = |_: usize| moved.store(true, Ordering::Relaxed);
     assert_eq!(tokio::join!(store.get_watched("x", 2..5, &progress), mock.respond(status, "234")).0.unwrap(), "234");
     assert!(moved.load(Ordering::Relaxed));
     assert!(tokio::join!(store.get("x", 2..5), mock.respond(status, "0123456789")).0.is_err());
@@ -97,7 +99,8 @@ async fn options_shape_a_put_only_if_they_are_set() {
     let settings = mock.settings(&variables).keys("id", "hush");
     assert!("s3://b".parse::<Target>().unwrap().open(&settings).unwrap_err().to_string().contains("host name"));
     let store = open(&settings.endpoint(mock.url().replace("127.0.0.1", "localhost")));
-    let (with, without) = (mock.put(&*store, 128 << 10).await, mock.put(&*mock.store(), 128 << 10).await);
+    let with = mock.put(&*store, 128 << 10).await;
+    let without = mock.put(&*mock.store(), 128 << 10).await;
     for part in ["PUT /x ", "host: b.localhost:", "checksum-sha256: ", ": aws:kms", ": alias/k", ": STANDARD_IA"] {
         assert!(with.contains(part) && !without.contains(part), "{part}: {with}");
     }
@@ -106,7 +109,9 @@ async fn options_shape_a_put_only_if_they_are_set() {
 
 #[tokio::test]
 async fn an_open_store_takes_new_keys_if_they_are_complete_and_for_its_server() {
-    let (mock, other, current) = (Mock::new().await, Mock::new().await, Arc::new(Mutex::new(None)));
+    let mock = Mock::new().await;
+    let other = Mock::new().await;
+    let current = Arc::new(Mutex::new(None));
     let read = Arc::clone(&current);
     let store = open(&mock.settings(&[]).keys("old", "hush").renewing_keys(move || read.lock().unwrap().clone()));
     for (server, secret, used) in [(&mock, "", "=old/"), (&other, "hush", "=old/"), (&mock, "hush", "=new/")] {

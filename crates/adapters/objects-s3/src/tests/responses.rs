@@ -25,7 +25,8 @@ async fn count_listed(bodies: &[&str]) -> Result<usize, ObjectError> {
 async fn a_listing_is_complete_or_fails() {
     let cut =
         |token| page(&format!("<IsTruncated>true</IsTruncated><NextContinuationToken>{token}</NextContinuationToken>"));
-    let (failed, last) = ("<Error><Code>InternalError</Code></Error>", page("<IsTruncated>false</IsTruncated>"));
+    let failed = "<Error><Code>InternalError</Code></Error>";
+    let last = page("<IsTruncated>false</IsTruncated>");
     assert_eq!(count_listed(&[&cut("a/b="), failed, &last]).await.unwrap(), 2);
     for (body, advice) in [
         (&*page("<IsTruncated>true</IsTruncated>"), "ListObjectsV2"),
@@ -42,7 +43,8 @@ async fn a_listing_is_complete_or_fails() {
 #[tokio::test]
 async fn a_throttled_or_damaged_upload_is_retried() {
     let upload = async |code| {
-        let (mock, body) = (Mock::new().await, format!("<Code>{code}</Code>"));
+        let mock = Mock::new().await;
+        let body = format!("<Code>{code}</Code>");
         let store = mock.store();
         tokio::join!(async { store.put("x", vec![0].into()).await.unwrap() }, async {
             mock.respond("400 Bad", &body).await;

@@ -9,8 +9,11 @@ use crate::tests::mock::{Mock, open};
 
 #[tokio::test]
 async fn a_role_needs_all_its_variables_and_renews_keys_that_expire() {
-    let (bucket, service, token) = (Mock::new().await, Mock::new().await, tempfile::NamedTempFile::new().unwrap());
-    let (url, file) = (service.url(), token.path().to_str().unwrap());
+    let bucket = Mock::new().await;
+    let service = Mock::new().await;
+    let token = tempfile::NamedTempFile::new().unwrap();
+    let url = service.url();
+    let file = token.path().to_str().unwrap();
     std::fs::write(file, "proof").unwrap();
     let web = [("AWS_ENDPOINT_URL_STS", &*url), ("AWS_ROLE_ARN", "arn"), ("AWS_WEB_IDENTITY_TOKEN_FILE", file)];
     for (source, variables, responses, asked) in [
@@ -41,7 +44,9 @@ async fn a_role_needs_all_its_variables_and_renews_keys_that_expire() {
 
 #[tokio::test]
 async fn a_failure_of_a_role_is_no_response_of_the_bucket_and_shows_no_secret() {
-    let (bucket, service, token) = (Mock::new().await, Mock::new().await, tempfile::NamedTempFile::new().unwrap());
+    let bucket = Mock::new().await;
+    let service = Mock::new().await;
+    let token = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&token, "hush").unwrap();
     let store = open(&bucket.settings(&[
         ("AWS_CREDENTIAL_SOURCE", "container"),
@@ -58,10 +63,13 @@ async fn a_failure_of_a_role_is_no_response_of_the_bucket_and_shows_no_secret() 
 
 #[tokio::test]
 async fn an_expired_token_is_an_outage_only_under_a_role() {
-    let (bucket, service) = (Mock::new().await, Mock::new().await);
+    let bucket = Mock::new().await;
+    let service = Mock::new().await;
     let url = service.url();
     let role = [("AWS_CREDENTIAL_SOURCE", "container"), ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &url)];
-    let (with_role, with_keys, keys) = (open(&bucket.settings(&role)), bucket.store(), JSON.replace("YEAR", "2200"));
+    let with_role = open(&bucket.settings(&role));
+    let with_keys = bucket.store();
+    let keys = JSON.replace("YEAR", "2200");
     let expired = || bucket.respond("400 Bad", "<Code>ExpiredToken</Code>");
     assert!(
         tokio::join!(with_role.delete("x"), service.respond("200 OK", &keys), expired()).0.unwrap_err().is_outage()
@@ -71,7 +79,8 @@ async fn an_expired_token_is_an_outage_only_under_a_role() {
 
 #[tokio::test]
 async fn a_connection_reaches_only_its_own_server() {
-    let (own, other) = (Mock::new().await, Mock::new().await);
+    let own = Mock::new().await;
+    let other = Mock::new().await;
     let connection =
         Connection::new(&own.url().parse().unwrap(), ProxyMode::Direct, None, ServerInfo::new(own.url())).unwrap();
     let call = |mock: &Mock| {

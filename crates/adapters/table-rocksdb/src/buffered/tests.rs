@@ -111,7 +111,8 @@ fn it_keeps_every_claim_of_the_trait() {
 #[test]
 fn old_and_new_views_show_what_a_plain_table_shows() {
     for bytes_max in [200, 2_000, 20_000] {
-        let (buffered, plain) = (buffer(MemoryTable::new(), bytes_max), MemoryTable::new());
+        let buffered = buffer(MemoryTable::new(), bytes_max);
+        let plain = MemoryTable::new();
         let mut rng = SplitMix64::seed_from_u64(bytes_max as u64);
         let mut below = |bound: u64| rng.next_u64() % bound;
         let mut views = VecDeque::new();
@@ -132,7 +133,8 @@ fn old_and_new_views_show_what_a_plain_table_shows() {
             for (view, expected) in [&views[0], &views[below(views.len() as u64) as usize]] {
                 assert_eq!(view.get(keys[0]).unwrap(), expected.get(keys[0]).unwrap());
                 assert_eq!(view.get_many(&keys).unwrap(), expected.get_many(&keys).unwrap());
-                let (range, limit) = (KeyRange { first: keys[1], end: keys[2] }, below(12) as usize);
+                let range = KeyRange { first: keys[1], end: keys[2] };
+                let limit = below(12) as usize;
                 assert_eq!(view.scan(range, limit).unwrap(), expected.scan(range, limit).unwrap());
             }
         }

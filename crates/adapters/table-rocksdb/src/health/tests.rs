@@ -11,7 +11,8 @@ use super::DatabaseHealth;
 
 /// Reads through so many failures. Returns whether the read succeeded, and whether the index is condemned.
 fn read(dir: &Path, errno: Errno, failures: u32) -> (bool, bool) {
-    let (health, reads) = (DatabaseHealth::of(&dir.join("index")), Cell::new(0));
+    let health = DatabaseHealth::of(&dir.join("index"));
+    let reads = Cell::new(0);
     let failure = || ReadError { source: format!("IO error: While pread: {}", io::Error::from(errno)).into() };
     let read = health.read(|| if reads.replace(reads.get() + 1) < failures { Err(failure()) } else { Ok(()) });
     assert_eq!(DatabaseHealth::of(health.path()).is_damaged(), health.is_damaged(), "the next process disagrees");

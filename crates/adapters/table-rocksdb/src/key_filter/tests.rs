@@ -119,7 +119,8 @@ fn one_write_scans_its_share_of_the_keys_unless_it_skips_too_many_removed_ones()
 
 #[test]
 fn a_table_with_too_many_keys_is_seldom_scanned() {
-    let (filter, mut scanned) = (KeyFilter::new(1_024..=1_024), 0);
+    let filter = KeyFilter::new(1_024..=1_024);
+    let mut scanned = 0;
     let written = 10 * 1_024 * RETRY_KEYS_PER_BYTE as u64;
     for number in 0..written {
         let endless = |_: &[u8], count, bloom: &super::BloomFilter| {
@@ -156,7 +157,8 @@ fn old_and_new_views_show_what_the_unfiltered_table_shows() {
     // The filters are too small, often full, and large enough.
     for bytes in [0, 64, 160, 1_024] {
         let (_dir, plain) = table_of(0..100);
-        let (table, mut views) = (plain.clone().filtered(bytes..=2 * bytes), VecDeque::new());
+        let table = plain.clone().filtered(bytes..=2 * bytes);
+        let mut views = VecDeque::new();
         let mut rng = SplitMix64::seed_from_u64(bytes as u64);
         for _ in 0..600 {
             let first = rng.next_u64() % 380;
@@ -180,12 +182,14 @@ fn old_and_new_views_show_what_the_unfiltered_table_shows() {
 fn a_reader_finds_all_keys_while_a_writer_replaces_one() {
     // Key 0 stays.
     let (_dir, table) = table_of(0..2);
-    let (table, written) = (table.filtered(8..=8), AtomicU64::new(1));
+    let table = table.filtered(8..=8);
+    let written = AtomicU64::new(1);
     thread::scope(|scope| {
         let reader = scope.spawn(|| {
             let begun_at = written.load(Ordering::Acquire);
             while written.load(Ordering::Acquire) < begun_at + 3_000 {
-                let (first, view) = (written.load(Ordering::Acquire), table.view());
+                let first = written.load(Ordering::Acquire);
+                let view = table.view();
                 let candidates = first..=written.load(Ordering::Acquire) + 1;
                 assert_eq!(candidates.filter(|number| view.get(&key(*number)).unwrap().is_some()).count(), 1);
                 assert!(table.get(&key(0)).unwrap().is_some());

@@ -19,7 +19,10 @@ async fn run(attempts: &[(u64, bool)]) -> (Result<u16, Vec<u16>>, u128) {
 
 #[tokio::test(start_paused = true)]
 async fn a_silent_address_delays_the_next_by_a_quarter_second_and_a_failed_one_not_at_all() {
-    let (silent, refused, fast, slow) = ((5_000, false), (10, false), (10, true), (900, true));
+    let silent = (5_000, false);
+    let refused = (10, false);
+    let fast = (10, true);
+    let slow = (900, true);
     assert_eq!(run(&[fast, fast]).await, (Ok(0), 10));
     assert_eq!(run(&[silent, fast]).await, (Ok(1), 260));
     assert_eq!(run(&[refused, fast]).await, (Ok(1), 20));

@@ -158,7 +158,8 @@ impl ClientConnection {
         let limits = QuicLimits::default();
         let dial = |source| ConnectError::Dial { address: address.clone(), source };
         let tls = tls::config::client(credentials, cluster, tls::config::CLIENT_ALPN)?;
-        let (tls, limits) = (&tls, &limits);
+        let tls = &tls;
+        let limits = &limits;
         let attempt = |remote| async move {
             let unspecified = match remote {
                 SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),

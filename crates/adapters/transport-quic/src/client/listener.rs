@@ -215,8 +215,11 @@ impl ClientAdmission {
         let mut serving = JoinSet::new();
         let accepting = async {
             while let Ok((send, receive)) = connection.accept_bi().await {
-                let (requests, budget) = (self.requests.clone(), Arc::clone(&self.budget));
-                let (client, under_way, limits) = (client.clone(), self.under_way.clone(), self.limits);
+                let requests = self.requests.clone();
+                let budget = Arc::clone(&self.budget);
+                let client = client.clone();
+                let under_way = self.under_way.clone();
+                let limits = self.limits;
                 serving.spawn(async move {
                     let streams = (send, receive);
                     serve_request(streams, client, &requests, &budget, under_way, &limits).await;

@@ -80,8 +80,10 @@ impl RequestBudget {
     ) -> Result<Bytes, ReadError> {
         let mut buffer = PooledBuffer::for_bytes(bytes);
         let received = || taken.share.received_bytes.load(Ordering::Relaxed);
-        let (mut looked, mut before) = (Instant::now(), received());
-        let (mut moved, mut moved_at) = (0, looked);
+        let mut looked = Instant::now();
+        let mut before = received();
+        let mut moved = 0;
+        let mut moved_at = looked;
         while buffer.len() < bytes {
             if let Ok(read) = timeout_at(looked + PACE_INTERVAL, receive.read_chunk(bytes - buffer.len(), true)).await {
                 let chunk = read.map_err(StreamError::from)?.ok_or(StreamError::Ended)?;
@@ -93,13 +95,15 @@ impl RequestBudget {
                 continue;
             }
             if moved < buffer.len() {
-                (moved, moved_at) = (buffer.len(), now);
+                moved = buffer.len();
+                moved_at = now;
             }
             let is_slow = received() - before < PACE_BYTES && self.waiting.load(Ordering::Relaxed) > 0;
             if is_slow || moved_at + stillness_max <= now {
                 return Err(ReadError::Slow);
             }
-            (looked, before) = (now, received());
+            before = received();
+            looked = now;
         }
         Ok(buffer.freeze())
     }

@@ -49,7 +49,8 @@ pub(crate) async fn carry(
 ) -> String {
     widen(&pair.control.connection, ConnectionPurpose::Control);
     widen(&pair.bulk.connection, ConnectionPurpose::Bulk);
-    let (control, bulk) = (pair.control.connection.clone(), pair.bulk.connection.clone());
+    let control = pair.control.connection.clone();
+    let bulk = pair.bulk.connection.clone();
     let lost = async {
         // The lanes have different keys if the peer renewed its certificate between the two dials.
         let (Ok(one), Ok(other)) = (handshake::key(&control), handshake::key(&bulk)) else { return Refusal::Handshake };
@@ -115,7 +116,9 @@ async fn take_transfers(bulk: &quinn::Connection, budget: &BulkBudget, limits: &
             Ok(stream) => stream,
             Err(error) => return error.to_string(),
         };
-        let (budget, timeout, time_max) = (budget.clone(), limits.bulk_timeout, limits.bulk_transfer_time_max);
+        let budget = budget.clone();
+        let timeout = limits.bulk_timeout;
+        let time_max = limits.bulk_transfer_time_max;
         taking.spawn(async move { bulk_lane::take(stream, &budget, timeout, time_max).await });
         while taking.try_join_next().is_some() {}
     }

@@ -143,7 +143,8 @@ impl Credentials {
     ///
     /// As [`validity`](Self::validity), and [`CredentialsError::Ended`] and [`CredentialsError::Early`].
     pub fn check_time(&self) -> Result<(), CredentialsError> {
-        let (validity, now) = (self.validity()?, SystemTime::now());
+        let validity = self.validity()?;
+        let now = SystemTime::now();
         if now < validity.from {
             return Err(CredentialsError::Early);
         }

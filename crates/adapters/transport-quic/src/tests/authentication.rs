@@ -70,8 +70,10 @@ async fn honest_traffic_flows(node: &Node, cluster: &Cluster) {
 
 #[tokio::test]
 async fn a_node_of_another_authority_is_refused_by_both_ends() {
-    let (cluster, other_cluster) = (Cluster::new(), Cluster::new());
-    let (node, intruder) = (cluster.start(peer(1, 1)), other_cluster.start(peer(2, 1)));
+    let cluster = Cluster::new();
+    let other_cluster = Cluster::new();
+    let node = cluster.start(peer(1, 1));
+    let intruder = other_cluster.start(peer(2, 1));
     intruder.dial(&node, 1);
     node.refuses(Refusal::Handshake).await;
     node.dial(&intruder, 2);
@@ -85,7 +87,8 @@ async fn a_node_of_another_authority_is_refused_by_both_ends() {
 async fn a_name_of_another_cluster_is_refused_although_the_signature_is_good() {
     let cluster = Cluster::new();
     let other = ClusterId::from_bytes([0xdd; 16]);
-    let (certificate, key) = (cluster.authority.certificate_pem().to_owned(), cluster.authority.key_pem());
+    let certificate = cluster.authority.certificate_pem().to_owned();
+    let key = cluster.authority.key_pem();
     let twisted = Authority::from_pem(other, &certificate, &key).unwrap();
     let twisted = twisted.issue(&subject(other, peer(2, 1))).unwrap();
     let node = cluster.start(peer(1, 1));
@@ -101,7 +104,8 @@ async fn a_name_of_another_cluster_is_refused_although_the_signature_is_good() {
 #[tokio::test]
 async fn dialling_a_member_without_an_identity_is_no_fault() {
     let cluster = Cluster::new();
-    let (node, empty) = (cluster.start(peer(1, 1)), cluster.start(peer(0, 1)));
+    let node = cluster.start(peer(1, 1));
+    let empty = cluster.start(peer(0, 1));
     node.dial(&empty, 2);
     node.refuses(Refusal::Closing).await;
     assert!(!node.transport.refusals().into_keys().any(Refusal::is_fault));
@@ -110,7 +114,8 @@ async fn dialling_a_member_without_an_identity_is_no_fault() {
 #[tokio::test]
 async fn the_dialler_refuses_another_node_than_the_expected_one() {
     let cluster = Cluster::new();
-    let (node, other) = (cluster.start(peer(1, 1)), cluster.start(peer(3, 1)));
+    let node = cluster.start(peer(1, 1));
+    let other = cluster.start(peer(3, 1));
     node.transport.set_peer(NodeId(2), Some(other.address()));
     // Node 1 asks for node 2 at the address of node 3, and node 3 answers truthfully.
     node.refuses(Refusal::UnexpectedNode).await;
@@ -120,7 +125,8 @@ async fn the_dialler_refuses_another_node_than_the_expected_one() {
 #[tokio::test]
 async fn dialling_a_replaced_member_is_no_fault_and_keeps_the_connection_to_its_successor() {
     let cluster = Cluster::new();
-    let (node, successor) = (cluster.start(peer(1, 1)), cluster.start(peer(4, 1)));
+    let node = cluster.start(peer(1, 1));
+    let successor = cluster.start(peer(4, 1));
     node.dial(&successor, 4);
     node.expect(Incoming::Connected(peer(4, 1))).await;
     successor.expect(Incoming::Connected(peer(1, 1))).await;
@@ -137,9 +143,11 @@ async fn dialling_a_replaced_member_is_no_fault_and_keeps_the_connection_to_its_
 
 #[tokio::test]
 async fn nodes_that_dial_each_other_at_once_blame_nobody() {
-    let (cluster, mut nodes) = (Cluster::new(), Vec::new());
+    let cluster = Cluster::new();
+    let mut nodes = Vec::new();
     for round in 1..=20 {
-        let (one, other) = (cluster.start(peer(1, round)), cluster.start(peer(2, round)));
+        let one = cluster.start(peer(1, round));
+        let other = cluster.start(peer(2, round));
         one.dial(&other, 2);
         other.dial(&one, 1);
         one.expect(Incoming::Connected(peer(2, round))).await;
@@ -183,7 +191,9 @@ async fn a_dialler_that_drops_its_connection_is_not_blamed() {
 #[tokio::test]
 async fn a_dialler_that_waits_for_the_response_no_more_is_not_blamed() {
     let cluster = Cluster::new();
-    let (node, credentials, mut lanes) = (cluster.start(peer(1, 1)), cluster.credentials(peer(2, 1)), Vec::new());
+    let node = cluster.start(peer(1, 1));
+    let credentials = cluster.credentials(peer(2, 1));
+    let mut lanes = Vec::new();
     for _ in 0..2 {
         lanes.push(raw(&node, &credentials, tls::config::PEER_ALPN).await.unwrap());
     }
@@ -199,10 +209,12 @@ async fn a_dialler_that_waits_for_the_response_no_more_is_not_blamed() {
 
 #[tokio::test]
 async fn a_single_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
-    let (cluster, limits) = (Cluster::new(), limits());
+    let cluster = Cluster::new();
+    let limits = limits();
     let bind = |server| endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), server, &limits).unwrap().0;
     let server = tls::config::server(&cluster.credentials(peer(1, 1)), CLUSTER).unwrap();
-    let (server, dialler) = (bind(Some(endpoint::server_config(server, &limits).unwrap())), bind(None));
+    let server = bind(Some(endpoint::server_config(server, &limits).unwrap()));
+    let dialler = bind(None);
     let tls = tls::config::client(&cluster.credentials(peer(2, 1)), CLUSTER, tls::config::PEER_ALPN).unwrap();
     let config = endpoint::client_config(tls, ConnectionPurpose::Bulk, &limits).unwrap();
     let settled = Some(Refusal::Settled.code());
@@ -309,7 +321,8 @@ async fn a_certificate_is_refused_before_and_after_its_time() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
     let now = SystemTime::now();
-    let (hour, year) = (Duration::from_secs(3_600), Duration::from_secs(365 * 86_400));
+    let hour = Duration::from_secs(3_600);
+    let year = Duration::from_secs(365 * 86_400);
     let expired = Validity { from: now - year, until: now - hour };
     let future = Validity { from: now + hour, until: now + year };
     for (refusals, validity) in [(1, expired), (2, future)] {
@@ -415,7 +428,8 @@ async fn a_wiped_and_a_removed_node_are_refused_by_policy_and_an_unknown_one_is_
     let mut config = cluster.config(peer(1, 1));
     config.policy = Arc::new(Knows { node: NodeId(2), incarnation, removed: NodeId(3) });
     let node = start(config);
-    let (wiped, removed) = (cluster.start(peer(2, 1)), cluster.start(peer(3, 1)));
+    let wiped = cluster.start(peer(2, 1));
+    let removed = cluster.start(peer(3, 1));
     wiped.dial(&node, 1);
     node.refuses(Refusal::OtherIncarnation).await;
     removed.dial(&node, 1);
@@ -528,7 +542,8 @@ async fn policy_is_asked_by_the_dialler_too() {
 #[tokio::test]
 async fn a_node_with_our_own_id_is_refused() {
     let cluster = Cluster::new();
-    let (node, double) = (cluster.start(peer(1, 1)), cluster.start(peer(1, 2)));
+    let node = cluster.start(peer(1, 1));
+    let double = cluster.start(peer(1, 2));
     double.transport.set_peer(NodeId(1), Some(node.address()));
     node.refuses(Refusal::Identity).await;
 }
@@ -589,7 +604,8 @@ async fn early_data_and_resumption_are_refused_on_a_second_connection_too() {
 async fn an_authority_read_back_from_its_pem_issues_for_the_same_cluster() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
-    let (certificate, key) = (cluster.authority.certificate_pem().to_owned(), cluster.authority.key_pem());
+    let certificate = cluster.authority.certificate_pem().to_owned();
+    let key = cluster.authority.key_pem();
     let authority = Authority::from_pem(CLUSTER, &certificate, &key).unwrap();
     honest_traffic_flows(&node, &Cluster { id: CLUSTER, authority }).await;
 }

@@ -17,7 +17,8 @@ use crate::refusal::Refusal;
 use crate::tests::harness::{CLUSTER, Cluster, Node, peer, soon, start};
 
 async fn client(cluster: &Cluster, node: &Node) -> ClientConnection {
-    let (address, credentials) = (node.address(), cluster.client("alice"));
+    let address = node.address();
+    let credentials = cluster.client("alice");
     soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap()
 }
 
@@ -67,7 +68,8 @@ async fn a_node_without_capacity_for_a_handshake_is_busy_and_not_gone() {
     let cluster = Cluster::new();
     let mut config = cluster.config(peer(1, 1));
     config.limits.handshakes_per_address_max = 0;
-    let (node, credentials) = (start(config), cluster.client("alice"));
+    let node = start(config);
+    let credentials = cluster.client("alice");
     let refused = ClientConnection::connect(&node.address(), &credentials, CLUSTER).await.unwrap_err();
     assert!(refused.is_busy() && !refused.is_of_another_time(), "{refused:?}");
 }
@@ -192,7 +194,8 @@ async fn connections_of_one_address_are_bounded() {
     let node = start(config);
     let serving = echo(&node.clients);
     let connecting = async {
-        let (one, two) = (client(&cluster, &node).await, client(&cluster, &node).await);
+        let one = client(&cluster, &node).await;
+        let two = client(&cluster, &node).await;
         assert!(one.request("1".into(), Bytes::new()).await.is_ok());
         assert!(two.request("2".into(), Bytes::new()).await.is_ok());
         let three = client(&cluster, &node).await;
@@ -248,7 +251,8 @@ async fn requests_that_never_come_hold_up_nobody() {
         (send, receive)
     };
     let mut announced = [announce().await, announce().await];
-    let (address, credentials) = (node.address(), cluster.client("bob"));
+    let address = node.address();
+    let credentials = cluster.client("bob");
     let bob = soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap();
     let serving = echo(&node.clients);
     let asking = async {
@@ -303,7 +307,8 @@ async fn requests_that_wait_for_capacity_leave_the_credit_to_the_admitted_reques
     let body = Bytes::from(vec![7; 5 << 20]);
     let mut requests = JoinSet::new();
     for _ in 0..8 {
-        let (client, body) = (Arc::clone(&client), body.clone());
+        let client = Arc::clone(&client);
+        let body = body.clone();
         requests.spawn(async move { client.request(Bytes::new(), body).await.map(|(_, body)| body.len()) });
     }
     tokio::select! {

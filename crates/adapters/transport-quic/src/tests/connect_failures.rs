@@ -23,8 +23,11 @@ async fn a_silent_address_is_named() {
 #[tokio::test]
 async fn a_wrong_peer_is_described_until_the_right_one_connects() {
     let cluster = Cluster::new();
-    let (one, two, three) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)), cluster.start(peer(3, 1)));
-    let (foreign, empty) = (Cluster::new().start(peer(2, 1)), cluster.start(peer(0, 1)));
+    let one = cluster.start(peer(1, 1));
+    let two = cluster.start(peer(2, 1));
+    let three = cluster.start(peer(3, 1));
+    let foreign = Cluster::new().start(peer(2, 1));
+    let empty = cluster.start(peer(0, 1));
     let newer = start(QuicConfig { wire_versions: 9..=9, ..cluster.config(peer(2, 1)) });
     for (wrong, cause) in [
         (&foreign, "it has another cluster's secret or CA".to_owned()),
@@ -45,12 +48,14 @@ async fn a_wrong_peer_is_described_until_the_right_one_connects() {
 async fn only_a_peer_without_the_current_version_gets_advice_to_upgrade() {
     let cluster = Cluster::new();
     let offering = |id, wire_versions| start(QuicConfig { wire_versions, ..cluster.config(peer(id, 1)) });
-    let (current, too_old) = (offering(1, 14..=14), offering(2, 1..=13));
+    let current = offering(1, 14..=14);
+    let too_old = offering(2, 1..=13);
     current.dial(&too_old, 2);
     let cause = failure(&current, 2).await;
     assert!(cause.ends_with("if it runs an older release, stop all members, and upgrade them together"), "{cause}");
 
-    let (dialled, dialling) = (offering(3, 1..=14), offering(4, 1..=14));
+    let dialled = offering(3, 1..=14);
+    let dialling = offering(4, 1..=14);
     current.dial(&dialled, 3);
     current.expect(Incoming::Connected(peer(3, 1))).await;
     dialling.dial(&current, 1);
@@ -61,7 +66,8 @@ async fn only_a_peer_without_the_current_version_gets_advice_to_upgrade() {
 #[tokio::test]
 async fn a_peer_without_an_identity_is_reported_as_not_admitted() {
     let cluster = Cluster::new();
-    let (one, empty) = (cluster.start(peer(1, 1)), cluster.start(peer(0, 1)));
+    let one = cluster.start(peer(1, 1));
+    let empty = cluster.start(peer(0, 1));
     one.dial(&empty, 2);
     failure(&one, 2).await;
     assert_eq!(one.transport.connect_error(NodeId(2)), Some(ConnectFailure::NotAdmitted));
@@ -78,7 +84,8 @@ async fn an_address_of_another_ip_version_is_named_with_advice() {
 #[tokio::test]
 async fn a_probe_tells_who_responds_and_leaves_the_connection_alone() {
     let cluster = Cluster::new();
-    let (one, two) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)));
+    let one = cluster.start(peer(1, 1));
+    let two = cluster.start(peer(2, 1));
     one.dial(&two, 2);
     two.expect(Incoming::Connected(peer(1, 1))).await;
     for (node, identity) in [(&one, peer(1, 1)), (&two, peer(2, 1))] {

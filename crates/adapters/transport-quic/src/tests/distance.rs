@@ -50,7 +50,8 @@ async fn each_end_may_send_eight_mebibytes_of_frames_in_a_round_trip() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_long_line_carries_more_frames_than_the_credit_in_both_directions() {
     let cluster = Cluster::new();
-    let (one, two) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)));
+    let one = cluster.start(peer(1, 1));
+    let two = cluster.start(peer(2, 1));
     two.transport.set_peer(NodeId(1), Some(far(one.transport.local_address(), ROUND_TRIP / 2).into()));
     one.expect(Incoming::Connected(peer(2, 1))).await;
     two.expect(Incoming::Connected(peer(1, 1))).await;
@@ -89,7 +90,8 @@ async fn a_response_that_was_given_arrives_if_the_node_waits_before_it_closes() 
 #[tokio::test]
 async fn a_client_closes_in_less_than_a_round_trip() {
     let cluster = Cluster::new();
-    let (node, credentials) = (cluster.start(peer(1, 1)), cluster.client("alice"));
+    let node = cluster.start(peer(1, 1));
+    let credentials = cluster.client("alice");
     let address = far(node.transport.local_address(), ROUND_TRIP / 2).into();
     let client = soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap();
     tokio::time::pause();
@@ -106,7 +108,8 @@ enum Closing {
 
 async fn response_of_a_node_that_closes(closing: Closing) -> Result<(Bytes, Bytes), RequestError> {
     let cluster = Cluster::new();
-    let (node, credentials) = (cluster.start(peer(1, 1)), cluster.client("alice"));
+    let node = cluster.start(peer(1, 1));
+    let credentials = cluster.client("alice");
     let address = far(node.transport.local_address(), ROUND_TRIP / 2).into();
     let client = soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap();
     let responding = async {

@@ -26,7 +26,8 @@ use crate::tests::line::line;
 use crate::transport::{QuicConfig, SocketFailed};
 
 async fn connected(cluster: &Cluster) -> (Node, Node) {
-    let (one, two) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)));
+    let one = cluster.start(peer(1, 1));
+    let two = cluster.start(peer(2, 1));
     connect(&one, &two).await;
     (one, two)
 }
@@ -42,7 +43,8 @@ async fn connect(one: &Node, two: &Node) {
 #[tokio::test]
 async fn a_dial_that_was_overtaken_replaces_no_connection_that_lives() {
     let cluster = Cluster::new();
-    let (one, two) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)));
+    let one = cluster.start(peer(1, 1));
+    let two = cluster.start(peer(2, 1));
     let listening = UdpSocket::bind(loopback()).await.unwrap();
     one.transport.set_peer(NodeId(2), Some(listening.local_addr().unwrap().into()));
     soon("the dial has begun", listening.readable()).await.unwrap();
@@ -63,7 +65,8 @@ async fn a_dial_that_was_overtaken_replaces_no_connection_that_lives() {
 async fn a_closed_transport_has_given_its_port_back() {
     let cluster = Cluster::new();
     let (one, two) = connected(&cluster).await;
-    let (address, credentials) = (one.address(), cluster.client("alice"));
+    let address = one.address();
+    let credentials = cluster.client("alice");
     let client = soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap();
     let (response, ()) = tokio::join!(client.request("a".into(), Bytes::new()), async {
         one.clients.accept().await.unwrap().responder.refuse();
@@ -106,7 +109,8 @@ async fn a_close_leaves_no_socket_with_the_runtime_of_the_caller() {
 async fn a_socket_that_fails_is_told_and_one_that_is_closed_is_not() {
     let cluster = Cluster::new();
     let (one, two) = connected(&cluster).await;
-    let (mut failed, closed) = (Box::pin(one.transport.failed()), two.transport.failed());
+    let mut failed = Box::pin(one.transport.failed());
+    let closed = two.transport.failed();
     assert!(timeout(Duration::from_millis(50), &mut failed).await.is_err(), "it works");
     let listen = one.transport.local_address();
     one.transport.go_on_with(Arc::new(Broken));

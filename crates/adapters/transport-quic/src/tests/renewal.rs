@@ -19,7 +19,8 @@ fn ended(cluster: &Cluster, node: u64) -> Credentials {
 }
 
 async fn connect(cluster: &Cluster, node: &Node) -> Result<ClientConnection, ConnectError> {
-    let (address, credentials) = (node.address(), cluster.client("alice"));
+    let address = node.address();
+    let credentials = cluster.client("alice");
     soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await
 }
 
@@ -42,7 +43,8 @@ async fn a_node_whose_certificate_ended_is_reached_again_once_it_shows_a_new_one
 #[tokio::test]
 async fn connections_that_live_outlast_a_renewal_and_new_ones_see_it() {
     let cluster = Cluster::new();
-    let (one, two) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)));
+    let one = cluster.start(peer(1, 1));
+    let two = cluster.start(peer(2, 1));
     one.dial(&two, 2);
     two.expect(Incoming::Connected(peer(1, 1))).await;
     one.expect(Incoming::Connected(peer(2, 1))).await;

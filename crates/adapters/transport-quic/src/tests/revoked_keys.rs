@@ -31,8 +31,10 @@ pub(super) fn key(credentials: &Credentials) -> KeyFingerprint {
 async fn a_client_with_a_lost_key_is_refused_at_once_and_hears_why() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
-    let (lost, renewed) = (cluster.client("alice"), cluster.client("alice"));
-    let (thief, alice) = (connect(&node, &lost).await, connect(&node, &renewed).await);
+    let lost = cluster.client("alice");
+    let renewed = cluster.client("alice");
+    let thief = connect(&node, &lost).await;
+    let alice = connect(&node, &renewed).await;
     assert_eq!((thief.prove().await, alice.prove().await), (Ok(()), Ok(())));
 
     node.transport.refuse_keys(BTreeSet::from([key(&lost)]));

@@ -115,7 +115,8 @@ async fn a_restart_ends_the_dead_connection_before_the_idle_timeout() {
     // Ending its runtime ends node 1 without a close.
     let machine = runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let one = machine.spawn(async move { without_timeouts(1) }).await.unwrap();
-    let (two, address) = (without_timeouts(2), one.local_address());
+    let two = without_timeouts(2);
+    let address = one.local_address();
     two.set_peer(NodeId(1), Some(address.into()));
     assert_eq!(soon("the member", two.receive()).await, Some(Incoming::Connected(peer(1, 1))));
     tokio::task::spawn_blocking(move || drop((machine, one))).await.unwrap();

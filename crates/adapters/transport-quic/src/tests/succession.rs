@@ -26,7 +26,9 @@ async fn meet(node: &Node, client: &Credentials) -> bool {
 
 #[tokio::test]
 async fn each_authority_in_a_bundle_is_trusted_by_both_ends_and_an_unknown_one_isnt() {
-    let (one, two, other_cluster) = (Cluster::new(), Cluster::new(), Cluster::new());
+    let one = Cluster::new();
+    let two = Cluster::new();
+    let other_cluster = Cluster::new();
     let pem = |cluster: &Cluster| cluster.authority.certificate_pem().replace('\n', "\r\n");
     let bundle = format!("\u{feff}one:\r\n{}and two:\r\n{}", pem(&one), pem(&two));
     let trusting = |credentials: Credentials| Credentials { authority_pem: bundle.clone(), ..credentials };
@@ -46,7 +48,8 @@ async fn each_authority_in_a_bundle_is_trusted_by_both_ends_and_an_unknown_one_i
 async fn whoever_trusts_the_old_authority_alone_gets_on_with_all_that_its_successor_issues() {
     let old = Cluster::new();
     let new = cluster(old.authority.succeed().unwrap());
-    let (of_old, of_new) = (node(old.credentials(peer(1, 1))), node(new.credentials(peer(1, 1))));
+    let of_old = node(old.credentials(peer(1, 1)));
+    let of_new = node(new.credentials(peer(1, 1)));
     assert!(meet(&of_old, &new.client("alice")).await);
     assert!(meet(&of_new, &old.client("alice")).await);
 
@@ -61,7 +64,8 @@ async fn a_running_node_goes_over_to_the_successor_and_drops_the_old_authority_a
     let old = Cluster::new();
     let mut new = cluster(old.authority.succeed().unwrap());
     let node = old.start(peer(1, 1));
-    let (before, between) = (old.client("alice"), new.client("alice"));
+    let before = old.client("alice");
+    let between = new.client("alice");
     node.transport.renew(&new.credentials(peer(1, 1))).unwrap();
     assert!(meet(&node, &before).await);
     assert!(meet(&node, &between).await);

@@ -46,7 +46,8 @@ impl WithSimd for Avx512HashJob<'_> {
 
     #[inline(always)]
     fn with_simd<Enabled: Simd>(self, _: Enabled) -> Digest {
-        let (simd, message) = (self.avx512, PaddedMessage::new(self.message));
+        let simd = self.avx512;
+        let message = PaddedMessage::new(self.message);
         let [a, b, c, d, e, f, g, h] = STATE;
         let mut state: StateVectors =
             [halves(h, 0), halves(g, 0), halves(f, d), halves(e, c), halves(0, b), halves(0, a)];
@@ -112,7 +113,8 @@ fn compress(simd: V4, state: StateVectors, schedules: &MessageSchedules, lane: u
 /// A round of both halves. Takes and returns the last four vectors, the latest first.
 #[inline(always)]
 fn step(simd: V4, [x, y, z, oldest]: [__m128i; 4], sum: u32) -> [__m128i; 4] {
-    let (sse2, avx512) = (simd.sse2, simd.avx512f);
+    let sse2 = simd.sse2;
+    let avx512 = simd.avx512f;
     let add = |one, other| sse2._mm_add_epi32(one, other);
     let swapped = sse2._mm_shuffle_epi32::<0b11_10_00_01>(y);
     let signed = simd.ssse3._mm_sign_epi32(oldest, halves(1, u32::MAX));

@@ -119,7 +119,8 @@ impl<S: Simd> WithSimd for MessageGroup<'_, S> {
                 let lanes = blocks.iter_mut().zip(cast_slice_mut::<_, u32>(&mut goes_on));
                 for ((block, goes_on), message) in lanes.zip(&messages) {
                     if let Some(found) = message.block(number) {
-                        (*block, *goes_on) = (found, u32::MAX);
+                        *block = found;
+                        *goes_on = u32::MAX;
                     }
                 }
                 (self.words(|lane| blocks[lane]), goes_on[0])

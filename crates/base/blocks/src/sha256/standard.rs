@@ -52,8 +52,10 @@ pub(super) fn transposed<'a>(simd: V3, block: impl Fn(usize) -> &'a MessageBlock
             *row = avx2._mm256_shuffle_epi8(cast(halves), big_endian);
         }
         let [a, b, c, d] = rows;
-        let (early_ab, late_ab) = (avx2._mm256_unpacklo_epi32(a, b), avx2._mm256_unpackhi_epi32(a, b));
-        let (early_cd, late_cd) = (avx2._mm256_unpacklo_epi32(c, d), avx2._mm256_unpackhi_epi32(c, d));
+        let early_ab = avx2._mm256_unpacklo_epi32(a, b);
+        let late_ab = avx2._mm256_unpackhi_epi32(a, b);
+        let early_cd = avx2._mm256_unpacklo_epi32(c, d);
+        let late_cd = avx2._mm256_unpackhi_epi32(c, d);
         *words = [
             avx2._mm256_unpacklo_epi64(early_ab, early_cd),
             avx2._mm256_unpackhi_epi64(early_ab, early_cd),
@@ -67,7 +69,8 @@ pub(super) fn transposed<'a>(simd: V3, block: impl Fn(usize) -> &'a MessageBlock
 /// The message schedule's word for `round`. The sixteen words before it stand at their rounds modulo 16.
 #[inline(always)]
 pub(super) fn next_word<S: Simd>(simd: S, words: &[S::u32s; 16], round: usize) -> S::u32s {
-    let (early, late) = (words[(round + 1) % 16], words[(round + 14) % 16]);
+    let early = words[(round + 1) % 16];
+    let late = words[(round + 14) % 16];
     let early = simd.add_u32s(words[round % 16], mix(simd, early, [7, 18, 3]));
     simd.add_u32s(early, simd.add_u32s(words[(round + 9) % 16], mix(simd, late, [17, 19, 10])))
 }

@@ -71,7 +71,8 @@ pub fn kill_and_check(
         run_until(child(round), lines, &mut acknowledged).map_err(|error| broken(round, &error))?;
         survived.kills += 1;
         let store = open().map_err(|error| broken(round, &error))?;
-        let (mut kept, mut gone) = (0, 0);
+        let mut kept = 0;
+        let mut gone = 0;
         for (n, last_report) in &acknowledged {
             let found = block_on(store.get(*numbered(*n).multihash())).map_err(|error| broken(round, &error))?;
             match (last_report, found) {
@@ -83,7 +84,8 @@ pub fn kill_and_check(
                 }
             }
         }
-        (survived.kept, survived.gone) = (kept, gone);
+        survived.kept = kept;
+        survived.gone = gone;
     }
     Ok(survived)
 }

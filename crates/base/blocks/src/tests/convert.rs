@@ -14,7 +14,8 @@ fn raw(code: u64, digest_bytes: usize) -> CidGeneric<200> {
 #[test]
 fn every_hash_and_version_converts_to_what_the_libraries_compute() {
     for hash in HashCode::ALL {
-        let (ours, theirs) = (Multihash::of(hash, b"x"), Code::try_from(hash.code()).unwrap().digest(b"x"));
+        let ours = Multihash::of(hash, b"x");
+        let theirs = Code::try_from(hash.code()).unwrap().digest(b"x");
         assert_eq!(MultihashGeneric::from(ours), theirs);
         assert_eq!(Multihash::try_from(theirs), Ok(ours));
         let v0 = Cid::v0(ours).ok().map(|cid| (cid, ::cid::Cid::new_v0(theirs).unwrap()));
@@ -39,7 +40,8 @@ fn an_identity_cid_converts_if_the_target_is_large_enough() {
 
 #[test]
 fn conversions_refuse_what_parsing_refuses() {
-    let (sha1, shortened) = (raw(0x11, 20), raw(0x12, 20));
+    let sha1 = raw(0x11, 20);
+    let shortened = raw(0x12, 20);
     assert!(matches!(Multihash::try_from(sha1.hash()), Err(ParseMultihashError::Unsupported(_))));
     assert!(matches!(Multihash::try_from(shortened.hash()), Err(ParseMultihashError::DigestLength { .. })));
     assert!(matches!(Cid::try_from(sha1), Err(ParseCidError::Multihash(_))));

@@ -6,7 +6,8 @@ use crate::{Block, BlockStore, HashCode, Lookup, MemoryStore, PutOutcome, WriteE
 fn a_bounded_store_is_full_at_its_bound_and_takes_blocks_again_after_a_delete() {
     block_on(async {
         let store = MemoryStore::with_bytes_max(10);
-        let (six, five) = (Block::hash(HashCode::Blake3, "123456"), Block::hash(HashCode::Blake3, "12345"));
+        let six = Block::hash(HashCode::Blake3, "123456");
+        let five = Block::hash(HashCode::Blake3, "12345");
         store.put(six.clone()).await.unwrap();
         assert!(matches!(store.put(five.clone()).await, Err(WriteError::Full { free_bytes: 4, .. })));
         assert_eq!(store.put(six.clone()).await.unwrap(), PutOutcome::AlreadyPresent);

@@ -59,7 +59,8 @@ fn a_group_that_is_not_here_is_named(directory: &dyn Directory) -> Result<(), St
     let mut here = ModelLog::born(1, store.as_mut())?;
     let mut other_model = ModelLog::new(2);
     same("load", &ok("load", store.load(other_model.group))?, &None)?;
-    let (fits, foreign) = (filled(&mut here.clone(), 1), filled(&mut other_model, 1));
+    let fits = filled(&mut here.clone(), 1);
+    let foreign = filled(&mut other_model, 1);
     match store.persist(vec![fits, foreign]) {
         Err(PersistError::UnknownGroup { group }) => same("the group named", &group, &other_model.group)?,
         other => return Err(format!("persisting for an unknown group gave {other:?}")),
@@ -300,7 +301,8 @@ fn a_hard_state_never_goes_back(directory: &dyn Directory) -> Result<(), String>
         model.vote(&mut batch, term, voted_for);
         model.persist(store.as_mut(), batch)?;
         model.check(store.as_ref())?;
-        let (backward, revoted) = (HardState { term: Term(term - 1), voted_for: None }, Some(NodeId(8)));
+        let backward = HardState { term: Term(term - 1), voted_for: None };
+        let revoted = Some(NodeId(8));
         let mut regressions = vec![backward];
         if voted_for.is_some() {
             regressions.push(HardState { voted_for: revoted, ..model.hard_state });

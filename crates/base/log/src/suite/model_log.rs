@@ -126,7 +126,9 @@ impl ModelLog {
             EntryKind::Blank | EntryKind::Command => None,
         };
         let memberships = self.entries.iter().filter_map(membership).collect();
-        let (hard_state, anchor, lost_tail) = (self.hard_state, self.anchor, self.lost_tail);
+        let hard_state = self.hard_state;
+        let anchor = self.anchor;
+        let lost_tail = self.lost_tail;
         LogState { hard_state, anchor, last: self.last(), terms, memberships, lost_tail }
     }
 

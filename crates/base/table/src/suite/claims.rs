@@ -238,7 +238,9 @@ fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<()
         let values = view.get_many(&keys.iter().map(Vec::as_slice).collect::<Vec<_>>()).map_err(told("get_many"))?;
         let expected = keys.iter().map(|key| map.get(key).cloned()).collect();
         expect(&format!("the values of {keys:02x?} in round {round}"), &values, &expected)?;
-        let (first, end, limit) = (rng.key(), rng.key(), rng.below(9));
+        let first = rng.key();
+        let end = rng.key();
+        let limit = rng.below(9);
         let found = scan(view.as_ref(), KeyRange { first: &first, end: &end }, limit)?;
         let expected = map.iter().filter(|(key, _)| first <= **key && **key < end).take(limit);
         let expected: Vec<Pair> = expected.map(|(key, value)| (key.clone(), value.clone())).collect();

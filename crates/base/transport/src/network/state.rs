@@ -263,7 +263,8 @@ impl NetworkState {
             return;
         }
         let (Some(first), Some(second)) = (self.plugs.get(&one), self.plugs.get(&other)) else { return };
-        let (mut admitted, mut removals) = (true, Vec::new());
+        let mut admitted = true;
+        let mut removals = Vec::new();
         for (checking, checked) in [(first, second), (second, first)] {
             let Some(Err(reason)) = checking.policy.as_ref().map(|policy| policy.admit(checked.peer)) else { continue };
             admitted = false;

@@ -16,7 +16,8 @@ fn peer(id: u64, boot: u64) -> Peer {
 #[tokio::test]
 async fn a_cut_link_loses_frames_one_way_and_nobody_is_told() {
     let network = Network::new();
-    let (one, two) = (network.endpoint(peer(1, 1)), network.endpoint(peer(2, 1)));
+    let one = network.endpoint(peer(1, 1));
+    let two = network.endpoint(peer(2, 1));
     one.set_peer(NodeId(2), Some(network.address()));
     network.cut(NodeId(1), NodeId(2));
     one.send(NodeId(2), "lost".into()).unwrap();
@@ -32,7 +33,8 @@ async fn a_cut_link_loses_frames_one_way_and_nobody_is_told() {
 #[tokio::test]
 async fn a_disconnected_pair_is_told_and_meets_again_when_reconnected() {
     let network = Network::new();
-    let (one, two) = (network.endpoint(peer(1, 1)), network.endpoint(peer(2, 1)));
+    let one = network.endpoint(peer(1, 1));
+    let two = network.endpoint(peer(2, 1));
     one.set_peer(NodeId(2), Some(network.address()));
     assert_eq!(two.receive().await, Some(Incoming::Connected(peer(1, 1))));
     network.disconnect(NodeId(2), NodeId(1));

@@ -38,7 +38,8 @@ fn wrapped(network: Network, faults: Faults) -> impl TransportOpener {
 #[tokio::test]
 async fn a_network_connects_two_endpoints_only_once_both_policies_admit() {
     let network = Network::new();
-    let (dialler, listener) = (Arc::new(Policy::default()), Arc::new(Policy::default()));
+    let dialler = Arc::new(Policy::default());
+    let listener = Arc::new(Policy::default());
     let binding = |id, policy| Binding::new(peer(id), network.address(), Arc::<Policy>::clone(policy));
     let one = network.clone().open(binding(1, &dialler)).await.unwrap();
     let two = wrapped(network.clone(), Faults::default()).open(binding(2, &listener)).await.unwrap();

@@ -57,7 +57,8 @@ pub(crate) async fn within<T>(fixture: &impl Fixture, expected: &str, future: im
 
 /// The future's value, or `None` when `limit` is over first.
 pub(crate) async fn race<T>(future: impl Future<Output = T>, limit: impl Future<Output = ()>) -> Option<T> {
-    let (mut future, mut limit) = (pin!(future), pin!(limit));
+    let mut future = pin!(future);
+    let mut limit = pin!(limit);
     poll_fn(|context| {
         if let Poll::Ready(value) = future.as_mut().poll(context) {
             return Poll::Ready(Some(value));

@@ -38,7 +38,8 @@ impl WireChange {
                 Self::AddLearner { node: *node, incarnation: *incarnation, address }
             }
             MembershipChange::Reconfigure { promote, remove } => {
-                let (promote, remove) = (promote.iter().copied().collect(), remove.iter().copied().collect());
+                let promote = promote.iter().copied().collect();
+                let remove = remove.iter().copied().collect();
                 Self::Reconfigure { promote, remove }
             }
             MembershipChange::Revert => Self::Revert,
@@ -52,7 +53,8 @@ impl WireChange {
                 MembershipChange::AddLearner { node, incarnation, address }
             }
             Self::Reconfigure { promote, remove } => {
-                let (promote, remove) = (promote.into_iter().collect(), remove.into_iter().collect());
+                let promote = promote.into_iter().collect();
+                let remove = remove.into_iter().collect();
                 MembershipChange::Reconfigure { promote, remove }
             }
             Self::Revert => MembershipChange::Revert,

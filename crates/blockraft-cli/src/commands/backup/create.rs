@@ -84,7 +84,8 @@ pub(super) async fn run(
         object["missing_keys"] = json!(backup.missing_keys);
         object
     })?;
-    let (bytes, written) = (size::human(backup.bytes), size::human(written_bytes));
+    let bytes = size::human(backup.bytes);
+    let written = size::human(written_bytes);
     output.remark(format_args!("{bytes} in {} blocks; {new_blocks} new, {written} written", backup.blocks));
     output.remark(ls::encryption(&repository));
     if !repository.is_encrypted() && repository.list().await.is_ok_and(|listing| listing.backups.len() == 1) {

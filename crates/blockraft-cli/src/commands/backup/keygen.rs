@@ -20,7 +20,8 @@ pub(crate) struct KeygenArguments {
 }
 
 pub(super) fn run(KeygenArguments { file }: &KeygenArguments, output: &mut Output) -> Result<Exit, CommandError> {
-    let (shown, key) = (file.display().to_string(), EncryptionKey::generate().to_key_file());
+    let shown = file.display().to_string();
+    let key = EncryptionKey::generate().to_key_file();
     if file == Path::new("-") {
         key_file::restrict_stdout()?;
         output.line(key.trim_end(), || json!({ "file": shown, "key": key }))?;

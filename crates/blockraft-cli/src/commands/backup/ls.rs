@@ -44,8 +44,8 @@ pub(super) async fn run(
     let failed = |error| target.failure(&error);
     if let Some(id) = id {
         let backup = repository.find(Some(&id)).await.map_err(failed)?;
-        let (mut pages, mut roots) =
-            (repository.catalog(&backup), PinRootResolver { repository: &repository, blocks: None });
+        let mut pages = repository.catalog(&backup);
+        let mut roots = PinRootResolver { repository: &repository, blocks: None };
         while let Some(page) = pages.try_next().await.map_err(failed)? {
             for (cid, kind, owner, name) in entries(&page, &mut roots).await? {
                 let owner = owner.as_ref().map(Owner::as_str);
@@ -62,8 +62,8 @@ pub(super) async fn run(
         }
         return Ok(Exit::Done);
     }
-    let (mut ids, histories) =
-        (repository.points().await.map_err(failed)?, repository.histories().await.map_err(failed)?);
+    let mut ids = repository.points().await.map_err(failed)?;
+    let histories = repository.histories().await.map_err(failed)?;
     // Only these states have the mark and the field.
     let line = |output: &mut Output, id: &str, text: &str, mut object: Value| {
         if !histories.is_discarded(id) {

@@ -122,10 +122,12 @@ async fn new_node(
             "Checking that the original cluster is stopped: it has {} s to respond to each probe.",
             takeover.wait.as_secs()
         ));
-        (options.bucket, options.takeover) = (Some(bucket), Some(takeover));
+        options.bucket = Some(bucket);
+        options.takeover = Some(takeover);
         options.bucket_opener = Some(s3_opener(target.settings()?.clone()));
     }
-    (options.with_tokens, options.with_keys) = (arguments.with_tokens, arguments.with_keys);
+    options.with_tokens = arguments.with_tokens;
+    options.with_keys = arguments.with_keys;
     options.on_missing = search.on_missing;
     let mut restored = restore(&repository, &backup, dir, &options).await;
     // Corrupted blocks show only when they are read.
@@ -175,7 +177,8 @@ async fn new_node(
     if let Some(dir) = abandoned_prefix {
         output.warn(format_args!("an earlier attempt has left {dir}: delete that folder unless a cluster uses it"));
     }
-    let (data_dir, client_dir) = (dir.display().to_string(), dir.join("client").display().to_string());
+    let data_dir = dir.display().to_string();
+    let client_dir = dir.join("client").display().to_string();
     let bucket = bucket_prefix.as_ref().map(|dir| format!("\n  blocks: {dir}")).unwrap_or_default();
     let text = format!(
         "restored {}: {} in {} blocks\n  node 1: {}\n  clients: export BLOCKRAFT_CLIENT={}{bucket}",

@@ -84,7 +84,8 @@ pub(super) async fn run(
     }
 
     await_imports_of(&client);
-    let (mut record, progress) = (CidMap::new(&MemoryBudget::default()), TransferProgress::new(None, output.format()));
+    let mut record = CidMap::new(&MemoryBudget::default());
+    let progress = TransferProgress::new(None, output.format());
     let mut outcomes = Vec::new();
     let mut note = |pin: &RestoredPin, outcome| outcomes.push((pin.clone(), outcome));
     let written = plan.run_reporting(&client, Some(&mut record), &|done| progress.show(done), &mut note).await;
@@ -111,8 +112,9 @@ pub(super) async fn run(
 
 /// Prints a pin, and returns its JSON.
 fn report(pin: &RestoredPin, outcome: PinOutcome, output: &Output) -> Value {
-    let (owner, name, extent) =
-        (pin.owner.as_ref().map(Owner::as_str), &pin.options.name, extent_name(pin.options.extent));
+    let owner = pin.owner.as_ref().map(Owner::as_str);
+    let name = &pin.options.name;
+    let extent = extent_name(pin.options.extent);
     let described = format!("{extent}, owner {}, name {name:?}", owner.unwrap_or("-"));
     let is_set = outcome == PinOutcome::Pinned;
     let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();

@@ -81,7 +81,8 @@ impl TargetArgument {
 
     /// The place to read from: the target, or the only folder of a cluster in a target without backups.
     async fn located(self, output: &Output) -> Result<Self, CommandError> {
-        let (repository, failure) = (self.repository(output, None).await?, |error| self.failure(&error));
+        let repository = self.repository(output, None).await?;
+        let failure = |error| self.failure(&error);
         let Some(name) = repository.find_cluster_prefix().await.map_err(failure)? else {
             // The backups can be read without this hint.
             for (name, id) in repository.cluster_prefixes().await.unwrap_or_default() {
@@ -113,7 +114,8 @@ impl TargetArgument {
     /// Opens the repository, with a bar that shows its progress.
     pub(crate) async fn open(&self, output: &Output) -> Result<(Repository, TransferProgress), CommandError> {
         let progress = TransferProgress::new(Some(0), output.format());
-        let (repository, bar) = (self.repository(output, Some(progress.clone())).await?, progress.clone());
+        let repository = self.repository(output, Some(progress.clone())).await?;
+        let bar = progress.clone();
         Ok((repository.on_progress(move |done, total| bar.reach_of(done, total)), progress))
     }
 

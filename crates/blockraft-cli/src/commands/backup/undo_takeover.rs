@@ -23,7 +23,8 @@ pub(super) async fn run(arguments: UndoTakeoverArguments, output: &mut Output) -
     let target = arguments.target.for_reading(output).await?;
     let unfit = || CommandError::usage("name the cluster's own prefix, such as s3://bucket/prefix/FOLDER");
     let (bucket, name) = target.split().ok_or_else(unfit)?;
-    let (takeover, opener) = (BucketTakeover::new(name), s3_opener(target.settings()?.clone()));
+    let takeover = BucketTakeover::new(name);
+    let opener = s3_opener(target.settings()?.clone());
     output.remark(format_args!(
         "Checking that the new cluster is stopped: it has {} s to respond.",
         takeover.wait.as_secs()

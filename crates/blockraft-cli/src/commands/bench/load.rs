@@ -68,10 +68,12 @@ struct BenchState {
 impl BenchLoad {
     /// Puts blocks, and returns the names of all blocks that may be present now.
     pub(super) async fn put(&self) -> (BenchResult, Vec<Multihash>) {
-        let (material, names) = (Arc::new(BlockGenerator::new(self.block_bytes)), Arc::new(Mutex::new(Vec::new())));
+        let material = Arc::new(BlockGenerator::new(self.block_bytes));
+        let names = Arc::new(Mutex::new(Vec::new()));
         let begun = Arc::clone(&names);
         let put = move |client: Client, number: u64| {
-            let (material, begun) = (Arc::clone(&material), Arc::clone(&begun));
+            let material = Arc::clone(&material);
+            let begun = Arc::clone(&begun);
             async move {
                 let block = material.block(number);
                 // A failed put may have been committed.
@@ -106,11 +108,14 @@ impl BenchLoad {
         D: Future<Output = Option<Duration>> + Send,
     {
         let shared = Arc::new(BenchState::default());
-        let (begun, time) = (Instant::now(), self.time);
+        let begun = Instant::now();
+        let time = self.time;
         let mut tasks = JoinSet::new();
         for client in self.clients.iter().cycle().take(if self.clients.is_empty() { 0 } else { self.tasks }) {
-            let (client, perform, shared, is_over) =
-                (client.clone(), perform.clone(), Arc::clone(&shared), Arc::clone(&self.is_over));
+            let client = client.clone();
+            let perform = perform.clone();
+            let shared = Arc::clone(&shared);
+            let is_over = Arc::clone(&self.is_over);
             tasks.spawn(async move {
                 while begun.elapsed() < time && !is_over.load(Ordering::Relaxed) {
                     let number = shared.next.fetch_add(1, Ordering::Relaxed);

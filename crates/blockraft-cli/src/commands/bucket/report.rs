@@ -40,7 +40,8 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
 
 /// The gist in one line.
 pub(crate) fn summary(status: &BucketStatus) -> String {
-    let (cold, backlog) = (human(status.cold_bytes), human(status.backlog_bytes));
+    let cold = human(status.cold_bytes);
+    let backlog = human(status.backlog_bytes);
     let checkpoint = status.last_checkpoint.map_or("no checkpoint".to_owned(), |at| format!("checkpoint {}", ago(at)));
     format!("bucket {}: {}, {cold} in packs, {backlog} backlog, {checkpoint}", escaped(&status.folder), phase(status))
 }
@@ -192,7 +193,8 @@ fn reads(traffic: &BucketTraffic) -> String {
 
 fn requests(traffic: &BucketTraffic) -> String {
     let BucketTraffic { gets, puts, lists, deletes, failures, .. } = *traffic;
-    let (read, written) = (human(traffic.read_bytes), human(traffic.written_bytes));
+    let read = human(traffic.read_bytes);
+    let written = human(traffic.written_bytes);
     format!("{gets} gets ({read}), {puts} puts ({written}), {lists} lists, {deletes} deletes; {failures} failed")
 }
 
@@ -221,7 +223,8 @@ mod tests {
         (status.phase, status.last_checkpoint) = (BucketPhase::Attached, Some(now() + 5));
         let shown = text(NodeId(1), &status);
         assert!(shown.contains("ago, up to date") && !shown.contains("future"), "{shown}");
-        (status.checkpoint_wanted, status.last_checkpoint) = (1, Some(now() + 86_400));
+        status.checkpoint_wanted = 1;
+        status.last_checkpoint = Some(now() + 86_400);
         let shown = text(NodeId(1), &status);
         assert!(shown.contains("in the future; one is under way") && shown.contains(CLOCK), "{shown}");
     }

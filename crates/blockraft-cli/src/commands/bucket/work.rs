@@ -69,7 +69,10 @@ impl BucketWork {
 
     async fn wait(self, client: &Client, begun: &BucketStatus, output: &Output) -> Result<(), CommandError> {
         let attempt = format!("waiting for the {}", self.name());
-        let (mut now, mut warned, mut shown, mut show_at) = (begun.clone(), Vec::new(), String::new(), Instant::now());
+        let mut now = begun.clone();
+        let mut warned = Vec::new();
+        let mut shown = String::new();
+        let mut show_at = Instant::now();
         loop {
             match self.state(begun, &now) {
                 WorkState::UnderWay => {}
@@ -86,7 +89,8 @@ impl BucketWork {
             let progress = self.progress(&now);
             if progress != shown && show_at <= Instant::now() {
                 output.remark(format_args!("{attempt}: {progress}"));
-                (shown, show_at) = (progress, Instant::now() + PROGRESS_PAUSE);
+                shown = progress;
+                show_at = Instant::now() + PROGRESS_PAUSE;
             }
             let problems = problems(&now);
             problems.iter().filter(|problem| !warned.contains(*problem)).for_each(|problem| output.warn(problem));
@@ -127,7 +131,8 @@ impl BucketWork {
             Self::Checkpoint if status.backlog_blocks == 0 => "the catalog is being stored".to_owned(),
             Self::Checkpoint => format!("the backlog is {}", blocks(status.backlog_blocks, status.backlog_bytes)),
             Self::Purge => {
-                let (packs, live) = (size::human(status.pack_bytes), size::human(status.cold_bytes));
+                let packs = size::human(status.pack_bytes);
+                let live = size::human(status.cold_bytes);
                 format!("packs with deleted blocks are being replaced; all packs take {packs} for {live} of blocks")
             }
             Self::Detach => {
@@ -189,7 +194,8 @@ mod tests {
     fn status(phase: BucketPhase, wanted: u64, done: u64) -> BucketStatus {
         let mut status = BucketStatus::default();
         (status.phase, status.checkpoint_wanted, status.checkpoint_done) = (phase, wanted, done);
-        (status.purge_wanted, status.purge_done) = (wanted, done);
+        status.purge_wanted = wanted;
+        status.purge_done = done;
         status
     }
 
@@ -203,7 +209,8 @@ mod tests {
 
     #[test]
     fn work_is_done_only_by_its_own_number_in_its_own_prefix() {
-        let (begun, gone) = (status(BucketPhase::Attached, 5, 2), status(BucketPhase::None, 0, 0));
+        let begun = status(BucketPhase::Attached, 5, 2);
+        let gone = status(BucketPhase::None, 0, 0);
         let mut other = status(BucketPhase::Attached, 9, 9);
         other.folder = "/other".to_owned();
         for work in [BucketWork::Checkpoint, BucketWork::Purge] {

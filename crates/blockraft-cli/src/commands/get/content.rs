@@ -67,7 +67,9 @@ pub(super) async fn write(
     let progress = TransferProgress::new(total, output.format());
     let access = access.clone().reading_ahead();
     let watch = |bytes| progress.advance(bytes);
-    let (mut skipped, mut exit, mut hint) = (0_u64, Exit::Done, None);
+    let mut skipped = 0_u64;
+    let mut exit = Exit::Done;
+    let mut hint = None;
     let mut skip = |error: RestoreError| {
         let failure = failure(to, &name, &error);
         if failure.exit == Exit::Unreachable || is_disk_unusable(&error) {
@@ -182,7 +184,8 @@ mod tests {
             let links = sizes.map(|size| PbLink { name: None, cid: "bafkqaaa".parse::<Cid>().unwrap(), size });
             claimed_bytes(&UnixFsNode { links: links.into(), message: UnixFs::decode(&message.into()).unwrap() })
         };
-        let (file_of_5_bytes, directory) = (b"\x08\x02\x18\x05", b"\x08\x01");
+        let file_of_5_bytes = b"\x08\x02\x18\x05";
+        let directory = b"\x08\x01";
         assert_eq!(total(file_of_5_bytes, [Some(3), Some(4)]), Some(5));
         assert_eq!(total(directory, [Some(3), Some(4)]), Some(7));
         assert_eq!([None, Some(u64::MAX)].map(|size| total(directory, [Some(3), size])), [None; 2]);

@@ -83,7 +83,8 @@ impl BackupArguments {
 
 impl SavedKey {
     fn of(key: &SwarmKey) -> Result<Self, CommandError> {
-        let (is_peer_key, NodeId(holder)) = (key.name == SELF_KEY, key.holder);
+        let is_peer_key = key.name == SELF_KEY;
+        let NodeId(holder) = key.holder;
         let name = if is_peer_key { format!("former-node-{holder}") } else { key.name.clone() };
         let parsed = ipns_name_of(key.expose()).ok().zip(PrivateKey::new(key.expose().to_vec()));
         let Some((id, private)) = parsed else {

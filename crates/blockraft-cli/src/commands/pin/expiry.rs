@@ -86,7 +86,8 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
 
 /// Says when a pin expires, so that a mistaken unit is noticed.
 pub(crate) fn told(cid: &Cid, deadline: ExpiryDeadline) -> String {
-    let (left, time) = (deadline.left(), deadline.time);
+    let left = deadline.left();
+    let time = deadline.time;
     format!("The pin of {cid} expires in {}, at {}.", span::human(left.as_secs()), span::utc(time / 1_000))
 }
 

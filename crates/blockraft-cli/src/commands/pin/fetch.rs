@@ -31,7 +31,9 @@ pub(super) async fn add(
     origins: &[String],
     output: &mut Output,
 ) -> Result<Exit, CommandError> {
-    let (reachability, mut placed, mut exit) = (Reachability::default(), Vec::new(), Exit::Done);
+    let reachability = Reachability::default();
+    let mut placed = Vec::new();
+    let mut exit = Exit::Done;
     let notice = FetchNotice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
     let mut cids = core::pin::pin!(reachability.while_there(roots));
     while let Some(cid) = cids.next().await {
@@ -88,11 +90,14 @@ struct FetchDisplay<'a> {
 
 impl FetchDisplay<'_> {
     async fn follow<'a>(&self, client: &Client, cid: &'a Cid, pin: PinId) -> (&'a Cid, Result<(), SwarmError>) {
-        let (mut counted, mut moved, mut said) = ((0, 0), Instant::now(), None);
+        let mut counted = (0, 0);
+        let mut moved = Instant::now();
+        let mut said = None;
         let look = |status: &FetchStatus| {
             let now = status.progress.map_or(counted, |progress| (progress.blocks, progress.bytes));
             let (blocks, bytes) = self.totals.get();
-            let (blocks, bytes) = (blocks - counted.0 + now.0, bytes - counted.1 + now.1);
+            let blocks = blocks - counted.0 + now.0;
+            let bytes = bytes - counted.1 + now.1;
             self.totals.set((blocks, bytes));
             self.tally.show(&format!("fetching {} pins; pinned", self.notice.unfinished.get()), blocks, bytes);
             if core::mem::replace(&mut counted, now) != now {

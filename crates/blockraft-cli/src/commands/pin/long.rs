@@ -19,7 +19,8 @@ pub(super) fn print_heading(output: &mut Output) -> Result<(), CommandError> {
 
 /// `now` is in seconds since 1970.
 pub(super) fn print(pin: &PinRow, now: u64, output: &mut Output) -> Result<(), CommandError> {
-    let (cid, extent) = (pin.cid.to_string(), extent_name(pin.extent));
+    let cid = pin.cid.to_string();
+    let extent = extent_name(pin.extent);
     let [owner, size, age, expires] = [
         pin.owner.as_ref().map(|owner| escaped(owner).to_string()),
         pin.bytes.map(size::human),

@@ -18,7 +18,8 @@ pub(super) fn print_outcome(
     let (word, exit, error) = match result {
         Ok(word) => (word, Exit::Done, None),
         Err(failure) => {
-            let (exit, error) = (failure.exit, failure.message.clone());
+            let exit = failure.exit;
+            let error = failure.message.clone();
             output.complain_of(&CommandError { message: format!("{cid}: {}", escaped(&error)), ..failure });
             if output.format() == OutputFormat::Text {
                 return Ok(exit);

@@ -38,12 +38,15 @@ pub(super) async fn renew_overdue(
         }
         Ok((owned.expiring(time).set_expiry(&pin.cid, &options).await?, pin))
     });
-    let (mut renewals, mut count, mut exit) = (Box::pin(renewals.try_buffered(REQUESTS_MAX)), 0_u64, Exit::Done);
+    let mut renewals = Box::pin(renewals.try_buffered(REQUESTS_MAX));
+    let mut count = 0_u64;
+    let mut exit = Exit::Done;
     while let Some((existed, pin)) = renewals.try_next().await.map_err(failed)? {
         let (word, ended) = if existed { ("expiry set", Exit::Done) } else { ("not pinned", Exit::Absent) };
         (count, exit) = (count + u64::from(existed), exit.max(ended));
         output.line(format!("{}  {word}  {}", pin.cid, selector(&pin)).trim_end(), || {
-            let (cid, name) = (pin.cid.to_string(), Some(&pin.name).filter(|name| !name.is_empty()));
+            let cid = pin.cid.to_string();
+            let name = Some(&pin.name).filter(|name| !name.is_empty());
             json!({ "cid": cid, "type": extent_name(pin.extent), "outcome": word, "owner": pin.owner, "name": name })
         })?;
     }

@@ -29,7 +29,8 @@ pub(crate) struct NewValues {
 
 impl NewValues {
     pub(super) fn into_edit(self, output: &Output) -> PinEdit {
-        let (mut edit, owner) = (PinEdit::default(), self.set_owner.as_ref().map(Owner::to_string));
+        let mut edit = PinEdit::default();
+        let owner = self.set_owner.as_ref().map(Owner::to_string);
         edit.owner = (self.clear_owner || owner.is_some()).then_some(owner);
         warn_of_repeated_keys("--set-meta", &self.set_meta, output);
         let meta = Vec::from_iter(self.set_meta.into_iter().map(|(key, value)| PinNote { key, value }));

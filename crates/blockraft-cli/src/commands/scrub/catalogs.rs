@@ -92,7 +92,8 @@ impl CatalogComparisonResult {
     }
 
     pub(super) fn object(&self, node: NodeId) -> Value {
-        let (index, read) = (self.audit.as_ref().ok().map(|audit| audit.index.0), self.read(node));
+        let index = self.audit.as_ref().ok().map(|audit| audit.index.0);
+        let read = self.read(node);
         let (digest, faults) = read.clone().ok().unzip();
         json!({ "state": self.state(node), "index": index, "digest": digest, "faults": faults, "cause": read.err() })
     }

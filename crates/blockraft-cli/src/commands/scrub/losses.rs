@@ -59,7 +59,8 @@ impl LostBlocks {
         }
         let mut has_untraced = false;
         for name in self.blocks.keys().copied().collect::<Vec<_>>() {
-            let (cid, mut after) = (Cid::v1(Codec::RAW, name), None);
+            let cid = Cid::v1(Codec::RAW, name);
+            let mut after = None;
             loop {
                 let page = client.pin_set().covering(&cid, after).await.map_err(|error| failure(&error))?;
                 page.pins.iter().try_for_each(|found| self.note_pin(name, &found.pin))?;
@@ -109,7 +110,9 @@ impl LostBlocks {
 
     /// The listed blocks in the graph of `root`, except those that only another listed block links to.
     async fn below(&mut self, client: &Client, root: &Cid) -> Result<BTreeSet<Multihash>, CommandError> {
-        let (mut found, mut seen, mut unread) = (BTreeSet::new(), HashSet::new(), Vec::new());
+        let mut found = BTreeSet::new();
+        let mut seen = HashSet::new();
+        let mut unread = Vec::new();
         let mut linked = vec![root.clone()];
         loop {
             let cids = stored(std::mem::take(&mut linked), LinksLimits::NONE);

@@ -25,7 +25,8 @@ fn follower() -> GroupStatus {
 }
 
 fn node(group: GroupStatus) -> NodeStatus {
-    let (cluster, incarnation) = (ClusterId::from_bytes([1; 16]), Incarnation::from_bytes([1; 16]));
+    let cluster = ClusterId::from_bytes([1; 16]);
+    let incarnation = Incarnation::from_bytes([1; 16]);
     NodeStatus { cluster, node: NodeId(1), incarnation, release: "test".to_owned(), uptime_ms: 1, groups: vec![group] }
 }
 

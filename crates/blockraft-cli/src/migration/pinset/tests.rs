@@ -147,7 +147,8 @@ fn mutated_pinsets_are_cut_into_the_objects_of_a_valid_array() {
     let array = json!([{ "cid": "a", "name": "ä🦀 }\"{\\" }, { "cid": { "/": "b" }, "metadata": {} }]);
     let utf16 = format!("\u{feff}{array}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     check_parser(&[array.to_string().into_bytes(), format!("{array:#}").into_bytes(), utf16], |bytes| {
-        let (mut objects, mut texts) = (JsonObjects::new(bytes).unwrap(), Vec::new());
+        let mut objects = JsonObjects::new(bytes).unwrap();
+        let mut texts = Vec::new();
         while let Ok(Some((_, text))) = objects.next() {
             texts.push(text);
             assert!(texts.len() <= bytes.len());

@@ -13,8 +13,11 @@ use crate::migration::sources::{BlockSearch, FetchFailure, KuboSources, OnSilenc
 #[tokio::test]
 async fn a_slow_kubo_comes_first_only_if_the_quick_one_is_busy_or_lacks_the_pin() {
     let rpc = KuboRpc::new("http://127.0.0.1:1").unwrap();
-    let (sources, search) = (KuboSources::new(&[rpc.clone(), rpc], 1), BlockSearch::new(OnSilence::Wait));
-    let (slow, quick, first) = (0, 1, || sources.order(&search)[0].0);
+    let sources = KuboSources::new(&[rpc.clone(), rpc], 1);
+    let search = BlockSearch::new(OnSilence::Wait);
+    let slow = 0;
+    let quick = 1;
+    let first = || sources.order(&search)[0].0;
     *sources.all[slow].pace.lock() = Duration::from_millis(100);
     *sources.all[quick].pace.lock() = Duration::from_millis(10);
     let mut under_way: Vec<_> = (0..10).map(|_| Arc::clone(&sources.all[quick].requests)).collect();

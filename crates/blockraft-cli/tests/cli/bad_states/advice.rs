@@ -181,7 +181,8 @@ fn stop_all(cluster: &mut Cluster, _: &[u64]) {
 }
 
 fn add_member(cluster: &mut Cluster, _: &[u64]) {
-    let (help, address) = (cluster.done("members --help"), free_addresses(1).remove(0));
+    let help = cluster.done("members --help");
+    let address = free_addresses(1).remove(0);
     let procedure = help.text().split("\n\n").find(|paragraph| paragraph.starts_with("Add a ")).unwrap();
     for line in procedure.lines().skip(1) {
         let line = line.trim().strip_prefix("blockraft ").unwrap().split("  ").next().unwrap();

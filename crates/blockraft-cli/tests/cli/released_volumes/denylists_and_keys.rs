@@ -47,7 +47,8 @@ pub(super) fn assert_denylists(archive: &Archive, server: &Server, client: &str)
         // A failed `assert_eq!` would print megabytes.
         assert!(list.text() == archive.text(&format!("denylist-{name}.txt")), "the list {name} differs");
     }
-    let (gateway, recorded) = (gateway(archive, server), archive.text("gateway.txt"));
+    let gateway = gateway(archive, server);
+    let recorded = archive.text("gateway.txt");
     let paths = recorded.lines().map(|line| line.split_once(' ').unwrap().1);
     let statuses = paths.map(|path| format!("{} {path}\n", gateway.request(&format!("GET {path}"), None).status));
     assert_eq!(statuses.collect::<String>(), recorded, "node {}", server.id());

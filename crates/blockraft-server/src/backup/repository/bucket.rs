@@ -44,7 +44,8 @@ impl Repository {
     pub async fn cluster_prefixes(&self) -> Result<Vec<(String, String)>, BackupError> {
         // A cluster's objects are never encrypted.
         let raw = self.outage_retry().around(self.raw.clone());
-        let (mut objects, mut newest) = (raw.list(""), BTreeMap::<String, String>::new());
+        let mut objects = raw.list("");
+        let mut newest = BTreeMap::<String, String>::new();
         while let Some(object) = objects.next().await {
             let key = match object {
                 // Such as `lost+found`.

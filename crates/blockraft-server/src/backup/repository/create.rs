@@ -91,7 +91,8 @@ impl Repository {
         on_missing: OnMissingBlocks,
         lock: &RepositoryLock<'_>,
     ) -> Result<CreatedBackup, BackupError> {
-        let (mut new_blocks, mut written_bytes) = (0, 0);
+        let mut new_blocks = 0;
+        let mut written_bytes = 0;
         let mut missed = EntrySorter::new(SortKey::Name)?.finish()?;
         let start = source.time().await.unwrap_or_else(now);
         let RecheckReport { record, bytes: reread_bytes, damaged: damaged_packs, inventory: mut loaded } =
@@ -121,7 +122,9 @@ impl Repository {
             written_bytes += chunks.iter().map(|(length, _)| length).sum::<u64>();
             let cluster = source.cluster().to_string();
             let mut backup = BackupManifest::new(id, cluster, time, position, (blocks, bytes));
-            (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, bootstrap_id, missed.count);
+            backup.chunks = chunks;
+            backup.formation = bootstrap_id;
+            backup.lost_blocks = missed.count;
             backup.ancestors = ancestors;
             backup.recheck = Some(record);
             match KeyStore::of(self) {
@@ -166,7 +169,8 @@ impl Repository {
             Ok::<_, BackupError>(())
         };
         let packing = async move {
-            let (mut packs, mut bytes) = (PackWriter::new(&self.store, UploadCheck::Acknowledged), 0);
+            let mut packs = PackWriter::new(&self.store, UploadCheck::Acknowledged);
+            let mut bytes = 0;
             let mut missing = EntrySorter::new(SortKey::Name)?;
             while let Some(blocks) = response_receiver.recv().await {
                 for (entry, block) in blocks {
@@ -204,9 +208,13 @@ async fn read_dump(
     source: &mut dyn BackupSource,
     inventory: &PackInventory,
 ) -> Result<Option<CatalogDump>, BackupError> {
-    let (mut spool, mut lacking, mut copies) =
-        (DumpSpool::new()?, EntrySorter::new(SortKey::Location)?, inventory.copies.cursor());
-    let (mut state, mut bootstrap_id, mut ancestors, mut import) = (None, None, BTreeMap::new(), DryImport::new());
+    let mut spool = DumpSpool::new()?;
+    let mut lacking = EntrySorter::new(SortKey::Location)?;
+    let mut copies = inventory.copies.cursor();
+    let mut state = None;
+    let mut bootstrap_id = None;
+    let mut ancestors = BTreeMap::new();
+    let mut import = DryImport::new();
     let mut ipns_keys = Vec::new();
     for number in 0.. {
         let bytes = match source.page(number).await.map_err(BackupError::Source)? {
@@ -221,7 +229,8 @@ async fn read_dump(
         ancestors.extend(lineage::on_page(&page));
         ipns_keys.extend(omitted_keys::on_page(&page));
         for row in page.rows() {
-            let (name, length) = (row.multihash, row.row.length);
+            let name = row.multihash;
+            let length = row.row.length;
             if copies.seek(&name)?.is_none() {
                 lacking.push(BlockEntry { name, group: row.row.created.index.0, offset: 0, length })?;
             }
@@ -235,7 +244,9 @@ async fn read_dump(
 
 /// The first blocks of `missed`, if an earlier state missed each with the same row. Such a block wasn't deleted: it is lost.
 fn missed_twice(earlier: &SortedEntries, missed: &SortedEntries) -> std::io::Result<Option<Vec<Multihash>>> {
-    let (mut earlier, mut missed, mut lost) = (earlier.cursor(), missed.cursor(), Vec::new());
+    let mut earlier = earlier.cursor();
+    let mut missed = missed.cursor();
+    let mut lost = Vec::new();
     while let Some(entry) = missed.next()? {
         if earlier.seek(&entry.name)? != Some(entry) {
             return Ok(None);

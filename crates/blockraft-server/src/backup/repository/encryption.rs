@@ -32,7 +32,9 @@ impl Repository {
             return if is_marked || !found.encrypted.is_empty() { Err(BackupError::KeyMissing) } else { Ok(self) };
         };
         let store = EncryptedObjects::new(raw.clone(), key.clone());
-        let (mut is_encrypted, mut has_clear, mut has_other_key) = (is_marked, false, false);
+        let mut is_encrypted = is_marked;
+        let mut has_clear = false;
+        let mut has_other_key = false;
         // One object that the key decrypts is proof, so no single damaged object locks the operator out.
         for directory in [MANIFESTS, INDEXES, CATALOGS, PACKS] {
             let found = DirectoryContents::within(&*raw, directory).await?;
@@ -76,7 +78,8 @@ struct DirectoryContents {
 
 impl DirectoryContents {
     async fn within(raw: &dyn ObjectStore, directory: &str) -> Result<Self, BackupError> {
-        let (mut objects, mut found) = (raw.list(directory), Self::default());
+        let mut objects = raw.list(directory);
+        let mut found = Self::default();
         while found.encrypted.len() < SAMPLES_MAX
             && let Some(object) = objects.try_next().await?
         {

@@ -96,7 +96,8 @@ impl EntrySorter {
         let mut cursors: Vec<EntryCursor> = (0..count).step_by(RUN_ENTRIES).map(run).collect();
         let head =
             |run: usize, entry: Option<BlockEntry>| entry.map(|entry| Reverse((sort_key.rank(&entry), entry, run)));
-        let (mut heads, mut merged) = (BinaryHeap::new(), new_file()?);
+        let mut heads = BinaryHeap::new();
+        let mut merged = new_file()?;
         for (run, cursor) in cursors.iter_mut().enumerate() {
             heads.extend(head(run, cursor.next()?));
         }
@@ -120,7 +121,8 @@ impl SortedEntries {
 
     /// The entries of one block in a list by name.
     pub(crate) fn find(&self, name: &Multihash) -> io::Result<Vec<BlockEntry>> {
-        let (mut first, mut end) = (0, self.count);
+        let mut first = 0;
+        let mut end = self.count;
         while first < end {
             let middle = first.midpoint(end);
             match self.range(middle..middle + 1).next_if(|entry| entry.name < *name)? {

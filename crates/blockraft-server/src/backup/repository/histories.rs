@@ -26,7 +26,8 @@ pub struct HistoryForks {
 
 impl HistoryForks {
     pub(crate) async fn read(store: &dyn ObjectStore) -> Result<Self, BackupError> {
-        let (origins, mut histories) = (origins(list(store, FORKS, parse_fork).await?.into_keys()), Self::default());
+        let origins = origins(list(store, FORKS, parse_fork).await?.into_keys());
+        let mut histories = Self::default();
         if origins.is_empty() {
             return Ok(histories);
         }
@@ -38,7 +39,8 @@ impl HistoryForks {
         }
         for head in epochs {
             // Each notice is used once, so damaged notices can't cause an endless loop.
-            let (mut unused, mut epoch) = (origins.clone(), head);
+            let mut unused = origins.clone();
+            let mut epoch = head;
             while let Some(origin) = unused.remove(&epoch)
                 && let Some(parent) = epoch_of(&origin)
             {

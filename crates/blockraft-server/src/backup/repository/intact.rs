@@ -84,7 +84,8 @@ impl Repository {
         mut copies: Option<SortedEntries>,
     ) -> Result<NewestIntactState, BackupError> {
         // Manifests are listed first, because they are written last. Most checkpoints have one in each directory.
-        let (histories, mut manifests) = (self.histories().await?, BTreeMap::new());
+        let histories = self.histories().await?;
+        let mut manifests = BTreeMap::new();
         for directory in [MANIFESTS, POINTS] {
             let is_wanted = |id: &String| match &search.up_to {
                 Some(last) if last <= id => last == id,
@@ -94,8 +95,8 @@ impl Repository {
             manifests.extend(list(&*self.store, directory, name).await?);
         }
         let chunks = list(&*self.store, CATALOGS, chunk::listed_key).await?;
-        let (mut findings, mut intact) =
-            (KnownDamage { chunks, blocks: BTreeMap::new() }, NewestIntactState::default());
+        let mut findings = KnownDamage { chunks, blocks: BTreeMap::new() };
+        let mut intact = NewestIntactState::default();
         while let Some(((id, directory), length)) = manifests.pop_last() {
             let checked = match read_manifest(&*self.store, directory, &id, length).await? {
                 Some(Ok(state)) if search.beyond.is_some_and(|known| state.position <= known) => break,
@@ -150,8 +151,9 @@ impl Repository {
         state: &BackupManifest,
         copies: &SortedEntries,
     ) -> Result<UnrecoverableBlocks, BackupError> {
-        let (mut pages, mut copies, mut missing) =
-            (self.checked_catalog(state), copies.cursor(), UnrecoverableBlocks::default());
+        let mut pages = self.checked_catalog(state);
+        let mut copies = copies.cursor();
+        let mut missing = UnrecoverableBlocks::default();
         while let Some(page) = pages.try_next().await? {
             missing.ipns_keys.extend(omitted_keys::on_page(&page));
             for row in page.rows() {
@@ -181,7 +183,8 @@ impl Repository {
         damaged: &mut BTreeSet<String>,
     ) -> Result<SortedEntries, BackupError> {
         let mut spans = inventory.spans(&by_location(&inventory.copies)?);
-        let (mut intact_entries, mut done) = (EntrySorter::new(SortKey::Name)?, 0);
+        let mut intact_entries = EntrySorter::new(SortKey::Name)?;
+        let mut done = 0;
         while let Some(span) = spans.try_next().await? {
             for (entry, block) in span {
                 done += u64::from(entry.length);
@@ -197,7 +200,8 @@ impl Repository {
 }
 
 fn by_location(entries: &SortedEntries) -> std::io::Result<SortedEntries> {
-    let (mut cursor, mut sorter) = (entries.cursor(), EntrySorter::new(SortKey::Location)?);
+    let mut cursor = entries.cursor();
+    let mut sorter = EntrySorter::new(SortKey::Location)?;
     while let Some(entry) = cursor.next()? {
         sorter.push(entry)?;
     }

@@ -49,7 +49,8 @@ impl PackInventory {
             Ok::<_, BackupError>((group, pack, bytes.unwrap_or_default()))
         };
         let mut stored = stream::iter((0..).zip(packs.clone())).map(stored).buffered(READS_MAX);
-        let (mut copies, mut damaged) = (EntrySorter::new(SortKey::Name)?, Vec::new());
+        let mut copies = EntrySorter::new(SortKey::Name)?;
+        let mut damaged = Vec::new();
         while let Some((group, pack, bytes)) = stored.try_next().await? {
             let index = match Index::decode(&bytes) {
                 Ok(index) => index,
@@ -65,7 +66,8 @@ impl PackInventory {
                 index.blocks.into_iter().map(|(name, offset, length)| BlockEntry { name, group, offset, length });
             entries.filter(|entry| entry.end() <= pack.bytes).try_for_each(|entry| copies.push(entry))?;
         }
-        let (store, orphans) = (Arc::clone(store), indexes.into_keys().collect());
+        let store = Arc::clone(store);
+        let orphans = indexes.into_keys().collect();
         Ok(Arc::new(Self { store, packs, copies: copies.finish()?, orphans, damaged }))
     }
 

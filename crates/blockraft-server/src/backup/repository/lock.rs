@@ -45,7 +45,8 @@ impl<'a> RepositoryLock<'a> {
         outage_retry: &'a OutageRetry,
         purpose: LockPurpose,
     ) -> Result<Self, BackupError> {
-        let (store, begun) = (outage_retry.around(Arc::clone(direct)), Instant::now());
+        let store = outage_retry.around(Arc::clone(direct));
+        let begun = Instant::now();
         let key = Mutex::new(put(&*store, purpose).await?);
         Ok(Self { store, direct: &**direct, outage_retry, begun, purpose, key })
     }
@@ -172,7 +173,8 @@ impl LockKey {
         let [word @ ("create" | "prune" | SEEN), time, digits] = name.split('-').collect::<Vec<_>>()[..] else {
             return None;
         };
-        let (key, time) = (format!("{LOCKS}/{name}"), time.parse().ok()?);
+        let key = format!("{LOCKS}/{name}");
+        let time = time.parse().ok()?;
         let is_own = digits.len() == 16 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
         is_own.then(|| Self { key, word: word.to_owned(), time, digits: digits.to_owned() })
     }

@@ -72,7 +72,8 @@ impl NamedBlocks {
 
     async fn block(&self, entry: BlockEntry) -> Result<(BlockEntry, Option<Block>), BackupError> {
         let Some(pack) = self.inventory.pack_of(&entry) else { return Ok((entry, None)) };
-        let (mut bytes, offset) = (Vec::new(), u64::from(entry.offset));
+        let mut bytes = Vec::new();
+        let offset = u64::from(entry.offset);
         for start in (offset - offset % PAGE_BYTES..entry.end()).step_by(PAGE_BYTES as usize) {
             let part = offset.saturating_sub(start) as usize..PAGE_BYTES.min(entry.end() - start) as usize;
             bytes.extend_from_slice(self.page(pack, start).await?.get(part).unwrap_or_default());
@@ -82,11 +83,13 @@ impl NamedBlocks {
 
     /// Empty if the pack is gone.
     fn page(&self, pack: StoredPack, start: u64) -> SharedPageRead {
-        let (mut pages, page_key) = (self.pages.lock().unwrap_or_else(PoisonError::into_inner), (pack.id, start));
+        let mut pages = self.pages.lock().unwrap_or_else(PoisonError::into_inner);
+        let page_key = (pack.id, start);
         let page = match pages.iter().position(|known| known.0 == page_key).and_then(|at| pages.remove(at)) {
             Some((_, page)) if page.peek().is_none_or(Result::is_ok) => page,
             _ => {
-                let (store, range) = (Arc::clone(&self.inventory.store), start..pack.bytes.min(start + PAGE_BYTES));
+                let store = Arc::clone(&self.inventory.store);
+                let range = start..pack.bytes.min(start + PAGE_BYTES);
                 async move { read(&*store, &pack.id.pack_key(), range).await.map(Option::unwrap_or_default) }
                     .boxed()
                     .shared()

@@ -46,7 +46,9 @@ impl Repository {
     /// The repository in `store`, which may be empty. Call [`with_key`](Self::with_key) if it may be encrypted.
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>) -> Self {
-        let (direct, raw, outage_retry) = (Arc::clone(&store), Arc::clone(&store), OutageRetry::default());
+        let direct = Arc::clone(&store);
+        let raw = Arc::clone(&store);
+        let outage_retry = OutageRetry::default();
         Self {
             store,
             direct,
@@ -82,8 +84,8 @@ impl Repository {
                 None => store,
             }
         };
-        let (store, direct) =
-            (encrypted(self.outage_retry.around(Arc::clone(&self.raw))), encrypted(Arc::clone(&self.raw)));
+        let store = encrypted(self.outage_retry.around(Arc::clone(&self.raw)));
+        let direct = encrypted(Arc::clone(&self.raw));
         Self { store, direct, ..self }
     }
 
@@ -114,7 +116,8 @@ impl Repository {
             read(&*self.store, &manifest::key(&id), 0..length).await.map(|bytes| (id, bytes.unwrap_or_default()))
         };
         let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
-        let (mut stored, mut listing) = (stream::iter(ids).map(stored).buffered(READS_MAX), Listing::default());
+        let mut stored = stream::iter(ids).map(stored).buffered(READS_MAX);
+        let mut listing = Listing::default();
         while let Some((id, bytes)) = stored.try_next().await? {
             match BackupManifest::decode(&id, &bytes) {
                 Ok(backup) => listing.backups.push(backup),

@@ -109,7 +109,9 @@ impl ObjectStore for RetryingStore {
     }
 
     fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let (of, rest, prefix) = (self.clone(), self.store.list(prefix), prefix.to_owned());
+        let of = self.clone();
+        let rest = self.store.list(prefix);
+        let prefix = prefix.to_owned();
         stream::try_unfold(RetryingListing { of, prefix, rest, shown: HashSet::new() }, RetryingListing::next).boxed()
     }
 

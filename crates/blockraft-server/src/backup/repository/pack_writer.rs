@@ -52,7 +52,9 @@ impl PackWriter {
     /// Begins the upload of the open pack, and waits until at most `left` uploads are under way.
     async fn upload(&mut self, left: usize) -> Result<(), BackupError> {
         if let Some((pack, index)) = self.open.take().map(OpenPack::close) {
-            let (store, check, index) = (Arc::clone(&self.store), self.check, index.encode());
+            let store = Arc::clone(&self.store);
+            let check = self.check;
+            let index = index.encode();
             self.bytes += (pack.len() + index.len()) as u64;
             let id = PackId(rand::random());
             self.uploads.spawn(async move {

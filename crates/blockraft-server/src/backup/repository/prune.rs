@@ -134,7 +134,8 @@ impl Repository {
         let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
         for backup in backups {
             self.swarm_keys(backup).await?;
-            let (mut pages, mut copies) = (self.checked_catalog(backup), inventory.copies.cursor());
+            let mut pages = self.checked_catalog(backup);
+            let mut copies = inventory.copies.cursor();
             let mut excused = backup.lost_blocks;
             while let Some(page) = pages.try_next().await? {
                 for row in page.rows() {
@@ -152,8 +153,9 @@ impl Repository {
 
     /// Copies blocks into new packs, and returns the number of bytes written.
     async fn repack(&self, inventory: &Arc<PackInventory>, moved: &SortedEntries) -> Result<u64, BackupError> {
-        let (mut packs, mut spans, mut done) =
-            (PackWriter::new(&self.store, UploadCheck::ReadBack), inventory.spans(moved), 0);
+        let mut packs = PackWriter::new(&self.store, UploadCheck::ReadBack);
+        let mut spans = inventory.spans(moved);
+        let mut done = 0;
         while let Some(span) = spans.try_next().await? {
             for (entry, block) in inventory.repair(span).await? {
                 packs.push(block.ok_or(BackupError::Incomplete { blocks: 1, first: entry.name })?).await?;
@@ -228,7 +230,8 @@ fn plan(inventory: &PackInventory, needed: &[u8]) -> std::io::Result<PrunePlan> 
             usage.has_duplicates |= copies.len() > 1;
         }
     }
-    let (mut unused, mut rewritten) = (Vec::new(), BTreeMap::new());
+    let mut unused = Vec::new();
+    let mut rewritten = BTreeMap::new();
     for (group, &pack) in (0..).zip(&inventory.packs) {
         match usages.get(&group) {
             None => unused.push(pack),

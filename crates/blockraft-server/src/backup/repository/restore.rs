@@ -64,8 +64,10 @@ impl Repository {
     ) -> Result<MissingBlocks, BackupError> {
         let unwritten = |error: AccessError| BackupError::Destination(error.into());
         let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
-        let (mut wanted, mut missing_blocks) = (EntrySorter::new(SortKey::Location)?, MissingBlocks::default());
-        let (mut pages, mut copies) = (self.catalog(backup), inventory.copies.cursor());
+        let mut wanted = EntrySorter::new(SortKey::Location)?;
+        let mut missing_blocks = MissingBlocks::default();
+        let mut pages = self.catalog(backup);
+        let mut copies = inventory.copies.cursor();
         while let Some(page) = pages.try_next().await? {
             let names: Vec<Multihash> = page.rows().iter().map(|row| row.multihash).collect();
             let present = destination.has_blocks(&names).await.map_err(unwritten)?;
@@ -78,7 +80,8 @@ impl Repository {
         }
         missing_blocks.check(backup, on_missing)?;
         let wanted = wanted.finish()?;
-        let (mut spans, mut done) = (inventory.spans(&wanted), 0);
+        let mut spans = inventory.spans(&wanted);
+        let mut done = 0;
         while let Some(span) = spans.try_next().await? {
             let mut blocks = Vec::with_capacity(span.len());
             for (entry, block) in inventory.repair(span).await? {

@@ -118,7 +118,8 @@ impl RetentionPolicy {
 /// The time of the newest backup that has reached `limit`, by the rule of [`RetentionPolicy::keep_within`].
 fn last_expired(backups: &[BackupManifest], now: u64, limit: Duration) -> Option<u64> {
     let times = BTreeSet::from_iter(backups.iter().map(|backup| backup.time.min(now)));
-    let (mut times, mut age) = (Vec::from_iter(times), 0);
+    let mut times = Vec::from_iter(times);
+    let mut age = 0;
     while let Some(time) = times.pop() {
         if age >= limit.as_secs() {
             return Some(time);

@@ -40,7 +40,8 @@ impl<'a> Member<'a> {
                 veto: self.decider.veto.clone(),
             });
         };
-        let (genesis, members) = (file.members.clone(), Vec::new());
+        let genesis = file.members.clone();
+        let members = Vec::new();
         InquiryResponse::Running(RunningMember {
             incarnation,
             index: 0,
@@ -57,12 +58,14 @@ impl<'a> Member<'a> {
 fn run(plans: &[ClusterPlan; 3], seed: u64, takes_each_round_twice: bool) -> Option<usize> {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut members = [0, 1, 2].map(|index| Member::empty(&plans[usize::from(index)], index));
-    let (mut were_empty, mut formed) = (Vec::new(), 0);
+    let mut were_empty = Vec::new();
+    let mut formed = 0;
     for step in 3..150 {
         if members.iter().all(|member| member.formatted.is_none()) {
             were_empty.push(members.iter().map(|member| member.decider.incarnation).collect::<Vec<_>>());
         }
-        let (own, other) = (rng.random_range(0..3), rng.random_range(0..3));
+        let own = rng.random_range(0..3);
+        let other = rng.random_range(0..3);
         let response = if rng.random_ratio(1, 10) { Err("silent".to_owned()) } else { Ok(members[other].response()) };
         let member = &mut members[own];
         if rng.random_ratio(1, 10) {

@@ -83,8 +83,10 @@ fn the_file_of_the_data_directory_comes_first_with_a_warning_and_is_the_base_of_
 
 #[test]
 fn a_variable_names_a_file_outside_the_volume_which_comes_first_once_it_exists() {
-    let (volume, etc) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (inside, outside) = (volume.path().join(KEY_FILE), etc.path().join(KEY_FILE));
+    let volume = tempfile::tempdir().unwrap();
+    let etc = tempfile::tempdir().unwrap();
+    let inside = volume.path().join(KEY_FILE);
+    let outside = etc.path().join(KEY_FILE);
     let find = || KeyFile::find(volume.path(), |_| Some(outside.display().to_string()));
     assert_eq!(find(), (outside.clone(), None));
     fs::write(&inside, "").unwrap();

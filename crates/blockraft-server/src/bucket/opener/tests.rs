@@ -12,7 +12,8 @@ use crate::bucket::key_file::KEY_FILE;
 #[tokio::test]
 async fn only_buckets_and_absolute_directories_are_opened() {
     let dir = tempfile::tempdir().unwrap();
-    let (opener, path) = (DefaultOpener::new(dir.path()), dir.path().display());
+    let opener = DefaultOpener::new(dir.path());
+    let path = dir.path().display();
     for address in [path.to_string(), format!("file://{path}")] {
         opener.open(&address).await.unwrap().put("key", "bytes".into()).await.unwrap();
     }
@@ -33,7 +34,8 @@ fn a_restore_without_keys_names_the_file_around_the_data_directory() {
 #[test]
 fn each_opening_reads_the_file_and_missing_variables_name_both_places() {
     let dir = tempfile::tempdir().unwrap();
-    let (opener, file) = (DefaultOpener::new(dir.path()), dir.path().join(KEY_FILE));
+    let opener = DefaultOpener::new(dir.path());
+    let file = dir.path().join(KEY_FILE);
     let environment = |name: &str| (name == "AWS_ENDPOINT_URL").then(|| "http://127.0.0.1:1".to_owned());
     let error = opener.open_here("s3://bucket", |_| None).unwrap_err().to_string();
     assert!(["AWS_ENDPOINT_URL", "environment", file.to_str().unwrap()].iter().all(|part| error.contains(part)));

@@ -14,7 +14,8 @@ use super::{BucketThreads, BucketThreadsState, PAGE_OBJECTS_MAX, ThreadedObjectS
 async fn the_threads_begin_with_the_first_work_and_a_dropped_request_ends() {
     let aside = BucketThreads::default();
     assert!(matches!(*aside.state.lock(), BucketThreadsState::Unused));
-    let ((begin, begun), (alive, ended)) = (oneshot::channel(), oneshot::channel::<()>());
+    let (begin, begun) = oneshot::channel();
+    let (alive, ended) = oneshot::channel::<()>();
     let endless = aside.run::<()>(async move {
         let _alive = alive;
         begin.send(thread::current().name().map(str::to_owned)).unwrap();

@@ -14,8 +14,9 @@ async fn a_name_is_looked_up_and_an_ip_address_is_taken_as_it_is() {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_lookup_serves_later_callers() {
-    let (names, found, time) =
-        (HostCache::default(), "127.0.0.1:4001".parse().ok(), core::time::Duration::from_secs(5));
+    let names = HostCache::default();
+    let found = "127.0.0.1:4001".parse().ok();
+    let time = core::time::Duration::from_secs(5);
     let slow = move |_| async move {
         tokio::time::sleep(time).await;
         Ok(found)

@@ -153,7 +153,8 @@ async fn pages_of_pins_have_all_of_them() {
         }
     }
     all.sort_unstable();
-    let (mut listed, mut after) = (Vec::new(), None);
+    let mut listed = Vec::new();
+    let mut after = None;
     loop {
         let DagResult::Pins { pins, next } = dag_result_of(&service, DagOperation::Pins { after }).await else {
             panic!()
@@ -192,7 +193,9 @@ async fn a_retired_request_changes_nothing_and_tells_the_client_to_upgrade() {
     let service = service(1 << 20).await;
     let block = &blocks(1)[0];
     put(&service, std::slice::from_ref(block)).await;
-    let (root, extent, cid) = (raw(block), PinExtent::Recursive, block.cid(Codec::RAW));
+    let root = raw(block);
+    let extent = PinExtent::Recursive;
+    let cid = block.cid(Codec::RAW);
     changed(&service, DagChange::AddPin(cid.clone(), PinOptions::default().named("kept"))).await;
     let import = ImportId { opened: LogIndex(1), number: 0 };
     let change = ReferenceChange { name: "site".to_owned(), expected: None, target: Some(cid) };

@@ -16,9 +16,14 @@ use super::{client, put, result_of, service, virtual_time};
 
 #[tokio::test(crate = "virtual_time")]
 async fn mutated_requests_get_a_response_and_leave_the_node_serving() {
-    let (service, client, block) = (service(1 << 20).await, client("admin"), Block::hash(HashCode::Sha2_256, "a"));
-    let (multihash, consistency, position) = (*block.multihash(), Consistency::Confirmed, Position::ZERO);
-    let (root, name) = (block.cid(Codec::RAW), "a/name".to_owned());
+    let service = service(1 << 20).await;
+    let client = client("admin");
+    let block = Block::hash(HashCode::Sha2_256, "a");
+    let multihash = *block.multihash();
+    let consistency = Consistency::Confirmed;
+    let position = Position::ZERO;
+    let root = block.cid(Codec::RAW);
+    let name = "a/name".to_owned();
     let basic = [
         Operation::Get { multihashes: vec![multihash], consistency },
         Operation::List { cursor: None, limit: 9, consistency },

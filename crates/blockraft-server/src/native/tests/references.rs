@@ -47,9 +47,11 @@ async fn pages_of_references_have_all_with_the_prefix() {
     for name in names.iter().map(String::as_str).chain(["b"]) {
         changed(&service, change(name, None, Some(cid(1)))).await;
     }
-    let (mut listed, mut after) = (Vec::new(), None);
+    let mut listed = Vec::new();
+    let mut after = None;
     loop {
-        let (prefix, consistency) = ("a/".to_owned(), Consistency::Confirmed);
+        let prefix = "a/".to_owned();
+        let consistency = Consistency::Confirmed;
         let operation = DagOperation::References { prefix, after, limit: u32::MAX, consistency };
         let DagResult::References { references, next } = dag_result_of(&service, operation).await else { panic!() };
         listed.extend(references.into_iter().map(|reference| reference.name));

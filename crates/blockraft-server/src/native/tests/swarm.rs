@@ -108,7 +108,8 @@ fn key(id: String) -> SwarmKey {
 /// A service whose node fetches, for as long as the swarm is kept.
 async fn with_swarm() -> (Service, Arc<Fake>) {
     let node = start(config(1, 1), &Network::new(), &MemoryDisk::new()).await;
-    let (fake, mut settings) = (Arc::new(Fake(watch::Sender::new(None))), SwarmConfig::new("unused"));
+    let fake = Arc::new(Fake(watch::Sender::new(None)));
+    let mut settings = SwarmConfig::new("unused");
     settings.fetch = true;
     let swarm: Arc<dyn Swarm> = fake.clone();
     tokio::spawn(node.attach_swarm(&swarm, &settings));
@@ -141,7 +142,8 @@ fn fetch_request(root: &Cid, origin: &str) -> SwarmOperation {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
-    let ((service, swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "far away"));
+    let (service, swarm) = with_swarm().await;
+    let block = Block::hash(HashCode::Sha2_256, "far away");
     let root = block.cid(Codec::RAW);
     assert_eq!(
         ask(&service, fetch_request(&root, "x")).await,
@@ -159,7 +161,8 @@ async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_fetch_is_found_by_the_other_cid_version_of_its_root() {
-    let ((service, _swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "a"));
+    let (service, _swarm) = with_swarm().await;
+    let block = Block::hash(HashCode::Sha2_256, "a");
     let v0 = Cid::v0(*block.multihash()).unwrap();
     assert!(matches!(ask(&service, fetch_request(&v0, "/peer")).await, SwarmResult::Ordered(_)));
     let question = SwarmOperation::FetchOf(block.cid(v0.codec()), PinOptions::default().named("photos"));
@@ -168,7 +171,8 @@ async fn a_fetch_is_found_by_the_other_cid_version_of_its_root() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_without_a_swarm_names_the_setting() {
-    let (service, root) = (service(100).await, Block::hash(HashCode::Sha2_256, "a").cid(Codec::RAW));
+    let service = service(100).await;
+    let root = Block::hash(HashCode::Sha2_256, "a").cid(Codec::RAW);
     for (request, setting) in
         [(fetch_request(&root, "/peer"), "swarm_fetch"), (SwarmOperation::Keys(None), "swarm_bootstrap")]
     {
@@ -182,7 +186,8 @@ async fn a_node_without_a_swarm_names_the_setting() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn only_the_administrator_touches_private_keys() {
-    let ((service, _swarm), name) = (with_swarm().await, || "site".to_owned());
+    let (service, _swarm) = with_swarm().await;
+    let name = || "site".to_owned();
     let forbidden = Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
     for request in
         [SwarmOperation::AddKey(name(), None), SwarmOperation::ExportKey(name()), SwarmOperation::RemoveKey(name())]
@@ -195,10 +200,15 @@ async fn only_the_administrator_touches_private_keys() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn only_the_administrator_publishes_unpublishes_and_sets_a_peer_id() {
-    let ((service, _swarm), key, reference) = (with_swarm().await, "site".to_owned(), "www".to_owned());
+    let (service, _swarm) = with_swarm().await;
+    let key = "site".to_owned();
+    let reference = "www".to_owned();
     let forbidden = Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
     let publish = SwarmOperation::Publish { key, reference, lifetime_seconds: None, ttl_seconds: None };
-    let (key, reference, lifetime_seconds, ttl_seconds) = ("site".to_owned(), "www".to_owned(), None, None);
+    let key = "site".to_owned();
+    let reference = "www".to_owned();
+    let lifetime_seconds = None;
+    let ttl_seconds = None;
     let offline = SwarmOperation::PublishWith {
         key,
         reference,
@@ -230,7 +240,8 @@ async fn names_get_their_times_and_keep_the_kinds_of_their_errors() {
     for (lifetime_seconds, ttl_seconds, times) in
         [(None, None, "172800s 300s"), (Some(90), None, "90s 90s"), (Some(90), Some(100), "90s 100s")]
     {
-        let (key, reference) = ("site".to_owned(), "www".to_owned());
+        let key = "site".to_owned();
+        let reference = "www".to_owned();
         let publish = SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds };
         let Ok(SwarmResult::Key(key)) = ask_as(&service, "admin", publish).await else { panic!("no key") };
         assert_eq!(key.id, format!("site www {times}"));

@@ -16,7 +16,9 @@ fn policies(settings: &[(&str, &str)]) -> [Result<ColdPolicy, String>; 2] {
 fn each_setting_changes_its_part_of_the_policy() {
     let mut expected = ColdPolicy::default();
     assert_eq!(policies(&[]), [Ok(expected), Ok(expected)]);
-    (expected.local_bytes, expected.checkpoints_kept, expected.scrub_bytes_per_second) = (Some(2 << 40), 100, 5);
+    expected.local_bytes = Some(2 << 40);
+    expected.checkpoints_kept = 100;
+    expected.scrub_bytes_per_second = 5;
     [expected.pack_delay, expected.checkpoint_interval, expected.removal_delay] = [1, 2, 3].map(Duration::from_secs);
     expected.scrub_interval = Some(Duration::from_secs(4));
     expected.scrub_follows_size = false;

@@ -21,7 +21,8 @@ fn fixed_addresses() -> SettingOverrides {
 
 /// Whether a node takes the settings.
 fn applies(loaded: &LoadedSettings) -> bool {
-    let (node, incarnation) = (NodeId(1), Incarnation::from_bytes([1; 16]));
+    let node = NodeId(1);
+    let incarnation = Incarnation::from_bytes([1; 16]);
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot: BootNonce(1) };
     loaded.settings.apply(&mut NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]))).is_ok()
 }
@@ -60,7 +61,8 @@ fn mutated_cluster_settings_that_pass_the_check_are_taken_by_a_member() {
     let inputs = Vec::from_iter((0..).zip(samples).map(|(row, (_, value))| [&[row], value.as_bytes()].concat()));
     check_parser(&inputs, |bytes| {
         let Some((row, value)) = bytes.split_first() else { return false };
-        let (key, value) = (samples[usize::from(*row) % samples.len()].0, String::from_utf8_lossy(value));
+        let key = samples[usize::from(*row) % samples.len()].0;
+        let value = String::from_utf8_lossy(value);
         let Ok(stored) = checked(key, &value).inspect_err(|error| assert!(error.starts_with(key), "{error}")) else {
             return false;
         };

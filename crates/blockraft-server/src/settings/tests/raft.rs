@@ -19,7 +19,8 @@ fn unusual() -> RaftConfig {
 }
 
 fn applied(raft: RaftConfig, file: &str) -> Result<NodeConfig, String> {
-    let (mut overrides, mut config) = (SettingOverrides::default(), any_node());
+    let mut overrides = SettingOverrides::default();
+    let mut config = any_node();
     overrides.raft = Some(raft);
     let loaded = load_under(overrides, file.as_bytes(), &[])?;
     loaded.settings.apply_over(Some(raft), &mut config).map_err(|error| format!("{:#}", loaded.report.blame(error)))?;

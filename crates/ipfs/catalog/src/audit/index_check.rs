@@ -15,7 +15,9 @@ use crate::storage::record::DecodeRecordError;
 pub(super) fn check_index(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
     let AuditScan { view, keys, goes_on } = scan;
     let backlog = IndexBacklog::load(view, keys)?;
-    let (mut after, mut due, mut found) = (None, 0, 0);
+    let mut after = None;
+    let mut due = 0;
+    let mut found = 0;
     loop {
         let page = pins_in(view, keys, after, LIST_LIMIT_MAX)?;
         for entry in

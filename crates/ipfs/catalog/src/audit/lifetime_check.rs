@@ -11,7 +11,8 @@ use crate::storage::record::decode;
 /// Hands each recorded number to `compare`, with the counted number and its subject.
 pub(super) fn check_lifetimes(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
     let (AuditScan { view, keys, .. }, damaged) = (scan, |source| RowError::Pin { source });
-    let (mut expiring, mut intact) = (0, 0);
+    let mut expiring = 0;
+    let mut intact = 0;
     scan.all(RecordKind::Pins, &mut |_, record| {
         expiring += u64::from(GradualPin::decode(record).map_err(damaged)?.due().is_some());
         Ok(())
@@ -24,7 +25,8 @@ pub(super) fn check_lifetimes(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, 
     compare(intact, expiring, "the pins in the index by expiry");
     compare(indexed, intact, "all entries in the index by expiry");
 
-    let (mut versions, mut lasting) = (0, 0);
+    let mut versions = 0;
+    let mut lasting = 0;
     scan.below(&keys.retention(""), &mut |_, record| {
         for id in decode::<ReferenceRetention>(record).map_err(damaged)?.pins {
             let pin = pin_in(view, keys, &id)?;

@@ -63,8 +63,10 @@ impl CatalogExport<'_> {
         window: usize,
         goes_on: &dyn Fn() -> bool,
     ) -> Result<RecountReport, AuditError> {
-        let (view, keys) = (self.view.as_ref(), self.keys);
-        let (scan, shares) = (AuditScan { view, keys, goes_on }, SharesView::new(view, keys));
+        let view = self.view.as_ref();
+        let keys = self.keys;
+        let scan = AuditScan { view, keys, goes_on };
+        let shares = SharesView::new(view, keys);
         let mut counter = Recounter { scan, shares, found: RecountReport::default() };
         let counted = counter.all(self.manifest().state, window);
         counter.note_damage(counted)?;
@@ -113,7 +115,8 @@ impl Recounter<'_> {
     }
 
     fn pins(&mut self) -> Result<PinSums, AuditError> {
-        let (keys, mut sums) = (self.scan.keys, PinSums::default());
+        let keys = self.scan.keys;
+        let mut sums = PinSums::default();
         let knows_hosting = version_in(self.scan.view, keys)? >= ClusterVersion::Hosting;
         self.each(RecordKind::Pins, |this, key, record| {
             let id = keys.pin_id(&[&keys.first(RecordKind::Pins), key].concat()).map_err(damaged)?;
@@ -176,7 +179,8 @@ impl Recounter<'_> {
 
     /// Returns the number of private holds.
     fn private_holds(&mut self, sums: &PinSums) -> Result<u64, AuditError> {
-        let (keys, mut of_private_pins) = (self.scan.keys, 0);
+        let keys = self.scan.keys;
+        let mut of_private_pins = 0;
         let count = self.each(RecordKind::Holds, |this, key, _| {
             let (multihash, _) = split::<HOLDER_BYTES>(key)?;
             let (id, codec) =
@@ -203,7 +207,9 @@ impl Recounter<'_> {
     }
 
     fn shared_holds(&mut self, sums: &PinSums) -> Result<(), AuditError> {
-        let (mut recorded, mut justified, mut orphans) = (0_u64, sums.referrers, 0);
+        let mut recorded = 0_u64;
+        let mut justified = sums.referrers;
+        let mut orphans = 0;
         self.each(RecordKind::Shares, |this, key, record| {
             let (multihash, codec) = split(key)?;
             let dag_node = DagNodeId { multihash, codec: Codec(u64::from_be_bytes(codec)) };
@@ -238,7 +244,8 @@ impl Recounter<'_> {
         window: usize,
         has_private_holds: bool,
     ) -> Result<Option<Multihash>, AuditError> {
-        let (keys, mut immediate) = (self.scan.keys, self.immediate_holds(after, window)?);
+        let keys = self.scan.keys;
+        let mut immediate = self.immediate_holds(after, window)?;
         let last = immediate.keys().next_back().copied().filter(|_| immediate.len() == window);
         self.each(RecordKind::BlockRefs, |this, key, record| {
             let (name, []) = split(key)?;
@@ -299,7 +306,8 @@ impl Recounter<'_> {
 
     /// Adds the charges to the usage by pins, and compares the sums with the owners' records, whose tag comes later.
     fn owners(&mut self, mut usage: BTreeMap<Owner, OwnerUsage>) -> Result<(), AuditError> {
-        let (mut recorded, mut counted) = (0_u64, 0);
+        let mut recorded = 0_u64;
+        let mut counted = 0;
         self.each(RecordKind::Ledger, |this, key, record| {
             match key {
                 [CHARGES, key @ ..] => {
@@ -366,8 +374,9 @@ impl Recounter<'_> {
     }
 
     fn totals(&mut self, CatalogState { blocks, bytes, .. }: CatalogState) -> Result<(), AuditError> {
-        let (mut rows, mut recorded, mut counted) =
-            (BlockTotals::default(), RecordCounts::default(), RecordCounts::default());
+        let mut rows = BlockTotals::default();
+        let mut recorded = RecordCounts::default();
+        let mut counted = RecordCounts::default();
         self.each(RecordKind::Rows, |_, _, row| {
             BlockRecord::decode(row).map(|row| rows.add(row.length)).map_err(damaged)
         })?;
@@ -388,7 +397,9 @@ impl Recounter<'_> {
     fn packs(&mut self) -> Result<(), AuditError> {
         let tier: BucketTier =
             cold_record_in(self.scan.view, &self.scan.keys.first(RecordKind::Tier))?.unwrap_or_default();
-        let (mut packed, mut bytes, mut unhealed) = (BlockTotals::default(), 0, 0);
+        let mut packed = BlockTotals::default();
+        let mut bytes = 0;
+        let mut unhealed = 0;
         let packs = self.each(RecordKind::Packs, |this, _, record| {
             let pack: PackRecord = decode(record).map_err(damaged)?;
             let live = this.contents(Some(pack.id))?;
@@ -398,7 +409,8 @@ impl Recounter<'_> {
             unhealed += u64::from(pack.needs_healing());
             Ok(())
         })?;
-        let (queued, locations) = (self.contents(None)?, self.scan.all(RecordKind::Locations, &mut |_, _| Ok(()))?);
+        let queued = self.contents(None)?;
+        let locations = self.scan.all(RecordKind::Locations, &mut |_, _| Ok(()))?;
         let recorded = (tier.queued, tier.packed, tier.packs, tier.pack_bytes, tier.damaged_packs, locations);
         let counted = (queued, packed, packs, bytes, unhealed, queued.blocks + packed.blocks);
         self.compare(recorded, counted, format_args!("the totals of the bucket"));
@@ -406,7 +418,8 @@ impl Recounter<'_> {
     }
 
     fn contents(&self, pack: Option<CommandPosition>) -> Result<BlockTotals, AuditError> {
-        let (prefix, mut amount) = (self.scan.keys.contents_of(pack), BlockTotals::default());
+        let prefix = self.scan.keys.contents_of(pack);
+        let mut amount = BlockTotals::default();
         self.scan.below(&prefix, &mut |_, length| decode(length).map(|length| amount.add(length)).map_err(damaged))?;
         Ok(amount)
     }

@@ -41,7 +41,9 @@ impl AuditScan<'_> {
     }
 
     fn pages(self, prefix: &[u8], limit: usize, visit: RecordVisitor<'_>) -> Result<u64, AuditError> {
-        let (mut first, end, mut count) = (prefix.to_vec(), after_prefix(prefix.to_vec()), 0);
+        let mut first = prefix.to_vec();
+        let end = after_prefix(prefix.to_vec());
+        let mut count = 0;
         loop {
             let pairs = scan(self.view, &first, &end, limit)?;
             for (key, record) in &pairs {

@@ -288,7 +288,8 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
     }
     // Each command takes at least a byte.
     let mut heads = Vec::with_capacity(rest.len().min(count as usize));
-    let (mut named, mut walks) = (0_u64, 0);
+    let mut named = 0_u64;
+    let mut walks = 0;
     for number in 0..count {
         let taken = match version {
             VERSION_WITHOUT_REQUEST_IDS => {

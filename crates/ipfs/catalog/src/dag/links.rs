@@ -61,7 +61,8 @@ impl DagLinks {
         check: impl Fn(usize, usize) -> Result<(), LinksError>,
     ) -> Result<Self, LinksError> {
         // The set keeps the order of insertion, so the hasher's seed affects no result.
-        let (mut kept, mut bytes) = (IndexSet::<DagNodeId, RandomState>::default(), 0);
+        let mut kept = IndexSet::<DagNodeId, RandomState>::default();
+        let mut bytes = 0;
         for link in links {
             if !kept.insert(link) {
                 continue;

@@ -36,7 +36,8 @@ impl<T: Table> CatalogReader<T> {
         }
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let (first, end) = (keys.expiries_at(*times.start()), after_prefix(keys.expiries_at(*times.end())));
+        let first = keys.expiries_at(*times.start());
+        let end = after_prefix(keys.expiries_at(*times.end()));
         let pairs = scan(view.as_ref(), &first, &end, limit.clamp(1, LIST_LIMIT_MAX))?;
         pairs.iter().map(|(_, record)| decode(record).map_err(|source| RowError::Pin { source })).collect()
     }

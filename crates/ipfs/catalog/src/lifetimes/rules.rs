@@ -86,7 +86,9 @@ impl PinRules<'_, '_> {
 
     /// See [`SetExpiry`](crate::RequestCommand::SetExpiry).
     pub(crate) fn set_expiry(&mut self, request: &NewPin) -> Result<DagOutcome, RowError> {
-        let (root, mode, expires) = (request.scope(), request.mode, self.gradual.asked_expiry());
+        let root = request.scope();
+        let mode = request.mode;
+        let expires = self.gradual.asked_expiry();
         let pins = self.gradual.named(self.dag, self.gradual.owner(), root, mode, &request.name)?;
         for (id, pin) in &pins {
             if pin.is_mfs_pin() || self.gradual.store.is_version(self.dag.view(), id, pin)? {
@@ -133,7 +135,9 @@ impl PinRules<'_, '_> {
             versions.retain(|(earlier, _)| *earlier != id);
             versions.splice(..0, self.gradual.pin(self.dag, &id)?.map(|pin| (id, pin)));
         }
-        let (most, mut whole, mut surplus) = (usize::from(retention.in_force()), Vec::new(), Vec::new());
+        let most = usize::from(retention.in_force());
+        let mut whole = Vec::new();
+        let mut surplus = Vec::new();
         for (id, pin) in versions {
             let is_complete = pin.phase == PinPhase::Complete;
             let newer = if is_complete { whole.len() } else { retention.pins.len() };
@@ -164,8 +168,9 @@ impl PinRules<'_, '_> {
             (pin.expires, pin.terms.waits) = (None, true);
             return self.gradual.set_pin(self.dag, &id, &pin).map(|()| id);
         }
-        (wanted.created, wanted.holding, wanted.terms.waits) =
-            (author.map(|author| author.time), HoldMode::Shared, true);
+        wanted.created = author.map(|author| author.time);
+        wanted.holding = HoldMode::Shared;
+        wanted.terms.waits = true;
         self.gradual.open(self.dag, new_id, wanted)?;
         // One step completes the version if another pin shares the whole graph.
         self.gradual.advance(self.dag, &new_id).map(|_| new_id)

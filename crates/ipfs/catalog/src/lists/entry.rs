@@ -42,11 +42,14 @@ impl PinListEntry {
         if pin.phase == PinPhase::Releasing || pin.is_internal() {
             return None;
         }
-        let (ordered, name, reference) = (pin.notes.requested_at(), pin.name.as_str(), pin.name.kept_reference());
+        let ordered = pin.notes.requested_at();
+        let name = pin.name.as_str();
+        let reference = pin.name.kept_reference();
         let is_pin_request =
             pin.mode == PinMode::Recursive && reference.is_none() && (!name.is_empty() || ordered.is_some());
         let moment = id.moment(ordered.or(pin.created));
-        let (opened, number) = ((!id.opened.0).to_be_bytes(), (!id.number).to_be_bytes());
+        let opened = (!id.opened.0).to_be_bytes();
+        let number = (!id.number).to_be_bytes();
         Some(Self {
             owner: pin.owner.clone(),
             class: PinClass { is_pin_request, is_complete: pin.phase == PinPhase::Complete },

@@ -78,7 +78,8 @@ impl PinSearch<'_> {
         let mut page = PinPage { items: Vec::new(), next: None };
         let Some((first, last)) = query.ages().filter(|(_, last)| age_of(&from) <= *last) else { return Ok(page) };
         let from = from.max(first.to_be_bytes().to_vec());
-        let (mut found, mut looks) = (Vec::new(), limit);
+        let mut found = Vec::new();
+        let mut looks = limit;
         // One more rank tells whether a page follows.
         if let Some(name) = query.indexed_name() {
             found = ranks(view, &named(keys, owner, name), &from, last, looks + 1)?;

@@ -94,7 +94,8 @@ impl PinTimeline {
         if span.is_leaf() {
             return self.leaf(view, span, from, limit);
         }
-        let (age, mut found) = (age_of(from), Vec::new());
+        let age = age_of(from);
+        let mut found = Vec::new();
         for (part, pins) in self.parts(view, span)?.filter(|(part, _)| age <= part.last()) {
             let wanted = (limit - found.len()).min(pins.try_into().unwrap_or(usize::MAX));
             found.extend(self.page(view, part, from, wanted)?);

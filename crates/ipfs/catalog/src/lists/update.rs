@@ -26,14 +26,16 @@ type CounterChanges = BTreeMap<Vec<u8>, BTreeMap<u16, i64>>;
 
 /// Call once, after the last command of the run.
 pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result<(), RowError> {
-    let (view, keys) = (dag.view(), gradual.store.keys);
+    let view = dag.view();
+    let keys = gradual.store.keys;
     if !dag.repinned.is_empty() && version_in(view, keys)? >= ClusterVersion::Upkeep {
         gradual.begin(dag)?;
     }
     if !gradual.knows_upkeep() {
         return Ok(());
     }
-    let (old, new) = (IndexBacklog::load(view, keys)?, gradual.store.record(view, &IndexBacklog::key(keys))?);
+    let old = IndexBacklog::load(view, keys)?;
+    let new = gradual.store.record(view, &IndexBacklog::key(keys))?;
     let mut pin_cursors = caught_up(view, keys, old, new)?;
     pin_cursors.extend(dag.repinned.iter().map(|root| PinCursor::Immediate(Some(*root))));
     for key in gradual.store.records.changed_keys(keys.first(RecordKind::Pins)..keys.end(RecordKind::Pins)) {

@@ -90,7 +90,8 @@ impl GradualRun {
             return Ok(());
         }
         self.begin(dag)?;
-        let (keys, garbage) = (self.store.keys, after.and_then(|origin| origin.garbage));
+        let keys = self.store.keys;
+        let garbage = after.and_then(|origin| origin.garbage);
         self.store.write(RecordKind::Ledger, BlockOrigin::key(keys, name), true, after.map(encode));
         let listed = [&garbage_of(keys, &before.owner), name.as_bytes()].concat();
         self.store.write(RecordKind::Ledger, listed, before.garbage.is_some(), garbage.map(|_| encode(&())));

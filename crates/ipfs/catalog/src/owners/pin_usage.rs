@@ -62,7 +62,8 @@ impl GradualRun {
         before: Option<&GradualPin>,
         after: Option<&GradualPin>,
     ) -> Result<(), RowError> {
-        let (old, new) = (before.and_then(OwnerUsage::of_pin), after.and_then(OwnerUsage::of_pin));
+        let old = before.and_then(OwnerUsage::of_pin);
+        let new = after.and_then(OwnerUsage::of_pin);
         if old == new && (!self.knows_hosting() || before.map(counted_bytes) == after.map(counted_bytes)) {
             return Ok(());
         }
@@ -90,7 +91,8 @@ impl GradualRun {
         self.each(view, &keys.first(RecordKind::Pins), |this, record| {
             let pin = GradualPin::decode(record).map_err(damaged)?;
             let Some((owner, _)) = OwnerUsage::of_pin(&pin) else { return Ok(()) };
-            let (key, mut sizes) = (RootSizes::key(keys, owner, &pin.root), RootSizes::default());
+            let key = RootSizes::key(keys, owner, &pin.root);
+            let mut sizes = RootSizes::default();
             // Otherwise an earlier pin has counted the root.
             if !this.store.has(view, &key)? {
                 this.each(view, &keys.roots_by(&pin.root, owner), |this, id| {
@@ -112,7 +114,8 @@ impl GradualRun {
 
     /// Returns by how much the owner's usage falls.
     fn leave_root(&mut self, view: &dyn View, owner: &Owner, pin: &GradualPin) -> Result<u64, RowError> {
-        let (key, bytes) = (RootSizes::key(self.store.keys, owner, &pin.root), counted_bytes(pin));
+        let key = RootSizes::key(self.store.keys, owner, &pin.root);
+        let bytes = counted_bytes(pin);
         self.change_uncharged(view, owner, |uncharged| &mut uncharged.requested_bytes, [pin.bytes - bytes, 0])?;
         let Some(mut sizes) = self.store.record::<RootSizes>(view, &key)? else { return Ok(bytes) };
         self.store.underflows.take(sizes.0.entry(bytes).or_default(), 1);
@@ -123,7 +126,8 @@ impl GradualRun {
 
     /// Returns by how much the owner's usage grows.
     fn join_root(&mut self, view: &dyn View, owner: &Owner, id: PinId, pin: &GradualPin) -> Result<u64, RowError> {
-        let (mut sizes, bytes) = (self.other_sizes(view, owner, id, &pin.root)?, counted_bytes(pin));
+        let mut sizes = self.other_sizes(view, owner, id, &pin.root)?;
+        let bytes = counted_bytes(pin);
         self.change_uncharged(view, owner, |uncharged| &mut uncharged.requested_bytes, [0, pin.bytes - bytes])?;
         let growth = bytes.saturating_sub(sizes.largest());
         sizes.add(pin);
@@ -185,7 +189,8 @@ impl GradualRun {
         after: Option<Vec<u8>>,
         limit: usize,
     ) -> Result<Vec<Pair>, RowError> {
-        let (first, end) = (after.map_or_else(|| prefix.to_vec(), behind), after_prefix(prefix.to_vec()));
+        let first = after.map_or_else(|| prefix.to_vec(), behind);
+        let end = after_prefix(prefix.to_vec());
         let pairs = self.store.records.scan(view, KeyRange { first: &first, end: &end }, limit);
         pairs.map_err(|source| RowError::Table { source })
     }

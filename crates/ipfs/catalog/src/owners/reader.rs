@@ -130,7 +130,8 @@ impl<T: Table> CatalogReader<T> {
         let (_, keys) = self.moment(view.as_ref())?;
         let after = after.map(|after| BlockCharges::key(keys, &after));
         let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
-        let (mut blocks, mut changes) = (BTreeMap::<_, Vec<Multihash>>::new(), Vec::new());
+        let mut blocks = BTreeMap::<_, Vec<Multihash>>::new();
+        let mut changes = Vec::new();
         for (name, charges) in charged.items.iter().filter(|(_, found)| found.announced <= through) {
             for (owner, uploads) in &charges.uploads {
                 let is_open = |upload| imports.iter().any(|(import, _)| may_keep(import, upload, charges.announced));
@@ -159,7 +160,9 @@ impl<T: Table> CatalogReader<T> {
     pub fn total_garbage_bytes(&self) -> Result<u64, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let (prefix, mut after, mut total) = (keys.ledger(UNCHARGED), None, 0_u64);
+        let prefix = keys.ledger(UNCHARGED);
+        let mut after = None;
+        let mut total = 0_u64;
         loop {
             let listed = page(view.as_ref(), &prefix, after, LIST_LIMIT_MAX, |key, record| {
                 let uncharged: UnchargedBytes = decode(record)?;

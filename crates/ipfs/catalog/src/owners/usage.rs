@@ -42,7 +42,8 @@ impl GradualRun {
         pin: &GradualPin,
         dag_node: &DagNodeId,
     ) -> Result<u64, RowError> {
-        let (view, name) = (dag.view(), &dag_node.multihash);
+        let view = dag.view();
+        let name = &dag_node.multihash;
         let (Some(owner), Some(row), LinkLookup::Known(_)) =
             (&pin.owner, dag.row(name)?, dag.link_lookup(dag_node, pin.mode)?)
         else {
@@ -74,7 +75,8 @@ impl GradualRun {
         upload: Option<(u64, SessionId)>,
     ) -> Result<DagOutcome, RowError> {
         let Some(record) = self.owner_record(dag.view(), owner)? else { return Ok(DagOutcome::OwnerAbsent) };
-        let (mut bill, mut changed) = (OwnerUsage::default(), BTreeMap::new());
+        let mut bill = OwnerUsage::default();
+        let mut changed = BTreeMap::new();
         for &(name, length) in uploads.as_slice() {
             if changed.contains_key(&name) || dag.has_holder(&name)? {
                 continue;
@@ -94,7 +96,8 @@ impl GradualRun {
         for (name, (is_new, charges)) in changed {
             // A collection before the put would take the charge away with the old row.
             dag.renew(&name)?;
-            let (key, value) = (BlockCharges::key(self.store.keys, &name), charges.encode());
+            let key = BlockCharges::key(self.store.keys, &name);
+            let value = charges.encode();
             count += u64::from(is_new);
             if is_new {
                 self.store.add(RecordKind::Ledger, key, value);
@@ -166,7 +169,8 @@ impl GradualRun {
             return Ok(());
         }
         self.begin(dag)?;
-        let (mut count, mut refunds) = (self.charged_blocks(dag.view())?, BTreeMap::<Owner, OwnerUsage>::new());
+        let mut count = self.charged_blocks(dag.view())?;
+        let mut refunds = BTreeMap::<Owner, OwnerUsage>::new();
         for &name in &dag.discharged {
             let Some(charges) = self.charges(dag.view(), &name)? else { continue };
             self.store.take(RecordKind::Ledger, BlockCharges::key(self.store.keys, &name));

@@ -55,7 +55,8 @@ pub(crate) struct GradualRun {
 
 impl GradualRun {
     pub(crate) fn on(keys: KeySpace, limits: StepLimits) -> Self {
-        let (store, shares) = (PinStore::on(keys), RecordCache::new());
+        let store = PinStore::on(keys);
+        let shares = RecordCache::new();
         Self {
             keys,
             limits,
@@ -164,7 +165,8 @@ impl GradualRun {
         limit: usize,
         passes: impl Fn(&GradualPin) -> bool,
     ) -> Result<Vec<PinId>, RowError> {
-        let (end, mut found) = (after_prefix(first.clone()), Vec::new());
+        let end = after_prefix(first.clone());
+        let mut found = Vec::new();
         loop {
             let pairs = self.store.records.scan(dag.view(), KeyRange { first: &first, end: &end }, SEARCH_PAGE);
             let pairs = pairs.map_err(|source| RowError::Table { source })?;
@@ -244,7 +246,8 @@ impl GradualRun {
         }
         self.changed.push(*id);
         let before = pin.clone();
-        (pin.phase, pin.stopped_at) = (PinPhase::Releasing, None);
+        pin.phase = PinPhase::Releasing;
+        pin.stopped_at = None;
         self.store.take(RecordKind::Roots, self.keys.root_of(&pin));
         let root = pin.root;
         // Otherwise the root is on the frontier already, or the next step begins with the root's share.
@@ -330,7 +333,8 @@ impl GradualRun {
         if pin.phase == PinPhase::Filling {
             self.changed.push(*id);
         }
-        let (before, owner) = (pin.clone(), self.limiting_owner(dag.view(), &pin)?);
+        let before = pin.clone();
+        let owner = self.limiting_owner(dag.view(), &pin)?;
         pin.stopped_at = None;
         if pin.holding == HoldMode::Private {
             self.private_step(dag, id, &mut pin, owner.and_then(|owner| owner.free_bytes()))?;
@@ -383,8 +387,10 @@ impl GradualRun {
     pub(crate) fn set_size(&mut self, dag: &DagRun<'_>, id: &PinId, size: PinSize) -> Result<DagOutcome, RowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.needs_measuring() {
-            (pin.vertices, pin.blocks, pin.bytes, pin.holding) =
-                (size.vertices, size.blocks, size.bytes, HoldMode::Shared);
+            pin.vertices = size.vertices;
+            pin.blocks = size.blocks;
+            pin.bytes = size.bytes;
+            pin.holding = HoldMode::Shared;
             self.set_pin(dag, id, &pin)?;
         }
         Ok(completeness(&pin))
@@ -405,7 +411,8 @@ impl GradualRun {
                 return Ok(());
             }
         }
-        let (part, mut links) = (pin.frontier.begin_step(), 0);
+        let part = pin.frontier.begin_step();
+        let mut links = 0;
         for dag_node in self.store.next(dag.view(), id, &pin.frontier, part, self.limits.dag_nodes_max)? {
             if links >= self.limits.links_max {
                 break;

@@ -150,7 +150,8 @@ pub(crate) enum FrontierPart {
 impl GradualPin {
     /// A pin that holds no block yet.
     pub(crate) fn new(root: PinRoot, mode: PinMode, name: Label, notes: Notes, opened: Position) -> Self {
-        let (phase, frontier) = (PinPhase::Filling, PinFrontier::default());
+        let phase = PinPhase::Filling;
+        let frontier = PinFrontier::default();
         let (root, terms) = (root.vertex, PinAttributes { version: root.version, ..PinAttributes::default() });
         Self {
             root,

@@ -22,7 +22,8 @@ impl PinId {
     /// pins are seldom equal. Pins without a time begin in 1970, with a millisecond per log entry.
     #[must_use]
     pub fn moment(self, milliseconds: Option<u64>) -> u64 {
-        let (entry, number) = (self.opened.0, u64::from(self.number));
+        let entry = self.opened.0;
+        let number = u64::from(self.number);
         let rest = if milliseconds.is_some() { entry % 1_000 * 1_000 + number % 1_000 } else { number % 1_000_000 };
         milliseconds.unwrap_or(entry).saturating_mul(1_000_000).saturating_add(rest)
     }

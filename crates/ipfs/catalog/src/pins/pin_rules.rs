@@ -51,7 +51,9 @@ impl PinRules<'_, '_> {
         let outcome = if id == new_id {
             pin.holding = if mode == PinMode::Recursive { holding } else { HoldMode::Private };
             if let Some(author) = &self.gradual.author {
-                (pin.owner, pin.created, pin.expires) = (author.owner.clone(), Some(author.time), author.expires);
+                pin.owner = author.owner.clone();
+                pin.created = Some(author.time);
+                pin.expires = author.expires;
             }
             self.gradual.open(self.dag, id, pin)?
         } else {

@@ -82,7 +82,9 @@ fn gradual_pins(
     let behind_root = |root: Multihash| after_prefix(keys.roots_of(&root));
     let mut first = after.map_or_else(|| keys.first(RecordKind::Roots), behind_root);
     let end = last.map_or_else(|| keys.end(RecordKind::Roots), behind_root);
-    let (mut pins, mut seen, mut root) = (Vec::new(), 0, None);
+    let mut pins = Vec::new();
+    let mut seen = 0;
+    let mut root = None;
     loop {
         let pairs = scan(view, &first, &end, limit)?;
         let is_last = pairs.len() < limit;

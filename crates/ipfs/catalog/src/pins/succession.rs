@@ -79,7 +79,9 @@ fn chain(
     new: PinId,
     read: impl Fn(&PinId) -> Result<Option<GradualPin>, RowError>,
 ) -> Result<Vec<PinId>, RowError> {
-    let (mut chain, mut next, mut record) = (Vec::new(), Some(old), read(&new)?);
+    let mut chain = Vec::new();
+    let mut next = Some(old);
+    let mut record = read(&new)?;
     while let Some(id) = next.filter(|id| *id != new && chain.len() < CHAIN_MAX) {
         let successor = chain.last().copied().unwrap_or(new);
         let goes = |pin: &GradualPin| is_replaceable(pin) && has_claim(successor, record.as_ref(), id, pin.claims);

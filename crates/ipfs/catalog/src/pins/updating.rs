@@ -15,7 +15,8 @@ use crate::storage::record::encode;
 impl PinRules<'_, '_> {
     /// Applies the [`UpdatePin`](crate::RequestCommand::UpdatePin) at `command_id`.
     pub(crate) fn update(&mut self, command_id: PinId, update: &PinUpdate) -> Result<DagOutcome, RowError> {
-        let (author, owner) = (self.gradual.owner(), update.owner.as_ref());
+        let author = self.gradual.owner();
+        let owner = update.owner.as_ref();
         if !self.gradual.knows_hosting() || (author.is_some() && (author != owner || update.new_owner.is_some())) {
             return Ok(DagOutcome::NotAllowed);
         }
@@ -105,9 +106,12 @@ impl GradualPin {
         }
         if let Some(owner) = update.new_owner.as_ref().filter(|owner| **owner != self.owner) {
             // The former owner's request must not take a direct pin of the new owner.
-            (pin.owner, pin.stopped_at, pin.terms.replaces_direct) = (owner.clone(), None, None);
+            pin.owner = owner.clone();
+            pin.stopped_at = None;
+            pin.terms.replaces_direct = None;
         }
-        (pin.claims, pin.terms.waits) = (ReplacementClaims { cancelled: Some(command_id), renewed: None }, true);
+        pin.claims = ReplacementClaims { cancelled: Some(command_id), renewed: None };
+        pin.terms.waits = true;
         pin
     }
 }

@@ -41,7 +41,8 @@ impl MfsCommit {
     /// The compare-and-swap alone.
     #[must_use]
     pub fn change(&self) -> ReferenceChange {
-        let (expected, target) = (self.expected.clone(), Some(self.root.clone()));
+        let expected = self.expected.clone();
+        let target = Some(self.root.clone());
         ReferenceChange { name: Label::mfs_reference(), expected, target }
     }
 }

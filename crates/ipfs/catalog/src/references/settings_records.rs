@@ -59,7 +59,8 @@ impl StoredChunk {
 /// Short runs are merged into the rest, so that lengths fall geometrically and a long run is seldom written again.
 #[must_use]
 pub fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
-    let (mut kept, mut rest) = (0, value);
+    let mut kept = 0;
+    let mut rest = value;
     for run in runs.iter().take(RUNS_MAX - 1) {
         let Some(behind) = rest.strip_prefix(run.as_str()).filter(|behind| 4 * behind.len() < run.len()) else { break };
         (kept, rest) = (kept + 1, behind);
@@ -107,7 +108,8 @@ mod tests {
     #[test]
     fn appended_lines_cost_a_few_lines_each_and_the_head_stays_a_record() {
         let mut value = "#".repeat(100_000);
-        let (mut runs, mut written) = (vec![value.clone()], 0);
+        let mut runs = vec![value.clone()];
+        let mut written = 0;
         for number in 0..1_000 {
             value.push_str(&format!("{number:63}\n"));
             let (kept, rest) = reuse(&runs, &value);

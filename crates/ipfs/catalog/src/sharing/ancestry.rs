@@ -36,7 +36,9 @@ impl CoveringPinQuery {
 
     /// `None` if the reads reach `reads_max`.
     pub(crate) fn walk_up(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
-        let (mut pins, mut met, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![self.dag_node]);
+        let mut pins = BTreeSet::new();
+        let mut met = BTreeSet::new();
+        let mut ahead = vec![self.dag_node];
         while let Some(dag_node) = ahead.pop() {
             let Some(referrers) = shares.all_referrers(&dag_node, reads_max)? else { return Ok(None) };
             for referrer in referrers {
@@ -51,7 +53,9 @@ impl CoveringPinQuery {
 
     /// `None` if the reads reach `reads_max`.
     pub(crate) fn walk_down(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
-        let (mut pins, mut barren, mut first) = (Vec::new(), BTreeSet::new(), Some(self.first));
+        let mut pins = Vec::new();
+        let mut barren = BTreeSet::new();
+        let mut first = Some(self.first);
         while let Some(from) = first {
             let page = shares.pins(&from, PINS_PER_PAGE + 1)?;
             first = page.get(PINS_PER_PAGE).map(|(id, _)| *id);
@@ -84,7 +88,8 @@ impl CoveringPinQuery {
         if root == self.dag_node {
             return Ok(true);
         }
-        let (mut met, mut ahead) = (BTreeSet::new(), vec![root]);
+        let mut met = BTreeSet::new();
+        let mut ahead = vec![root];
         while let Some(dag_node) = ahead.pop().filter(|_| shares.reads() < reads_max) {
             if !barren.contains(&dag_node) && shares.share(&dag_node)?.is_parent() && met.insert(dag_node) {
                 let links = shares.links(&dag_node)?;

@@ -52,7 +52,9 @@ fn race(shares: &SharesView<'_>, root: DagNodeId, goes_on: &dyn Fn() -> bool) ->
 
 /// The measured pin that covers most of some shared vertices near `root`, the newest among equals.
 fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin>, RowError> {
-    let (mut votes, mut ahead, mut samples) = (BTreeMap::<PinId, usize>::new(), VecDeque::from([root]), 0);
+    let mut votes = BTreeMap::<PinId, usize>::new();
+    let mut ahead = VecDeque::from([root]);
+    let mut samples = 0;
     while let Some(dag_node) = ahead.pop_front().filter(|_| samples < SAMPLES_MAX && shares.reads() < SEARCH_READS_MAX)
     {
         let share = shares.share(&dag_node)?;
@@ -75,7 +77,9 @@ fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin
 
 /// Some pins that cover a vertex, found through the newest referrers.
 fn recent_pins_above(shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<BTreeSet<PinId>, RowError> {
-    let (mut pins, mut ahead, reads_max) = (BTreeSet::new(), vec![dag_node], shares.reads() + SAMPLE_READS_MAX);
+    let mut pins = BTreeSet::new();
+    let mut ahead = vec![dag_node];
+    let reads_max = shares.reads() + SAMPLE_READS_MAX;
     while let Some(dag_node) = ahead.pop().filter(|_| shares.reads() < reads_max) {
         for referrer in shares.referrers(&dag_node, SAMPLE_FAR_MAX)? {
             match referrer {
@@ -207,7 +211,8 @@ impl DagMembership {
         }
         let reads_max = shares.reads().saturating_add(self.search_reads_max);
         // Each ancestor, with the child through which the search came.
-        let (mut came_from, mut ahead) = (BTreeMap::new(), vec![start]);
+        let mut came_from = BTreeMap::new();
+        let mut ahead = vec![start];
         while let Some(child) = ahead.pop() {
             let Some(referrers) = shares.all_referrers(&child, reads_max)? else {
                 self.has_given_up = true;

@@ -93,7 +93,8 @@ impl PublicPinSearch<'_> {
     /// Reads `width` records of each list of holds or referrers. `None` if that doesn't tell.
     fn block(&self, multihash: &Multihash, width: usize) -> Result<Option<bool>, RowError> {
         let block_refs = self.shares.block_refs(multihash)?;
-        let (held, mut is_whole) = (self.shares.held(*multihash, &block_refs)?, true);
+        let held = self.shares.held(*multihash, &block_refs)?;
+        let mut is_whole = true;
         for &dag_node in &held {
             match self.walk_up(dag_node, width)? {
                 Some(true) => return Ok(Some(true)),
@@ -101,7 +102,8 @@ impl PublicPinSearch<'_> {
             }
         }
         let first = self.keys.holds_of(multihash);
-        let (holds, mut holders) = (scan(self.view, &first, &after_prefix(first.clone()), width)?, BTreeSet::new());
+        let holds = scan(self.view, &first, &after_prefix(first.clone()), width)?;
+        let mut holders = BTreeSet::new();
         for (key, _) in &holds {
             let (id, _) = self.keys.holder(multihash, key).map_err(|source| RowError::Pin { source })?;
             if holders.insert(id) && self.is_public(id)? {
@@ -115,7 +117,9 @@ impl PublicPinSearch<'_> {
 
     /// Goes depth first, and takes the newest referrers first.
     fn walk_up(&self, start: DagNodeId, width: usize) -> Result<Option<bool>, RowError> {
-        let (mut ahead, mut path, mut met) = (vec![(Referrer::Parent(start), 0)], Vec::new(), BTreeSet::new());
+        let mut ahead = vec![(Referrer::Parent(start), 0)];
+        let mut path = Vec::new();
+        let mut met = BTreeSet::new();
         let mut is_whole = true;
         while let Some((referrer, depth)) = ahead.pop() {
             if self.is_spent() {

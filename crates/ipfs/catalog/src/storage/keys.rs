@@ -125,7 +125,8 @@ impl KeySpace {
 
     /// As [`row`](Self::row), for each block.
     pub(crate) fn rows(self, multihashes: &[Multihash]) -> KeyList {
-        let (prefix, mut keys) = (self.first(RecordKind::Rows), KeyList::with_capacity(multihashes.len()));
+        let prefix = self.first(RecordKind::Rows);
+        let mut keys = KeyList::with_capacity(multihashes.len());
         multihashes.iter().for_each(|multihash| keys.push(&prefix, multihash.as_bytes()));
         keys
     }

@@ -43,7 +43,8 @@ impl RecordOverlay {
             return Ok(Vec::new());
         }
         let mut found = self.scan_changed(range, limit);
-        let (mut from, mut unchanged) = (first.to_vec(), 0);
+        let mut from = first.to_vec();
+        let mut unchanged = 0;
         while unchanged < limit {
             let pairs = view.scan(KeyRange { first: &from, end }, limit)?;
             let is_last = pairs.len() < limit;

@@ -49,7 +49,8 @@ enum FlushHealth {
 impl<T: Table> SharedCatalog<T> {
     /// For a freshly opened table: all content survived until now, so it is durable.
     pub(crate) fn new(table: T, applied: CatalogState, slot: StorageSlot) -> Self {
-        let (pin_limits, flushed) = (PinLimits::FORMAT, applied.position);
+        let pin_limits = PinLimits::FORMAT;
+        let flushed = applied.position;
         let progress = ApplyProgress { applied, slot, pin_limits, flushed, flushes: FlushHealth::Healthy };
         Self {
             table,
@@ -152,7 +153,9 @@ impl<T: Table> SharedCatalog<T> {
         self.pin_changes.lock().forget();
         let progress = &mut *self.progress();
         self.installs.fetch_add(1, Ordering::SeqCst);
-        (progress.applied, progress.slot, progress.flushed) = (applied, slot, applied.position);
+        progress.applied = applied;
+        progress.slot = slot;
+        progress.flushed = applied.position;
     }
 
     pub(crate) fn installs(&self) -> u64 {

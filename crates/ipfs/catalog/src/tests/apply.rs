@@ -35,7 +35,8 @@ fn a_put_makes_a_block_visible_with_its_length_and_position() {
 
 #[test]
 fn a_put_of_a_visible_block_changes_nothing_and_keeps_its_first_row() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands([put(1)])).unwrap();
     let again = catalog.apply_one(&log.commands([put(1)])).unwrap();
     assert_eq!((outcomes(&again), again.effects.len()), (vec![Outcome::AlreadyPresent], 0));
@@ -45,7 +46,8 @@ fn a_put_of_a_visible_block_changes_nothing_and_keeps_its_first_row() {
 
 #[test]
 fn a_delete_then_put_brings_the_block_back_as_created() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let entries = [log.commands([put(1)]), log.commands([delete(1)]), log.commands([put(1)])];
     let applied = apply_all(&mut catalog, &entries);
     let outcomes: Vec<_> = applied.iter().flat_map(outcomes).collect();
@@ -90,7 +92,8 @@ fn an_inlined_block_hands_its_bytes_to_the_data_plane() {
 
 #[test]
 fn an_entry_of_consensus_moves_the_position_and_nothing_else() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let membership = EntryKind::Membership(Box::default());
     let entries = [log.blank(), log.entry(membership, Bytes::new())];
     for applied in apply_all(&mut catalog, &entries) {
@@ -106,7 +109,8 @@ fn a_committed_body_that_can_not_be_read_stops_the_catalog_at_its_index() {
         (&[10, 0], DecodeBatchError::Version { found: 10, supported: 9 }),
         (&[1, 0, 0], DecodeBatchError::Bodies { named: 0, found: 1 }),
     ] {
-        let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+        let mut catalog = open(&MemoryTable::new());
+        let mut log = Log::new();
         catalog.apply_one(&log.commands([put(1)])).unwrap();
         let before = image(&catalog);
         let good = log.commands([put(2)]);
@@ -124,7 +128,8 @@ fn a_committed_body_that_can_not_be_read_stops_the_catalog_at_its_index() {
 
 #[test]
 fn an_entry_out_of_order_is_refused() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let [first, second, third] = [log.blank(), log.blank(), log.blank()];
     assert!(matches!(catalog.apply_one(&second), Err(ApplyError::OutOfOrder { .. })));
     catalog.apply(&[first.clone(), second.clone()], |_| None).unwrap();
@@ -137,7 +142,8 @@ fn an_entry_out_of_order_is_refused() {
 
 #[test]
 fn an_entry_of_an_earlier_term_is_refused() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     log.position.term = Term(5);
     catalog.apply_one(&log.blank()).unwrap();
     log.position.term = Term(4);
@@ -146,7 +152,8 @@ fn an_entry_of_an_earlier_term_is_refused() {
 
 #[test]
 fn an_entry_of_another_log_is_refused() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let mut other = Log { chain: ChainDigest::from_bytes([8; 16]), ..Log::new() };
     assert!(matches!(catalog.apply_one(&other.blank()), Err(ApplyError::Chain { position }) if position == at(1, 1)));
     catalog.apply_one(&log.blank()).unwrap();
@@ -215,7 +222,9 @@ proptest! {
         let entries = history(&choices);
         let mut one_by_one = open(&MemoryTable::new());
         let expected = apply_all(&mut one_by_one, &entries);
-        let (mut split, mut applied, mut rest) = (open(&MemoryTable::new()), Vec::new(), entries.as_slice());
+        let mut split = open(&MemoryTable::new());
+        let mut applied = Vec::new();
+        let mut rest = entries.as_slice();
         for size in splits.iter().cycle() {
             if rest.is_empty() {
                 break;

@@ -18,7 +18,8 @@ use crate::{
 /// A shared pin (entry 2), a private pin (entry 3) and an immediate pin, on overlapping graphs.
 fn pinned() -> (MemoryTable, Catalog<MemoryTable>, Log) {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::new());
+    let mut catalog = open(&table);
+    let mut log = Log::new();
     let links = [1, 2, 3].map(|root| link(node(root), [leaf(root + 3), leaf(7)]));
     catalog.apply_one(&log.commands((1..=8).map(put).chain(links))).unwrap();
     dag(&mut catalog, &mut log, add_pin(node(1), "shared"));
@@ -45,7 +46,8 @@ fn inject(table: &MemoryTable, change: Change) {
 }
 
 fn set(name: &str) -> DagCommand {
-    let (name, target) = (Label::new(name).unwrap(), ReferenceTarget::of_record(&()).ok());
+    let name = Label::new(name).unwrap();
+    let target = ReferenceTarget::of_record(&()).ok();
     DagCommand::MoveReference(ReferenceChange { name, expected: None, target })
 }
 
@@ -92,7 +94,8 @@ fn an_underflow_is_counted_and_stops_no_replica() {
 #[test]
 fn a_round_is_seen_at_its_own_entry_amid_others() {
     let (_, mut catalog, mut log) = pinned();
-    let (reader, seen) = (catalog.reader(), Arc::new(Mutex::new(Vec::new())));
+    let reader = catalog.reader();
+    let seen = Arc::new(Mutex::new(Vec::new()));
     let noted = Arc::clone(&seen);
     let hook: Arc<dyn Fn() + Send + Sync> =
         Arc::new(move || noted.lock().push(reader.export().unwrap().manifest().state.position));
@@ -114,7 +117,8 @@ fn an_alarm_holds_the_gc_once_all_members_know_the_rule() {
 
 #[test]
 fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.limit_pins(crate::PinLimits { dag_nodes_max: 100, links_max: 100 });
     for hundred in 0..50 {
         catalog.apply_one(&log.commands((hundred * 100..hundred * 100 + 100).map(put))).unwrap();
@@ -134,7 +138,8 @@ fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
 
 #[test]
 fn a_check_that_forgets_parents_does_not_follow_every_path() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands((0..62).map(put))).unwrap();
     // Twenty diamonds in a row have 2^20 paths.
     for top in (0..60).step_by(3) {

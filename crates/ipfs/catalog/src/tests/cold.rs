@@ -106,7 +106,8 @@ impl Bench {
 
 #[test]
 fn an_inherited_pack_needs_a_free_past_id_and_replaces_no_copy_before_its_adoption() {
-    let (mut bench, label) = (Bench::new(), Label::new("f").unwrap());
+    let mut bench = Bench::new();
+    let label = Label::new("f").unwrap();
     let take = TakeOver { folder: label.clone(), holder: label, epoch: Epoch(5), former: vec![Epoch(0)], time: 900 };
     bench.done(take.clone());
     let written = BlockTotals { blocks: 1, bytes: 101 };
@@ -125,9 +126,11 @@ fn an_inherited_pack_needs_a_free_past_id_and_replaces_no_copy_before_its_adopti
 
 #[test]
 fn no_upload_to_the_old_prefix_counts_during_a_move_or_after_it() {
-    let (mut bench, address) = (Bench::new(), Label::new("s3://copy").unwrap());
+    let mut bench = Bench::new();
+    let address = Label::new("s3://copy").unwrap();
     let begin = BeginMove { folder: Label::new("f").unwrap(), id: 8, address: address.clone() };
-    let (pack, cancelled) = (bench.open_pack(&[1, 2]), bench.done(begin.clone()));
+    let pack = bench.open_pack(&[1, 2]);
+    let cancelled = bench.done(begin.clone());
     bench.refused(Locate(pack, offsets(&[1])));
     bench.done(Attach(cancelled));
     bench.done(Locate(pack, offsets(&[1])));
@@ -181,7 +184,8 @@ fn a_put_raises_the_needed_entry_a_repack_keeps_it_and_damage_forbids_eviction()
 #[test]
 fn a_pack_is_condemned_only_without_live_blocks_and_checkpoints() {
     let mut bench = Bench::new();
-    let (open, pack) = (bench.open_pack(&[1]), bench.pack(&[1]));
+    let open = bench.open_pack(&[1]);
+    let pack = bench.pack(&[1]);
     bench.refused(Condemn(open, 0));
     bench.refused(Condemn(pack, 0));
     let old = bench.checkpoint();
@@ -224,7 +228,9 @@ fn a_dropped_checkpoint_is_never_completed_and_times_of_checkpoints_grow() {
 fn a_purge_takes_packs_with_earlier_deletes_and_refuses_uploads_of_earlier_states() {
     let mut bench = Bench::new();
     bench.basic([put(4)]);
-    let (hit, whole, seen) = (bench.pack(&[1]), bench.pack(&[2]), CommandPosition::end_of(bench.log.position.index));
+    let hit = bench.pack(&[1]);
+    let whole = bench.pack(&[2]);
+    let seen = CommandPosition::end_of(bench.log.position.index);
     bench.basic([delete(1), delete(4)]);
     let late = bench.done(reserve(&[4], seen));
     bench.done(WantPurge);
@@ -281,7 +287,8 @@ fn a_detachment_ends_evictions_and_only_its_own_responses_end_it() {
 
 #[test]
 fn a_snapshot_in_the_other_slot_keeps_the_copies_that_it_needs() {
-    let (mut behind, mut ahead) = (Bench::new(), Bench::new());
+    let mut behind = Bench::new();
+    let mut ahead = Bench::new();
     behind.pack(&[1, 2]);
     ahead.pack(&[1, 2]);
     ahead.basic([delete(1), put(1)]);
@@ -311,8 +318,8 @@ fn a_dump_has_no_trace_of_the_bucket() {
 
 #[test]
 fn commands_and_records_are_read_and_written_as_ever() {
-    let (stamp, report) =
-        (CommandPosition(300), Report { node: NodeId(2), is_ready: true, trouble: Label::new("t").ok() });
+    let stamp = CommandPosition(300);
+    let report = Report { node: NodeId(2), is_ready: true, trouble: Label::new("t").ok() };
     let commands = [
         Propose(Label::new("s3://b").unwrap()),
         Report(stamp, report.clone()),
@@ -361,7 +368,8 @@ fn a_block_that_is_located_before_the_backfill_is_never_queued() {
     bench.pack(&[1]);
     let names = [1, 2, 3].map(name);
     bench.done(Enqueue(Names::new(names.to_vec()).unwrap(), BackfillProgress::Done));
-    let (tier, reader) = (bench.tier(), bench.catalog.reader());
+    let tier = bench.tier();
+    let reader = bench.catalog.reader();
     let locations = reader.locations(&names).unwrap();
     assert!(
         matches!(locations[..], [Some(TierLocation::Packed { .. }), Some(TierLocation::Queued { .. }), None]),

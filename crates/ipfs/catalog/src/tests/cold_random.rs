@@ -21,7 +21,8 @@ fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Ent
     let mut log = Log::new();
     let entry = |&(kind, choice): &(u8, u64)| {
         let (tier, packs, _) = image(catalog);
-        let (since, block) = (tier.map_or(CommandPosition::ZERO, |tier| tier.since), choice % 6);
+        let since = tier.map_or(CommandPosition::ZERO, |tier| tier.since);
+        let block = choice % 6;
         let pack = packs.iter().rev().nth(choice as usize % 2).map_or(CommandPosition::ZERO, |pack| pack.id);
         let request: Request = match kind {
             0..6 => put(block).into(),
@@ -57,7 +58,8 @@ fn image(catalog: &Catalog<MemoryTable>) -> (Option<BucketTier>, Vec<PackRecord>
 
 fn check_totals(catalog: &Catalog<MemoryTable>) {
     let (tier, packs, contents) = image(catalog);
-    let (tier, reader) = (tier.unwrap_or_default(), catalog.reader());
+    let tier = tier.unwrap_or_default();
+    let reader = catalog.reader();
     let amount = |blocks: &[TieredBlock]| BlockTotals {
         blocks: blocks.len() as u64,
         bytes: blocks.iter().map(|block| u64::from(block.length)).sum(),
@@ -70,7 +72,8 @@ fn check_totals(catalog: &Catalog<MemoryTable>) {
         assert!(blocks.is_empty() || !matches!(pack.state, PackState::Condemned { .. }));
     }
     for block in contents.concat() {
-        let (row, location) = (reader.visible(&block.name).unwrap().value, reader.location(&block.name).unwrap().value);
+        let row = reader.visible(&block.name).unwrap().value;
+        let location = reader.location(&block.name).unwrap().value;
         assert_eq!(location.unwrap().of(block.name, row.unwrap().length), block);
     }
     if tier.backfill == BackfillProgress::Done {
@@ -86,10 +89,12 @@ proptest! {
         choices in proptest::collection::vec((0..32_u8, 0..60_u64), 1..150),
         group in 1..40_usize,
     ) {
-        let (singly, together) = (MemoryTable::new(), MemoryTable::new());
+        let singly = MemoryTable::new();
+        let together = MemoryTable::new();
         let mut catalog = open(&singly);
         let entries = history(&mut catalog, &choices);
-        let (mut grouped, mut copy) = (open(&together), open(&MemoryTable::new()));
+        let mut grouped = open(&together);
+        let mut copy = open(&MemoryTable::new());
         let (first, rest) = entries.split_at(group.min(entries.len()));
         grouped.apply(first, |_| None).unwrap();
         take_over(&mut copy, &grouped);

@@ -56,14 +56,16 @@ fn collect(block: u64) -> Command {
 
 /// The outcomes of the commands, with one entry per command.
 fn come_to(commands: impl IntoIterator<Item = Command>) -> Vec<Outcome> {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let apply = |command| outcomes(&catalog.apply_one(&log.commands([command])).unwrap());
     commands.into_iter().flat_map(apply).collect()
 }
 
 #[test]
 fn a_recursive_pin_holds_everything_that_its_root_leads_to_and_nothing_else() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let dag = [link(node(1), [node(2), leaf(3)]), link(node(2), [leaf(3), leaf(4)]), pin(node(1))];
     catalog.apply_one(&log.commands((1..=5).map(put).chain(dag))).unwrap();
     let applied = catalog.apply_one(&log.commands((1..=5).map(delete))).unwrap();
@@ -132,7 +134,8 @@ fn a_pin_that_was_not_set_holds_nothing() {
 
 #[test]
 fn what_two_pins_cover_is_held_until_both_are_taken_away() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let dag = [link(node(1), [leaf(3)]), link(node(2), [leaf(3)]), pin(node(1)), pin(node(2)), pin_directly(leaf(3))];
     catalog.apply_one(&log.commands((1..=3).map(put).chain(dag))).unwrap();
     let block_refs = catalog.reader().block_refs(&name(3)).unwrap().value.unwrap();
@@ -156,7 +159,8 @@ fn what_two_pins_cover_is_held_until_both_are_taken_away() {
 /// Pins count blocks, not vertices or paths.
 #[test]
 fn a_pin_holds_a_block_once_however_often_it_leads_there() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let dag = [
         link(node(1), [node(2), leaf(2), leaf(3), node(4)]),
         link(node(2), [leaf(3)]),
@@ -174,7 +178,8 @@ fn a_pin_holds_a_block_once_however_often_it_leads_there() {
 
 #[test]
 fn the_first_word_on_what_a_block_links_to_stands_until_the_block_goes() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let commands = [
         link(node(1), [leaf(2)]),
         put(1),
@@ -221,7 +226,8 @@ fn a_block_is_read_under_so_many_codecs_and_no_more() {
 fn a_pin_covers_so_much_and_no_more() {
     let limits = PinLimits { dag_nodes_max: 4, links_max: 5 };
     let dag = |children: u64| {
-        let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+        let mut catalog = open(&MemoryTable::new());
+        let mut log = Log::new();
         catalog.limit_pins(limits);
         let first = link(node(0), (1..=children).map(node));
         let others = (1..=children).map(|child| link(node(child), [node(0)]));
@@ -236,7 +242,8 @@ fn a_pin_covers_so_much_and_no_more() {
     assert_eq!(dag(3), (vec![Outcome::TooLarge, Outcome::Pinned], DagCompleteness::TooLarge));
 
     let flat = |children: u64, visible: u64| {
-        let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+        let mut catalog = open(&MemoryTable::new());
+        let mut log = Log::new();
         catalog.limit_pins(limits);
         let commands = (0..=visible).map(put).chain([link(node(0), (1..=children).map(leaf)), pin(node(0))]);
         outcomes(&catalog.apply_one(&log.commands(commands)).unwrap()).pop().unwrap()
@@ -247,7 +254,8 @@ fn a_pin_covers_so_much_and_no_more() {
 
 #[test]
 fn what_is_missing_is_named_nearest_to_the_root_first() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let reach = |catalog: &crate::Catalog<MemoryTable>, limit| catalog.reader().reach(node(1), limit).unwrap();
     let missing = |missing: &[MissingDagNode]| DagCompleteness::Incomplete { missing: missing.to_vec() };
     let no_block = |dag_node| MissingDagNode { dag_node, lack: MissingPart::Block };
@@ -264,13 +272,15 @@ fn what_is_missing_is_named_nearest_to_the_root_first() {
 
 #[test]
 fn a_collector_is_shown_every_block_that_no_pin_covers() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let dag = [link(node(1), (2..=9).map(leaf)), pin(node(1)), link(node(12), [])];
     catalog.apply_one(&log.commands((1..=20).map(put).chain(dag))).unwrap();
     let mut expected: Vec<_> = (10..=20).map(name).collect();
     expected.sort();
     for limit in [1, 3, LIST_LIMIT_MAX] {
-        let (mut found, mut after) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut after = None;
         loop {
             let page = catalog.reader().collectable(after, limit).unwrap();
             assert_eq!(page.position.index, LogIndex(1));
@@ -287,7 +297,8 @@ fn a_collector_is_shown_every_block_that_no_pin_covers() {
 
 #[test]
 fn a_pin_is_set_once_in_a_session() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands([Command::OpenSession, put(1)])).unwrap();
     let first = catalog.apply_one(&log.commands([in_session(1, 1, 1, pin(leaf(1)))])).unwrap();
     let second = catalog.apply_one(&log.commands([unpin(leaf(1)).into(), in_session(1, 1, 1, pin(leaf(1)))])).unwrap();
@@ -339,7 +350,8 @@ proptest! {
 /// Without this coverage, the comparison with the model would prove less than it seems.
 #[test]
 fn histories_come_to_every_outcome_of_imports_links_and_pins() {
-    let (mut rng, mut met) = (TestRunner::deterministic(), BTreeSet::new());
+    let mut rng = TestRunner::deterministic();
+    let mut met = BTreeSet::new();
     for _ in 0..1_000 {
         let (choices, limits) = (choices(), limits()).new_tree(&mut rng).unwrap().current();
         met.extend(Model::of(&history(&choices), limits).outcomes.concat().into_iter().map(|settled| settled.outcome));

@@ -10,7 +10,8 @@ use blockraft_table::memory::{Fault, MemoryTable};
 
 #[test]
 fn a_flush_covers_what_was_applied_before_it_and_no_more() {
-    let (table, mut log) = (MemoryTable::new(), Log::new());
+    let table = MemoryTable::new();
+    let mut log = Log::new();
     let mut catalog = open(&table);
     let flusher = catalog.flusher();
     assert_eq!(flusher.flushed(), Position::ZERO);
@@ -37,12 +38,14 @@ fn what_an_opened_table_holds_is_durable() {
 
 #[test]
 fn a_failed_write_stops_the_catalog_for_good() {
-    let (table, mut log) = (MemoryTable::new(), Log::new());
+    let table = MemoryTable::new();
+    let mut log = Log::new();
     let mut catalog = open(&table);
     catalog.apply_one(&log.commands([put(1)])).unwrap();
     let before = image(&catalog);
     table.inject(Fault::Write);
-    let (second, third) = (log.commands([put(2)]), log.commands([put(3)]));
+    let second = log.commands([put(2)]);
+    let third = log.commands([put(3)]);
     let refusal = catalog.apply(&[second.clone(), third], |_| None).unwrap_err();
     let named = Position { term: Term(1), index: LogIndex(3) };
     assert!(matches!(refusal, ApplyError::Write { position, .. } if position == named), "{refusal}");
@@ -53,7 +56,8 @@ fn a_failed_write_stops_the_catalog_for_good() {
 
 #[test]
 fn a_failed_flush_is_never_tried_again_and_stops_applying() {
-    let (table, mut log) = (MemoryTable::new(), Log::new());
+    let table = MemoryTable::new();
+    let mut log = Log::new();
     let mut catalog = open(&table);
     catalog.apply_one(&log.commands([put(1)])).unwrap();
     table.inject(Fault::Flush);
@@ -66,7 +70,8 @@ fn a_failed_flush_is_never_tried_again_and_stops_applying() {
 
 #[test]
 fn a_failed_read_applies_nothing_and_may_be_repeated() {
-    let (table, mut log) = (MemoryTable::new(), Log::new());
+    let table = MemoryTable::new();
+    let mut log = Log::new();
     let mut catalog = open(&table);
     let entry = log.commands([put(1)]);
     table.inject(Fault::Read);

@@ -24,7 +24,8 @@ struct Upload {
 impl Upload {
     /// The root has `shards` shards, each with 200 shards of 1 to 7 dag-pb files, as in a directory of 250,000 files.
     fn of_directory(shards: u64) -> Self {
-        let (mut upload, mut last) = (Self::default(), 0);
+        let mut upload = Self::default();
+        let mut last = 0;
         let mut add = |links: Vec<DagNodeId>| {
             last += 1;
             upload.add(last, links)
@@ -64,14 +65,17 @@ fn begin_pin<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, root: DagNodeId)
 fn the_pin_of_a_directory_reads_its_records_in_sorted_batches() {
     let mut failures = Vec::new();
     for shards in [2, 20] {
-        let (table, Upload { puts, links }) = (Counted::default(), Upload::of_directory(shards));
+        let table = Counted::default();
+        let Upload { puts, links } = Upload::of_directory(shards);
         let reads = Arc::clone(&table.reads);
-        let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+        let mut catalog = Catalog::open(table, GROUP, GENESIS).unwrap();
+        let mut log = Log::new();
         let mut check = |job: &str, keys_max: f64, calls_max: f64| {
             let per_block = |count: usize| count as f64 / puts.len() as f64;
             let [keys, calls, unsorted] =
                 [&reads.lookups, &reads.calls, &reads.unsorted].map(|count| count.swap(0, Ordering::Relaxed));
-            let (keys, calls) = (per_block(keys), per_block(calls));
+            let keys = per_block(keys);
+            let calls = per_block(calls);
             let counts = format!("{shards} shards, {job}: {keys:.2} keys in {calls:.3} calls, {unsorted} unsorted");
             println!("{counts}");
             failures.extend((keys > keys_max || calls > calls_max || unsorted > 0).then_some(counts));
@@ -103,8 +107,11 @@ fn only_dag_nodes_without_recorded_links_are_unlinked() {
 /// Members of different releases apply the same log. The digest is that of release 0.7.0.
 #[test]
 fn reading_ahead_changes_no_byte_of_the_table() {
-    let (table, mut log, mut upload) = (MemoryTable::new(), Log::new(), Upload::of_directory(3));
-    let (mut catalog, mut digests) = (open(&table), Vec::new());
+    let table = MemoryTable::new();
+    let mut log = Log::new();
+    let mut upload = Upload::of_directory(3);
+    let mut catalog = open(&table);
+    let mut digests = Vec::new();
     // The second root shares subtrees and files with the first, and has some of the files under another codec too.
     let other = upload.add(10_000, (1..1_500).step_by(3).map(node).chain((1..40).map(leaf)).collect());
     let every = |commands: &[Command], first| commands.iter().skip(first).step_by(2).cloned().collect::<Vec<_>>();

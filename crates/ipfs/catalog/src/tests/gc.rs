@@ -193,7 +193,8 @@ pub(super) fn an_import_keeps_a_block_whose_last_pin_is_taken_away() {
         cluster.put(block);
     }
     cluster.basic(link(node(1), [leaf(2)]));
-    let (root, mode) = (node(1), PinMode::Recursive);
+    let root = node(1);
+    let mode = PinMode::Recursive;
     cluster.basic(Command::Pin { root, mode });
     cluster.dag(open_pin(leaf(3), mode, "a"));
     let pin = pin_id(cluster.log.position.index.0, 0);
@@ -212,7 +213,8 @@ pub(super) fn an_import_keeps_a_block_whose_last_pin_is_taken_away() {
 fn the_age_of_a_block_begins_anew_when_the_last_pin_is_taken_away() {
     let mut cluster = Cluster::that_collects();
     cluster.put(1);
-    let (root, mode) = (leaf(1), PinMode::Direct);
+    let root = leaf(1);
+    let mode = PinMode::Direct;
     cluster.basic(Command::Pin { root, mode });
     let before = cluster.log.position.index.0 + 1;
     cluster.basic(Command::Unpin { root, mode });

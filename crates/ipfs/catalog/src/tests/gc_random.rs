@@ -30,8 +30,11 @@ struct Simulation {
 
 impl Simulation {
     fn new() -> Self {
-        let (newest, node) = (open(&MemoryTable::new()), open(&MemoryTable::new()));
-        let (ahead, found, looks) = (Vec::new(), BTreeMap::new(), Vec::new());
+        let newest = open(&MemoryTable::new());
+        let node = open(&MemoryTable::new());
+        let ahead = Vec::new();
+        let found = BTreeMap::new();
+        let looks = Vec::new();
         Self { newest, node, log: Log::new(), ahead, found, looks }
     }
 

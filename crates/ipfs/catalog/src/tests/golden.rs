@@ -57,7 +57,8 @@ fn a_batch_of_version_3_is_read_and_written_as_ever() {
 #[test]
 fn a_table_with_dags_and_imports_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
+    let mut catalog = open(&table);
+    let mut log = Log::with_old_batches();
     let root = dag_node(1, Codec::DAG_PB);
     let links = DagLinks::new([dag_node(2, Codec::RAW)]).unwrap();
     let link = Command::Link { parent: root, links };
@@ -68,7 +69,8 @@ fn a_table_with_dags_and_imports_is_read_and_written_as_ever() {
     assert_eq!(image(&open(&table)), image(&catalog));
 
     let export = catalog.reader().export().map(|export| (export.rows(None, 9), export.clients())).unwrap();
-    let (rows, clients) = (export.0.unwrap().rows, export.1.unwrap());
+    let rows = export.0.unwrap().rows;
+    let clients = export.1.unwrap();
     let golden: Vec<&str> = include_str!("golden/snapshot.v1.hex").lines().collect();
     let refs_records: Vec<String> = rows.iter().map(|row| hex(&row.block_refs)).collect();
     assert_eq!(
@@ -100,7 +102,8 @@ fn state_records_of_all_versions_are_read_and_the_newest_is_written() {
 #[test]
 fn a_table_with_sessions_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
+    let mut catalog = open(&table);
+    let mut log = Log::with_old_batches();
     let second = in_session(1, 2, 1, put(1));
     catalog.apply_one(&log.commands([Command::OpenSession, Command::OpenSession, put(1)])).unwrap();
     catalog.apply_one(&log.commands([in_session(1, 1, 0, delete(1)), second, in_session(1, 4, 1, delete(3))])).unwrap();
@@ -116,7 +119,8 @@ fn a_table_with_sessions_is_read_and_written_as_ever() {
 #[test]
 fn a_table_of_version_1_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
+    let mut catalog = open(&table);
+    let mut log = Log::with_old_batches();
     log.position.term = Term(300);
     catalog.apply(&[log.commands([put(1), put(3)]), log.blank()], |_| None).unwrap();
     let golden: Vec<&str> = include_str!("golden/table.v1.hex").lines().collect();
@@ -132,12 +136,15 @@ fn a_table_of_version_1_is_read_and_written_as_ever() {
 #[test]
 fn a_table_that_took_a_snapshot_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut source, mut log) = (open(&table), open(&MemoryTable::new()), Log::with_old_batches());
+    let mut catalog = open(&table);
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::with_old_batches();
     let first = log.commands([put(1), put(3)]);
     catalog.apply_one(&first).unwrap();
     source.apply(&[first, log.blank()], |_| None).unwrap();
     let state = source.state();
-    let (position, chain) = (state.position, state.chain);
+    let position = state.position;
+    let chain = state.chain;
     let voter = (NodeId(4), Incarnation::from_bytes([4; 16]));
     let membership = Some((LogIndex(1), Membership::of_voters([voter])));
     let manifest = SnapshotManifest { state, membership };

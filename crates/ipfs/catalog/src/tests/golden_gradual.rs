@@ -47,7 +47,8 @@ fn a_batch_of_version_4_is_read_and_written_as_ever() {
 #[test]
 fn a_table_with_gradual_pins_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
+    let mut catalog = open(&table);
+    let mut log = Log::with_old_batches();
     catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2), leaf(3)])])).unwrap();
     carry_out(&mut catalog, log.commands(commands()));
     let golden: Vec<&str> = include_str!("golden/table-with-gradual-pins.v4.hex").lines().collect();
@@ -66,7 +67,8 @@ fn commands_and_records_of_collections_are_read_and_written_as_ever() {
         [DagCommand::CollectOlder { names: names(), before: LogIndex(300) }, DagCommand::Renew { names: names() }];
     check_batch(include_str!("golden/collections.v4.hex"), &commands.map(Request::from));
 
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     carry_out(&mut catalog, log.commands([DagCommand::CollectOlder { names: names(), before: LogIndex(1) }]));
     let records = pin_records(&catalog);
     assert_eq!(records.iter().map(|record| hex(&record.value)).collect::<Vec<_>>(), ["02000000000001"]);

@@ -139,7 +139,8 @@ fn a_pin_holds_what_is_there_says_what_lacks_and_goes_on_when_that_arrives() {
     dag(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 17 }));
     assert_eq!(basic(&mut catalog, &mut log, delete(20)), Outcome::HeldByPin);
-    let (mut lacking, mut after) = (Vec::new(), None);
+    let mut lacking = Vec::new();
+    let mut after = None;
     loop {
         let page = catalog.reader().lacking(&pin, after, 4).unwrap().value;
         lacking.extend(page.items);
@@ -183,7 +184,9 @@ fn a_pin_waits_for_links_too() {
 
 #[test]
 fn the_missing_parts_are_listed_without_decoding_links() {
-    let (table, mut log, pin) = (MemoryTable::new(), Log::new(), pin_id(1, 0));
+    let table = MemoryTable::new();
+    let mut log = Log::new();
+    let pin = pin_id(1, 0);
     let mut catalog = open(&table);
     dag(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }));
@@ -231,7 +234,8 @@ fn a_reader_learns_which_pins_changed_since_an_earlier_look() {
     let reader = catalog.reader();
     let first = reader.changed_pins(None);
     assert_eq!(first.pins, Some([].into()));
-    let (one, other) = (pin_id(1, 0), pin_id(2, 0));
+    let one = pin_id(1, 0);
+    let other = pin_id(2, 0);
     dag(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "one"));
     dag(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "other"));
     let opened = reader.changed_pins(Some(first.seen));
@@ -285,7 +289,9 @@ fn gradual_and_immediate_pins_hold_a_block_together_and_are_listed_together() {
     let (mut catalog, mut log) = step_by_step();
     let immediate = Command::Pin { root: node(1), mode: PinMode::Recursive };
     catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2)]), immediate])).unwrap();
-    let (first, second, third) = (pin_id(2, 0), pin_id(2, 1), pin_id(2, 2));
+    let first = pin_id(2, 0);
+    let second = pin_id(2, 1);
+    let third = pin_id(2, 2);
     let opened = [(node(1), "a"), (node(1), "b"), (leaf(2), "")];
     carry_out(&mut catalog, log.commands(opened.map(|(root, name)| open_pin(root, PinMode::Recursive, name))));
     for pin in [first, second, third] {
@@ -301,7 +307,8 @@ fn gradual_and_immediate_pins_hold_a_block_together_and_are_listed_together() {
     assert_eq!((page, holders(next, 2)), (vec![first, second], (vec![third], None)));
 
     for limit in [1, 2, 100] {
-        let (mut listed, mut after) = (Vec::new(), None::<PinCursor>);
+        let mut listed = Vec::new();
+        let mut after = None::<PinCursor>;
         loop {
             let page = catalog.reader().pins(after, limit).unwrap().value;
             listed.extend(page.items.into_iter().map(|pin| match pin {
@@ -329,7 +336,8 @@ fn gradual_and_immediate_pins_hold_a_block_together_and_are_listed_together() {
 #[test]
 fn a_pin_is_opened_once_however_often_it_is_asked_for() {
     let (mut catalog, mut log) = step_by_step();
-    let (pin, command) = (pin_id(1, 0), open_pin(node(1), PinMode::Recursive, "a"));
+    let pin = pin_id(1, 0);
+    let command = open_pin(node(1), PinMode::Recursive, "a");
     assert_eq!(dag(&mut catalog, &mut log, command.clone()), DagOutcome::PinOpened { pin });
     assert_eq!(dag(&mut catalog, &mut log, command.clone()), DagOutcome::PinExists { pin });
     let name = Label::new("a").unwrap();

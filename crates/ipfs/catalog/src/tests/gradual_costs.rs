@@ -100,7 +100,8 @@ fn a_step_costs_the_same_in_a_small_and_in_a_large_dag() {
     let most = |nodes| {
         let table = Counted::default();
         let rows = Arc::clone(&table.rows);
-        let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+        let mut catalog = Catalog::open(table, GROUP, GENESIS).unwrap();
+        let mut log = Log::new();
         catalog.limit_steps(StepLimits { dag_nodes_max: 8, links_max: 40 });
         two_levels(&mut catalog, &mut log, nodes, 5);
         dag(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
@@ -122,7 +123,8 @@ fn a_step_costs_the_same_in_a_small_and_in_a_large_dag() {
         }
         most
     };
-    let (small, large) = (most(50), most(1_000));
+    let small = most(50);
+    let large = most(1_000);
     assert!(large <= small + small / 10, "{small} rows, and {large}");
     // For each vertex 13 rows and for each link 4.
     assert!(large <= 20 + 8 * 13 + 45 * 4, "{large} rows");
@@ -136,8 +138,10 @@ fn a_pin_and_its_release_look_up_each_record_of_a_block_once() {
     for (command, budgets) in cases {
         for nodes in [10, 40] {
             let table = Counted::default();
-            let (reads, blocks) = (Arc::clone(&table.reads), nodes * 100);
-            let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+            let reads = Arc::clone(&table.reads);
+            let blocks = nodes * 100;
+            let mut catalog = Catalog::open(table, GROUP, GENESIS).unwrap();
+            let mut log = Log::new();
             two_levels(&mut catalog, &mut log, nodes as u64, 99);
             let take = || [&reads.lookups, &reads.scans].map(|count| count.swap(0, Ordering::Relaxed));
             take();
@@ -157,7 +161,8 @@ fn a_pin_and_its_release_look_up_each_record_of_a_block_once() {
 #[test]
 fn a_large_pin_is_filled_and_released() {
     let branches = sized(100, 1_000);
-    let (mut catalog, mut log) = (Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap(), Log::new());
+    let mut catalog = Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap();
+    let mut log = Log::new();
     two_levels(&mut catalog, &mut log, branches, 199);
     catalog.flusher().flush().unwrap();
     dag(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
@@ -178,7 +183,8 @@ fn the_pins_of_a_block_and_a_page_cost_the_same_with_ten_times_the_pins() {
     let costs = |pins: u64| {
         let table = Counted::default();
         let rows = Arc::clone(&table.rows);
-        let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+        let mut catalog = Catalog::open(table, GROUP, GENESIS).unwrap();
+        let mut log = Log::new();
         two_levels(&mut catalog, &mut log, pins, 1);
         for root in 1..=pins {
             dag(&mut catalog, &mut log, open_pin(node(root), PinMode::Recursive, ""));

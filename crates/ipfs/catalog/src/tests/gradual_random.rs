@@ -35,7 +35,9 @@ struct Model {
 impl Model {
     /// The vertices below a root whose blocks and links are present, and the other vertices that these lead to.
     fn reach(&self, root: DagNodeId, mode: PinMode) -> (BTreeSet<DagNodeId>, BTreeSet<DagNodeId>) {
-        let (mut found, mut lacking, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![root]);
+        let mut found = BTreeSet::new();
+        let mut lacking = BTreeSet::new();
+        let mut ahead = vec![root];
         while let Some(dag_node) = ahead.pop() {
             let is_visible = self.blocks.iter().any(|block| name(*block) == dag_node.multihash);
             let is_leaf = dag_node.is_raw() || mode == PinMode::Direct;
@@ -173,8 +175,11 @@ proptest! {
             catalog.limit_steps(StepLimits { dag_nodes_max, links_max });
             catalog
         };
-        let (mut catalog, mut log, mut model) = (limited(), Log::new(), Model::default());
-        let (mut behind, mut entries) = (limited(), Vec::new());
+        let mut catalog = limited();
+        let mut log = Log::new();
+        let mut model = Model::default();
+        let mut behind = limited();
+        let mut entries = Vec::new();
         for (number, choices) in choices.chunks(3).enumerate() {
             let pins: Vec<PinId> = model.pins.keys().copied().collect();
             let requests: Vec<Request> = choices.iter().map(|choice| command(*choice, &pins)).collect();

@@ -13,7 +13,8 @@ use crate::transfer::snapshot::SnapshotImportError;
 use blockraft_table::memory::MemoryTable;
 
 fn pinned() -> (Catalog<MemoryTable>, Log) {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2), leaf(3)])])).unwrap();
     dag(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "a"));
     settle(&mut catalog, &mut log, pin_id(2, 0));
@@ -62,7 +63,8 @@ fn records_of_an_import_that_broke_off_are_in_no_later_one() {
     import(&mut importer, &chunks);
     importer.put_pins(&pin_records(&source)[..3]).unwrap();
     importer.restart();
-    let (mut other, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut other = open(&MemoryTable::new());
+    let mut log = Log::new();
     other.apply_one(&log.commands([put(2)])).unwrap();
     take_over(&mut target, &other);
     assert_eq!(image(&target), image(&other));

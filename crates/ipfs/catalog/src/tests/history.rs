@@ -157,7 +157,8 @@ pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
 
 /// A command about `imports`, links or pins, for the entry at `now`.
 fn dag_command(imports: &[ImportId], kind: u8, choice: u8, now: LogIndex) -> Command {
-    let (block, further) = (u64::from(choice) % 6, u64::from(choice / 6));
+    let block = u64::from(choice) % 6;
+    let further = u64::from(choice / 6);
     let multihash = name(block);
     let codec = [Codec::DAG_PB, Codec::DAG_PB, Codec::DAG_PB, Codec::RAW, Codec::DAG_CBOR, Codec::CBOR, Codec::JSON];
     let codec = |n: u64| codec.get(n as usize).copied().unwrap_or(Codec::DAG_JSON);
@@ -187,7 +188,8 @@ pub(super) fn open(table: &MemoryTable) -> Catalog<MemoryTable> {
 
 /// The full content of a replica: two replicas with equal images are equal.
 pub(super) fn image<T: Table>(catalog: &Catalog<T>) -> Image {
-    let (mut rows, mut after) = (BTreeMap::<Multihash, BlockRecord>::new(), None);
+    let mut rows = BTreeMap::<Multihash, BlockRecord>::new();
+    let mut after = None;
     loop {
         let page = catalog.reader().list(after, 5).unwrap().value;
         rows.extend(page.rows);
@@ -213,7 +215,8 @@ pub(super) struct Image {
 /// All records of gradual pins, in pages of three.
 pub(super) fn pin_records<T: Table>(catalog: &Catalog<T>) -> Vec<PinRecord> {
     let reader = catalog.reader();
-    let (mut records, mut after) = (Vec::new(), None);
+    let mut records = Vec::new();
+    let mut after = None;
     let Ok(export) = reader.export() else { return records };
     loop {
         let page = export.pins(after.as_deref(), 3).unwrap();

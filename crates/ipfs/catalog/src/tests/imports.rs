@@ -28,7 +28,8 @@ fn collect(block: u64) -> Command {
 
 /// The outcomes of the commands, with one entry per command.
 fn come_to(commands: impl IntoIterator<Item = Command>) -> Vec<Outcome> {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let apply = |command| outcomes(&catalog.apply_one(&log.commands([command])).unwrap());
     commands.into_iter().flat_map(apply).collect()
 }
@@ -89,7 +90,8 @@ fn what_is_not_open_can_be_neither_kept_nor_ended() {
 #[test]
 fn so_many_imports_are_open_and_no_more() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::new());
+    let mut catalog = open(&table);
+    let mut log = Log::new();
     let applied = catalog.apply_one(&log.commands(vec![Command::OpenImport; IMPORTS_MAX + 1])).unwrap();
     let (opened, refused) = (vec![Outcome::ImportOpened; IMPORTS_MAX], vec![Outcome::ImportsFull]);
     assert_eq!(outcomes(&applied), [opened, refused].concat());
@@ -108,7 +110,8 @@ fn so_many_imports_are_open_and_no_more() {
 #[test]
 fn a_restart_remembers_when_an_import_was_kept() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::new());
+    let mut catalog = open(&table);
+    let mut log = Log::new();
     catalog.apply_one(&log.commands([Command::OpenImport])).unwrap();
     catalog.apply_one(&log.commands([keep(FIRST)])).unwrap();
     let mut catalog = open(&table);

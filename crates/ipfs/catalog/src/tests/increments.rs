@@ -67,7 +67,8 @@ impl Bench {
         let stored = |page: Result<DumpPage, _>| DumpPage::decode(&Result::unwrap(page).encode()).unwrap();
         layers.push(self.catalog.reader().export().unwrap().increment(since).map(stored).collect());
         let mut sources: Vec<_> = layers.iter().map(|layer| layer.iter().cloned()).collect();
-        let (mut merge, mut pages) = (DumpMerger::new(layers.len()), Vec::new());
+        let mut merge = DumpMerger::new(layers.len());
+        let mut pages = Vec::new();
         loop {
             match merge.step().unwrap() {
                 MergeStep::Needs(layer) => merge.feed(sources[layer].next()).unwrap(),
@@ -114,14 +115,16 @@ fn an_increment_costs_the_change() {
 
 #[test]
 fn the_journal_begins_at_the_newest_checkpoint_or_snapshot() {
-    let (mut bench, mut other) = (Bench::new(100), Bench::new(100));
+    let mut bench = Bench::new(100);
+    let mut other = Bench::new(100);
     let knows = |bench: &Bench, since| bench.catalog.reader().knows_changes(since).unwrap();
     let start = bench.index();
     bench.catalog.apply_one(&bench.log.commands([put(200)])).unwrap();
     assert!(knows(&bench, start) && !knows(&bench, LogIndex(1)));
 
     install_from(&mut other.catalog, &bench.catalog);
-    let (installed, entry) = (other.index(), bench.log.commands([put(201)]));
+    let installed = other.index();
+    let entry = bench.log.commands([put(201)]);
     bench.catalog.apply_one(&entry).unwrap();
     other.catalog.apply_one(&entry).unwrap();
     assert!(knows(&other, installed) && !knows(&other, start));
@@ -136,7 +139,8 @@ fn the_journal_begins_at_the_newest_checkpoint_or_snapshot() {
 #[test]
 fn no_increment_begins_inside_a_batch() {
     let mut bench = Bench::new(0);
-    let (start, entries) = (bench.index(), [put(1), delete(1)].map(|command| bench.log.commands([command])));
+    let start = bench.index();
+    let entries = [put(1), delete(1)].map(|command| bench.log.commands([command]));
     bench.catalog.apply(&entries, |_| None).unwrap();
     let knows = |since| bench.catalog.reader().knows_changes(since).unwrap();
     assert_eq!([start, start.next(), bench.index()].map(knows), [true, false, true]);
@@ -161,11 +165,12 @@ fn bases_and_the_oldest_point_never_go_back_and_the_newest_point_stays() {
 
 #[test]
 fn no_increment_reaches_across_the_start_or_the_end_of_an_alarm() {
-    let (mut bench, set) = (Bench::new(0), ReferenceTarget::of_record(&()).ok());
+    let mut bench = Bench::new(0);
+    let set = ReferenceTarget::of_record(&()).ok();
     for name in [AUDIT_ALARM, "other"] {
         for (expected, target) in [(None, set.clone()), (set.clone(), None)] {
-            let (since, change) =
-                (bench.index(), ReferenceChange { name: Label::new(name).unwrap(), expected, target });
+            let since = bench.index();
+            let change = ReferenceChange { name: Label::new(name).unwrap(), expected, target };
             let outcome = dag(&mut bench.catalog, &mut bench.log, DagCommand::MoveReference(change));
             assert_eq!(outcome, DagOutcome::ReferenceMoved);
             assert_eq!(open(&bench.table).reader().knows_changes(since).unwrap(), name != AUDIT_ALARM);

@@ -66,7 +66,8 @@ impl Fixture {
 
     /// The leaves with a pin under the name of the versions.
     fn kept(&self) -> Vec<u64> {
-        let (rows, name) = (self.0.reader(), www().version_pin().unwrap());
+        let rows = self.0.reader();
+        let name = www().version_pin().unwrap();
         (1..=5)
             .filter(|block| rows.find_pin(&leaf(*block), PinMode::Recursive, &name).unwrap().value.is_some())
             .collect()
@@ -92,7 +93,8 @@ fn all(block: u64) -> PinSelection {
 #[test]
 fn a_pin_expires_only_by_the_clocks_of_a_majority_of_both_halves() {
     let mut fixture = Fixture::new();
-    let (pin, lasting) = (fixture.pin(plain(1), Some(100)), fixture.pin(plain(2), None));
+    let pin = fixture.pin(plain(1), Some(100));
+    let lasting = fixture.pin(plain(2), None);
     for (node, time) in [(1, u64::MAX), (9, u64::MAX), (2, 99), (1, 50), (2, 100)] {
         fixture.report(node, time);
         assert_eq!(fixture.expire(pin, &[]), PinAbsent, "{node} at {time}");
@@ -142,7 +144,8 @@ fn only_an_explicit_command_shortens_a_life() {
 #[test]
 fn no_request_relies_on_a_pin_that_expires_sooner() {
     for (expires, relies) in [(Some(100), false), (None, true)] {
-        let (mut fixture, exclusive) = (Fixture::new(), |mode| NewPin { mode, is_exclusive: true, ..plain(1) });
+        let mut fixture = Fixture::new();
+        let exclusive = |mode| NewPin { mode, is_exclusive: true, ..plain(1) };
         let direct = fixture.pin(exclusive(PinMode::Direct), None);
         fixture.pin(exclusive(PinMode::Recursive), expires);
         assert_eq!(fixture.0.reader().gradual_pin(&direct).unwrap().value.is_none(), relies);
@@ -172,10 +175,12 @@ fn a_reference_keeps_its_last_complete_versions() {
 
 #[test]
 fn nothing_takes_the_version_of_a_site() {
-    let (mut fixture, node) = (Fixture::new(), NodeId(1));
+    let mut fixture = Fixture::new();
+    let node = NodeId(1);
     fixture.ask(Lifetime(Serve { name: www(), node }));
     let staged = NewPin { name: www().version_pin().unwrap(), ..plain(1) };
-    let (pin, other) = (fixture.pin(staged.clone(), Some(100)), fixture.pin(plain(2), None));
+    let pin = fixture.pin(staged.clone(), Some(100));
+    let other = fixture.pin(plain(2), None);
     fixture.point(Some(1));
     assert_eq!([fixture.ask(RemovePins(all(1))), fixture.until(Some(1), SetExpiry(staged))], [PinKept; 2]);
     assert_eq!(fixture.expiries(), []);
@@ -192,7 +197,9 @@ fn nothing_takes_the_version_of_a_site() {
 
 #[test]
 fn commands_and_records_keep_their_bytes() {
-    let (node, pin, round) = (NodeId(3), pin_id(4, 5), Position { term: Term(6), index: LogIndex(7) });
+    let node = NodeId(3);
+    let pin = pin_id(4, 5);
+    let round = Position { term: Term(6), index: LogIndex(7) };
     let commands = [
         ReportClock { node, time: 9 },
         ForgetClocks,

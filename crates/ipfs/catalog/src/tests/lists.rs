@@ -80,9 +80,11 @@ proptest! {
         let mut log = Log::new();
         let mut entries = vec![entry(&mut log, [open_pin(leaf(0), PinMode::Direct, "k").into()]), entry(&mut log, upgrade())];
         for &[kind, first, second, third] in &choices {
-            let (name, by) = (NAMES[usize::from(first) % NAMES.len()], u64::from(second));
+            let name = NAMES[usize::from(first) % NAMES.len()];
+            let by = u64::from(second);
             let some = pin_id(1 + u64::from(first) % log.position.index.0, 0);
-            let (root, mode) = (leaf(by % 2), if third < 128 { PinMode::Direct } else { PinMode::Recursive });
+            let root = leaf(by % 2);
+            let mode = if third < 128 { PinMode::Direct } else { PinMode::Recursive };
             let command = match kind % 10 {
                 0 | 1 => pin(name, by, time(third)),
                 2..5 => RequestCommand::AddPin(request(by / 100, name)).by(CommandAuthor::new(owner(by), time(third))).into(),
@@ -118,7 +120,9 @@ proptest! {
 
 #[test]
 fn older_pins_are_indexed_in_steps_amid_changes_and_listed_meanwhile() {
-    let (mut catalog, mut log, all) = (open(&MemoryTable::new()), Log::new(), PinQuery::default());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
+    let all = PinQuery::default();
     apply(&mut catalog, &mut log, (0..1_100).map(|block| open_pin(leaf(block), PinMode::Recursive, "old").into()));
     apply(&mut catalog, &mut log, [put(1).into(), Command::Pin { root: leaf(1), mode: PinMode::Direct }.into()]);
     assert_eq!(catalog.reader().next_index_step().unwrap(), None);
@@ -148,7 +152,8 @@ fn a_page_and_its_count_cost_the_same_among_twenty_times_the_pins() {
     let costs = |pins: u64| {
         let table = Counted::default();
         let rows = Arc::clone(&table.rows);
-        let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+        let mut catalog = Catalog::open(table, GROUP, GENESIS).unwrap();
+        let mut log = Log::new();
         apply(&mut catalog, &mut log, upgrade());
         let by = |number| if number < 20 { 1 } else { 2 };
         apply(
@@ -174,17 +179,20 @@ fn a_page_and_its_count_cost_the_same_among_twenty_times_the_pins() {
             rows.load(Ordering::Relaxed)
         })
     };
-    let (small, large) = (costs(50), costs(1_000));
+    let small = costs(50);
+    let large = costs(1_000);
     assert!(small.iter().zip(large).all(|(small, large)| large <= small + 8), "{small:?}, and {large:?}");
 }
 
 #[test]
 fn no_scan_crosses_the_keys_of_removed_pins() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::new());
+    let mut catalog = open(&table);
+    let mut log = Log::new();
     apply(&mut catalog, &mut log, upgrade());
     apply(&mut catalog, &mut log, (0..100).map(|number| pin(&number.to_string(), 0, NOW + 1_000 * number)));
-    let (keys, last) = (catalog.reader().export().unwrap().keys, log.position.index.0);
+    let keys = catalog.reader().export().unwrap().keys;
+    let last = log.position.index.0;
     let newest = table.view().scan(KeyRange { first: &keys.ledger(b'0'), end: &keys.ledger(b'1') }, 90).unwrap();
     apply(&mut catalog, &mut log, (0..90).map(|back| DagCommand::ReleasePin { pin: pin_id(last - back, 0) }.into()));
     // Unreadable records stand in for the tombstones.
@@ -196,7 +204,8 @@ fn no_scan_crosses_the_keys_of_removed_pins() {
 #[test]
 fn the_recount_finds_each_lost_or_wrong_record_and_the_last_pin_leaves_none() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::new());
+    let mut catalog = open(&table);
+    let mut log = Log::new();
     apply(&mut catalog, &mut log, upgrade());
     apply(&mut catalog, &mut log, [pin("a", 1, NOW)]);
     let keys = catalog.reader().export().unwrap().keys;

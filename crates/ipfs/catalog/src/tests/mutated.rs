@@ -147,7 +147,8 @@ fn mutated_increments_merge_into_a_dump_without_changes() {
 
 #[test]
 fn mutated_pin_cursors_round_trip_and_continue_a_search() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands(["a", "b", "c"].map(|name| open_pin(node(1), PinMode::Recursive, name)))).unwrap();
     let search = |after| catalog.reader().search_pins(None, &PinQuery::default(), after, 1).unwrap().value;
     let samples = [None, Some(PinListPosition::UNSORTED)].map(|start| search(start).next.unwrap().to_string());
@@ -193,7 +194,8 @@ fn records() -> Vec<PinRecord> {
 
 /// The state, rows and records of a catalog with links, a pin and a reference.
 fn dump() -> Vec<DumpPage> {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2)])])).unwrap();
     catalog.apply_one(&log.entry(EntryKind::Command, unhex(include_str!("golden/batch.v4.hex")).into())).unwrap();
     catalog.reader().export().unwrap().dump().map(Result::unwrap).collect()

@@ -16,7 +16,8 @@ use crate::mutations;
 /// The number of histories that reveal a mistake. Every call uses the same histories.
 fn found(mutation: Option<&str>) -> usize {
     mutations::choose(mutation);
-    let (mut rng, mut found) = (TestRunner::deterministic(), 0);
+    let mut rng = TestRunner::deterministic();
+    let mut found = 0;
     for _ in 0..HISTORIES {
         let (choices, limits) = (choices(), limits()).new_tree(&mut rng).unwrap().current();
         let entries = history(&choices);
@@ -29,7 +30,8 @@ fn found(mutation: Option<&str>) -> usize {
 
 /// Whether a snapshot of a catalog with these entries gives another catalog the same state.
 fn is_taken_over(entries: &[Entry]) -> bool {
-    let (mut source, mut target) = (open(&MemoryTable::new()), open(&MemoryTable::new()));
+    let mut source = open(&MemoryTable::new());
+    let mut target = open(&MemoryTable::new());
     apply_all(&mut source, entries);
     install_from(&mut target, &source);
     image(&target) == image(&source)

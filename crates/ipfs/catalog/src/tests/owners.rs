@@ -33,7 +33,8 @@ pub(super) struct Fixture {
 
 impl Fixture {
     pub(super) fn new() -> Self {
-        let (table, mut log) = (MemoryTable::new(), Log::new());
+        let table = MemoryTable::new();
+        let mut log = Log::new();
         let mut catalog = open(&table);
         let first = [Command::OpenSession, put(1), put(2), put(3), link(node(1), [leaf(2), leaf(3)])];
         catalog.apply_one(&log.commands(first)).unwrap();
@@ -46,7 +47,8 @@ impl Fixture {
 
     /// Applies a command twice in one turn. The repetition must tell the first outcome, and a recount must pass.
     pub(super) fn ask(&mut self, command: RequestCommand) -> DagOutcome {
-        let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
+        let session = SessionId { opened: LogIndex(1), number: 0 };
+        let sequence = Sequence(self.log.position.index.0);
         let request_id = Some(RequestId { session, sequence, first_unanswered: sequence });
         let request = Request { request_id, command: command.into() };
         let first = match dag(&mut self.catalog, &mut self.log, request.clone()) {
@@ -504,7 +506,8 @@ fn a_recount_finds_wrong_usage() {
         let mut fixture = Fixture::new();
         fixture.add("a", request(node(1), ""));
         fixture.ask(charge("b", &[4]));
-        let (reader, intact) = (fixture.catalog.reader(), intact_digest(&fixture.catalog));
+        let reader = fixture.catalog.reader();
+        let intact = intact_digest(&fixture.catalog);
         let keys = reader.export().unwrap().keys;
         let key = OwnerRecord::key(keys, &owner("a"));
         let unpaid = encode(&BlockCharges { announced: LogIndex(1), payers: [].into(), uploads: [].into() });
@@ -525,7 +528,10 @@ fn a_recount_finds_wrong_usage() {
 #[test]
 fn commands_and_records_of_owners_are_read_and_written_as_ever() {
     let mut fixture = Fixture::new();
-    let (grant, revoke, old, new) = (vec![label("g")], vec![label("r")], pin_id(1, 2), pin_id(3, 4));
+    let grant = vec![label("g")];
+    let revoke = vec![label("r")];
+    let old = pin_id(1, 2);
+    let new = pin_id(3, 4);
     let change = ReferenceChange { name: label("g"), expected: None, target: None };
     let commands = [
         set("a", OwnerUpdate { quota: Some(Some(300)), may_share: Some(true), grant, revoke }),

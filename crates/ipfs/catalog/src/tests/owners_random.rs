@@ -40,9 +40,12 @@ proptest! {
 
 fn act(fixture: &mut Fixture, [kind, who, x, y]: [u8; 4]) {
     fixture.catalog.limit_steps(StepLimits { dag_nodes_max: 2, links_max: 2 });
-    let (mut who, mut before) = (["a", "ab", "b"][usize::from(who) % 3], pins(fixture));
+    let mut who = ["a", "ab", "b"][usize::from(who) % 3];
+    let mut before = pins(fixture);
     let id = |choice| before.keys().cycle().nth(usize::from(choice)).copied().unwrap_or(pin_id(1, 1));
-    let (old, pin, block) = (id(x), id(y), u64::from(x % 5) + 1);
+    let old = id(x);
+    let pin = id(y);
+    let block = u64::from(x % 5) + 1;
     let root = if block == 1 { node(1) } else { leaf(block) };
     let mode = if y % 3 == 0 { PinMode::Direct } else { PinMode::Recursive };
     let owner = before.get(&pin).and_then(|pin| pin.owner.clone());
@@ -112,7 +115,8 @@ fn check_usage(fixture: &Fixture, who: &str) {
 
 fn restore(mut fixture: Fixture) {
     let content = |fixture: &Fixture| (pins(fixture), fixture.catalog.reader().owners(None, 9).unwrap().value);
-    let (before, reader) = (content(&fixture), fixture.catalog.reader());
+    let before = content(&fixture);
+    let reader = fixture.catalog.reader();
     fixture.catalog = open(&MemoryTable::new());
     let mut importer = DumpImporter::new(fixture.catalog.importer());
     for page in reader.export().unwrap().dump() {

@@ -94,7 +94,8 @@ proptest! {
         let entries = history(&choices);
         let mut catalog = open(&MemoryTable::new());
         apply_all(&mut catalog, &entries);
-        let (mut listed, mut after) = (Vec::new(), None);
+        let mut listed = Vec::new();
+        let mut after = None;
         loop {
             let page = catalog.reader().list(after, limit).unwrap().value;
             listed.extend(page.rows);

@@ -29,8 +29,10 @@ const fn move_it(change: ReferenceChange) -> DagCommand {
 
 #[test]
 fn a_reference_moves_only_from_where_it_is_expected() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    let (moved, differs) = (DagOutcome::ReferenceMoved, DagOutcome::ReferenceDiffers);
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
+    let moved = DagOutcome::ReferenceMoved;
+    let differs = DagOutcome::ReferenceDiffers;
     let steps = [
         (Some(1), Some(2), differs),
         (None, None, moved),
@@ -51,7 +53,8 @@ fn a_reference_moves_only_from_where_it_is_expected() {
 
 #[test]
 fn a_reference_remembers_so_many_targets_and_no_more() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let last = HISTORY_MAX as u64 + 3;
     for block in 0..=last {
         dag(&mut catalog, &mut log, move_it(change("a", block.checked_sub(1), Some(block))));
@@ -64,13 +67,15 @@ fn a_reference_remembers_so_many_targets_and_no_more() {
 
 #[test]
 fn references_are_listed_by_the_start_of_their_names() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let names = ["", "a", "a/b", "a/b/c", "a/\u{10ffff}", "b", "ä"];
     for name in names {
         dag(&mut catalog, &mut log, move_it(change(name, None, Some(1))));
     }
     let listed = |prefix: &str, limit| {
-        let (mut listed, mut after) = (Vec::new(), None);
+        let mut listed = Vec::new();
+        let mut after = None;
         loop {
             let page = catalog.reader().references(prefix, after.as_ref(), limit).unwrap().value;
             listed.extend(page.references.into_iter().map(|(name, _)| String::from(name)));
@@ -96,9 +101,11 @@ fn references_are_listed_by_the_start_of_their_names() {
 
 #[test]
 fn all_of_it_is_published_or_nothing() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands([Command::OpenImport])).unwrap();
-    let (import, pin) = (ImportId { opened: LogIndex(1), number: 0 }, pin_id(2, 0));
+    let import = ImportId { opened: LogIndex(1), number: 0 };
+    let pin = pin_id(2, 0);
     dag(&mut catalog, &mut log, open_pin(leaf(1), PinMode::Recursive, ""));
     let publish = |expected, import, pin| {
         let reference = Some(change("a", expected, Some(2)));

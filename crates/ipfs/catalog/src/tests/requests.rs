@@ -23,14 +23,16 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        let (table, mut log) = (MemoryTable::new(), Log::with_old_batches());
+        let table = MemoryTable::new();
+        let mut log = Log::with_old_batches();
         let mut catalog = open(&table);
         catalog.apply_one(&log.commands([Command::OpenSession, put(1), link(node(1), [leaf(2)])])).unwrap();
         Self { table, catalog, log }
     }
 
     fn in_session(&self, command: RequestCommand) -> Request {
-        let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
+        let session = SessionId { opened: LogIndex(1), number: 0 };
+        let sequence = Sequence(self.log.position.index.0);
         Request {
             request_id: Some(RequestId { session, sequence, first_unanswered: Sequence(0) }),
             command: command.into(),
@@ -111,7 +113,8 @@ fn a_failed_request_releases_only_a_pin_that_nobody_relies_on() {
 #[test]
 fn a_request_cancels_a_replacement_only_after_the_raise_of_the_version() {
     for (is_raised, outcome) in [(false, DagOutcome::PinReleasing), (true, DagOutcome::PinAbsent)] {
-        let (mut fixture, label) = (Fixture::new(), |text: &str| Label::new(text).unwrap());
+        let mut fixture = Fixture::new();
+        let label = |text: &str| Label::new(text).unwrap();
         fixture.basic(put(2));
         if is_raised {
             fixture.ask(RequestCommand::RaiseVersion(crate::ClusterVersion::Upkeep));
@@ -131,7 +134,8 @@ fn a_request_cancels_a_replacement_only_after_the_raise_of_the_version() {
 #[test]
 fn an_inherited_claim_is_cancelled_by_a_request_from_before_the_heir() {
     for (is_requested, is_heir, stays) in [(true, true, true), (true, false, false), (false, true, false)] {
-        let (mut fixture, label) = (Fixture::new(), |text: &str| Label::new(text).unwrap());
+        let mut fixture = Fixture::new();
+        let label = |text: &str| Label::new(text).unwrap();
         fixture.basic(put(2));
         fixture.ask(RequestCommand::RaiseVersion(crate::ClusterVersion::Upkeep));
         let pin_request = |name, note: String| {
@@ -253,7 +257,8 @@ fn a_removal_takes_any_number_of_names_and_the_widest_mode_first() {
 fn two_pins_that_replace_each_other_never_both_go() {
     let mut fixture = Fixture::new();
     fixture.basic(put(2));
-    let (one, other) = (fixture.add(recursive(v0())), fixture.add(recursive(v1())));
+    let one = fixture.add(recursive(v0()));
+    let other = fixture.add(recursive(v1()));
     assert_eq!(fixture.ask(ReplacePin { old: one, new: other }), DagOutcome::PinReleasing);
     assert_eq!(fixture.ask(ReplacePin { old: other, new: one }), DagOutcome::PinIncomplete);
     let update = PinSelection { successor: Some(v0()), ..PinSelection::new(v1(), PinModes::Both, PinNames::All) };
@@ -317,7 +322,8 @@ fn no_command_leaves_the_root_of_the_mfs_without_its_pin() {
     fixture.add(held(v0()));
     assert_eq!(fixture.ask(move_root(None, Some(v0()))), DagOutcome::PinIncomplete);
     fixture.basic(put(2));
-    let (first, of_user) = (fixture.add(held(v0())), fixture.add(recursive(v1())));
+    let first = fixture.add(held(v0()));
+    let of_user = fixture.add(recursive(v1()));
     assert_eq!(fixture.ask(move_root(None, Some(v1()))), DagOutcome::PinIncomplete, "a user may remove that pin");
     assert_eq!(fixture.ask(move_root(None, Some(v0()))), DagOutcome::ReferenceMoved);
     assert_eq!(fixture.ask(move_root(Some(v0()), Some(v0()))), DagOutcome::ReferenceMoved);

@@ -9,7 +9,8 @@ use blockraft_table::memory::MemoryTable;
 
 #[test]
 fn both_kinds_of_pins_are_listed_once_whatever_the_length_of_a_page() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands((1..=6).map(put))).unwrap();
     // Block 7 is absent: the pin waits for the block, and isn't listed.
     for block in [1, 2, 3, 7] {
@@ -28,7 +29,8 @@ fn both_kinds_of_pins_are_listed_once_whatever_the_length_of_a_page() {
     let mut expected = [&recursive[..], &[(leaf(3), PinMode::Direct), (leaf(4), PinMode::Direct)]].concat();
     expected.sort_unstable();
     for limit in 1..=20 {
-        let (mut found, mut after) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut after = None;
         loop {
             let page = catalog.reader().pinned_roots(after, limit).unwrap().value;
             assert!(after < page.next || page.next.is_none(), "a listing goes on");

@@ -22,7 +22,8 @@ fn at(index: u64) -> Position {
 
 /// A catalog and its log, in which entry 1 has opened a session.
 fn with_session(table: &MemoryTable) -> (Catalog<MemoryTable>, Log) {
-    let (mut catalog, mut log) = (open(table), Log::new());
+    let mut catalog = open(table);
+    let mut log = Log::new();
     let applied = catalog.apply_one(&log.commands([Command::OpenSession])).unwrap();
     assert_eq!(settled(&applied), [RecordedOutcome { outcome: Outcome::SessionOpened, position: at(1) }]);
     (catalog, log)
@@ -120,7 +121,8 @@ fn a_session_keeps_so_many_outcomes_and_refuses_more() {
 
 #[test]
 fn the_session_that_was_used_least_recently_gives_way_at_each_bound() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     catalog.apply_one(&log.commands(vec![Command::OpenSession; SESSIONS_MAX])).unwrap();
     let session = |number| SessionId { opened: LogIndex(1), number };
     assert_eq!(catalog.sessions().iter().count(), SESSIONS_MAX);

@@ -31,7 +31,8 @@ impl Fixture {
     fn with_tree(leaves: u64) -> Self {
         let table = Counted::default();
         let rows = Arc::clone(&table.rows);
-        let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+        let mut catalog = Catalog::open(table, GROUP, GENESIS).unwrap();
+        let mut log = Log::new();
         two_levels(&mut catalog, &mut log, 10, leaves);
         Self { catalog, log, rows }
     }
@@ -76,7 +77,8 @@ impl Fixture {
 /// The costs of the second version's pin, and of the first version's release.
 fn update_costs(leaves: u64, first_pin: impl Fn(&mut Fixture, DagNodeId) -> PinId) -> (usize, usize) {
     let mut fixture = Fixture::with_tree(leaves);
-    let (first, second) = (fixture.version(0), fixture.version(1));
+    let first = fixture.version(0);
+    let second = fixture.version(1);
     let old = first_pin(&mut fixture, first);
     let before = fixture.record(old);
     fixture.cost();
@@ -117,7 +119,8 @@ fn a_converted_pin_shares_its_dag() {
 fn a_subgraph_is_measured_without_a_walk_of_the_pin_above() {
     let cost = |leaves| {
         let mut fixture = Fixture::with_tree(leaves);
-        let (small, root) = (node(VERSIONS), node(VERSIONS + 1));
+        let small = node(VERSIONS);
+        let root = node(VERSIONS + 1);
         let commands = [put(VERSIONS), put(VERSIONS + 1), link(small, [leaf(0)]), link(root, [small, node(0)])];
         fixture.catalog.apply_one(&fixture.log.commands(commands)).unwrap();
         fixture.pin(add_pin(root, ""));
@@ -152,7 +155,8 @@ fn a_page_of_the_pins_above_a_popular_block_costs_the_same_with_more_pins() {
 #[test]
 fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
     let cost = |versions| {
-        let (mut fixture, marked) = (Fixture::with_tree(1), PublicBlocks::marked());
+        let mut fixture = Fixture::with_tree(1);
+        let marked = PublicBlocks::marked();
         let mut pins = Vec::new();
         for number in 0..versions {
             let root = fixture.version(number);
@@ -175,7 +179,9 @@ fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
 
 #[test]
 fn a_long_chain_is_walked_once() {
-    let (mut fixture, marked, end) = (Fixture::with_tree(1), PublicBlocks::marked(), VERSIONS + 100);
+    let mut fixture = Fixture::with_tree(1);
+    let marked = PublicBlocks::marked();
+    let end = VERSIONS + 100;
     let chain = (VERSIONS..=end).flat_map(|at| [put(at), link(node(at), (at < end).then(|| node(at + 1)))]);
     fixture.catalog.apply_one(&fixture.log.commands(chain)).unwrap();
     let reader = fixture.catalog.reader();
@@ -204,7 +210,8 @@ fn each_step_is_bounded() {
 
 #[test]
 fn shared_holds_are_written_as_ever() {
-    let (table, mut log) = (MemoryTable::new(), Log::with_old_batches());
+    let table = MemoryTable::new();
+    let mut log = Log::with_old_batches();
     let mut catalog = open(&table);
     let links = [link(node(1), [node(2), leaf(4)]), link(node(2), [leaf(3)])];
     catalog.apply_one(&log.commands([1, 2, 3].map(put).into_iter().chain(links))).unwrap();

@@ -43,8 +43,10 @@ fn pins(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, GradualPin> {
 }
 
 fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<MemoryTable>) -> Vec<Request> {
-    let (block, pins) = (u64::from(first) % BLOCKS, pins(catalog));
-    let (root, name) = (dag_node(block / 2, Codec::DAG_PB), ["public/0", "1", "2", "3"][usize::from(second % 4)]);
+    let block = u64::from(first) % BLOCKS;
+    let pins = pins(catalog);
+    let root = dag_node(block / 2, Codec::DAG_PB);
+    let name = ["public/0", "1", "2", "3"][usize::from(second % 4)];
     let command = match (kind % 32, pins.keys().nth(usize::from(first) % pins.len().max(1)).copied()) {
         (0..2, _) => return store(block, shape).map(Into::into).into(),
         (2, _) => return vec![delete(block).into()],
@@ -62,7 +64,9 @@ fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<Mem
 
 /// The present vertices that a pin should hold, and the absent ones.
 fn reach(catalog: &Catalog<MemoryTable>, pin: &GradualPin) -> (BTreeSet<DagNodeId>, BTreeSet<DagNodeId>) {
-    let (mut found, mut absent, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![pin.root]);
+    let mut found = BTreeSet::new();
+    let mut absent = BTreeSet::new();
+    let mut ahead = vec![pin.root];
     while let Some(dag_node) = ahead.pop() {
         if catalog.reader().visible(&dag_node.multihash).unwrap().value.is_none() {
             absent.insert(dag_node);
@@ -80,7 +84,8 @@ fn size_of(dag_nodes: &BTreeSet<DagNodeId>) -> PinSize {
 
 /// What each pin holds, read in small pages.
 fn holds(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, BTreeSet<DagNodeId>> {
-    let (mut holds, reader) = (BTreeMap::<PinId, BTreeSet<DagNodeId>>::new(), catalog.reader());
+    let mut holds = BTreeMap::<PinId, BTreeSet<DagNodeId>>::new();
+    let reader = catalog.reader();
     for block in 0..BLOCKS {
         assert_eq!(reader.cover(&name(block), None, 1_000).unwrap().value.untraced, 0);
         let mut after = None;
@@ -100,11 +105,14 @@ fn holds(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, BTreeSet<DagNodeId>>
 }
 
 fn check(catalog: &Catalog<MemoryTable>) {
-    let (pins, mut holds, reader) = (pins(catalog), holds(catalog), catalog.reader());
+    let pins = pins(catalog);
+    let mut holds = holds(catalog);
+    let reader = catalog.reader();
     let view = reader.view();
     let shares = SharesView::new(view.as_ref(), reader.moment(view.as_ref()).unwrap().1);
     for (id, pin) in &pins {
-        let ((found, absent), held) = (reach(catalog, pin), holds.remove(id).unwrap_or_default());
+        let (found, absent) = reach(catalog, pin);
+        let held = holds.remove(id).unwrap_or_default();
         assert!(pin.phase == PinPhase::Releasing || held.is_subset(&found));
         if pin.phase == PinPhase::Complete {
             assert_eq!((&held, absent.len(), pin.wanted()), (&found, 0, 0));
@@ -171,7 +179,9 @@ proptest! {
             catalog.limit_steps(StepLimits { dag_nodes_max, links_max });
             catalog
         };
-        let (mut catalog, mut behind, mut log) = (limited(), limited(), Log::new());
+        let mut catalog = limited();
+        let mut behind = limited();
+        let mut log = Log::new();
         let mut entries = vec![log.commands((0..BLOCKS).flat_map(|block| store(block, &shape)))];
         catalog.apply(&entries, |_| None).unwrap();
         let public = [(PublicBlocks::marked(), "public/"), (PublicBlocks::pinned(), "")];

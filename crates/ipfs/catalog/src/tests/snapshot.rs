@@ -27,7 +27,8 @@ pub(super) type Rows = Vec<ExportRow>;
 pub(super) fn exported(catalog: &Catalog<MemoryTable>) -> (SnapshotManifest, Vec<Rows>) {
     let reader = catalog.reader();
     let export = reader.export().unwrap();
-    let (mut chunks, mut after) = (Vec::new(), None);
+    let mut chunks = Vec::new();
+    let mut after = None;
     loop {
         let page = export.rows(after, 2).unwrap();
         after = page.next;
@@ -116,7 +117,8 @@ proptest! {
 
 #[test]
 fn an_export_shows_one_moment_while_entries_are_applied() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let reader = catalog.reader();
     assert!(matches!(reader.export(), Err(RowError::NoState)));
     catalog.apply_one(&log.commands([put(1), put(2)])).unwrap();
@@ -131,7 +133,8 @@ fn an_export_shows_one_moment_while_entries_are_applied() {
 
 #[test]
 fn a_crash_at_any_step_leaves_either_state_whole() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     let leaf = |block| dag_node(block, Codec::RAW);
     let link =
         |block| Command::Link { parent: dag_node(block, Codec::DAG_PB), links: DagLinks::new([leaf(3)]).unwrap() };
@@ -141,7 +144,8 @@ fn a_crash_at_any_step_leaves_either_state_whole() {
     let pins = [pin(leaf(1)), link(4), pin(dag_node(4, Codec::DAG_PB))];
     source.apply(&[log.commands([delete(2), put(4), put(5)].into_iter().chain(pins)), log.blank()], |_| None).unwrap();
     let (manifest, chunks) = exported(&source);
-    let (mut before, mut after) = (0, 0);
+    let mut before = 0;
+    let mut after = 0;
     for step in 0..8 {
         for surviving in 0..8 {
             let table = MemoryTable::new();
@@ -173,7 +177,8 @@ fn a_crash_at_any_step_leaves_either_state_whole() {
 
 #[test]
 fn what_an_import_left_goes_on_naming_its_blocks_until_another_one_replaces_it() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     source.apply_one(&log.commands([put(1), put(2), put(3)])).unwrap();
     let (_, old) = exported(&source);
     source.apply_one(&log.commands([delete(1), delete(2), delete(3), put(4)])).unwrap();
@@ -197,7 +202,8 @@ fn what_an_import_left_goes_on_naming_its_blocks_until_another_one_replaces_it()
 
 #[test]
 fn a_snapshot_that_is_not_whole_or_of_another_moment_is_never_installed() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     source.apply_one(&log.commands([put(1), put(2), put(3)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let mut target = open(&MemoryTable::new());
@@ -207,7 +213,8 @@ fn a_snapshot_that_is_not_whole_or_of_another_moment_is_never_installed() {
     assert!(matches!(importer.seal(&manifest), Err(SnapshotImportError::Totals { .. })), "rows are missing");
     importer.put(&[], true).unwrap();
     assert!(matches!(importer.seal(&manifest), Err(SnapshotImportError::Totals { expected: 3, found: 2 })));
-    let (position, chain) = (manifest.state.position, manifest.state.chain);
+    let position = manifest.state.position;
+    let chain = manifest.state.chain;
     assert!(matches!(target.install(position, chain), Err(InstallError::Absent { .. })), "nothing is sealed");
     importer.restart();
     import(&mut importer, &chunks);
@@ -218,7 +225,8 @@ fn a_snapshot_that_is_not_whole_or_of_another_moment_is_never_installed() {
 
 #[test]
 fn a_snapshot_never_takes_a_catalog_back_in_time() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     let first = log.commands([put(1), put(2)]);
     source.apply_one(&first).unwrap();
     let (manifest, chunks) = exported(&source);
@@ -238,7 +246,8 @@ fn a_snapshot_never_takes_a_catalog_back_in_time() {
 
 #[test]
 fn what_a_snapshot_replaced_is_cleared_at_the_next_start_if_the_crash_came_before_that() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     let first = log.commands([put(1), put(2)]);
     source.apply_one(&first).unwrap();
     source.apply_one(&log.commands([delete(1), put(3)])).unwrap();
@@ -260,7 +269,8 @@ fn what_a_snapshot_replaced_is_cleared_at_the_next_start_if_the_crash_came_befor
 #[test]
 fn a_snapshot_carries_the_configuration() {
     let membership = Membership::of_voters([(NodeId(4), Incarnation::from_bytes([4; 16]))]);
-    let (table, mut log) = (MemoryTable::new(), Log::new());
+    let table = MemoryTable::new();
+    let mut log = Log::new();
     let mut source = open(&table);
     assert_eq!(source.membership(), None);
     let change = log.entry(EntryKind::Membership(membership.clone().into()), Bytes::new());
@@ -281,7 +291,8 @@ fn a_snapshot_carries_the_configuration() {
 /// The installation of a sealed snapshot may be pending while another import begins.
 #[test]
 fn what_was_sealed_is_never_installed_once_another_import_has_begun() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     source.apply_one(&log.commands([put(1), put(2), put(3)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let mut target = open(&MemoryTable::new());
@@ -296,7 +307,8 @@ fn what_was_sealed_is_never_installed_once_another_import_has_begun() {
 
 #[test]
 fn a_state_is_known_to_be_a_snapshot_until_something_is_applied_to_it() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     source.apply_one(&log.commands([put(1), put(2)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let table = MemoryTable::new();
@@ -313,7 +325,8 @@ fn a_state_is_known_to_be_a_snapshot_until_something_is_applied_to_it() {
 /// A later successful flush would vouch for the data that this flush lost.
 #[test]
 fn a_snapshot_that_could_not_be_made_durable_stops_flushes() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     source.apply_one(&log.commands([put(1), put(2)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let table = MemoryTable::new();
@@ -327,7 +340,8 @@ fn a_snapshot_that_could_not_be_made_durable_stops_flushes() {
 
 #[test]
 fn sessions_of_an_import_that_broke_off_are_in_no_later_one() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     source.apply_one(&log.commands([Command::OpenSession, put(1)])).unwrap();
     let mut target = open(&MemoryTable::new());
     let (_, chunks) = exported(&source);
@@ -345,7 +359,8 @@ fn sessions_of_an_import_that_broke_off_are_in_no_later_one() {
 
 #[test]
 fn what_is_pinned_and_imported_is_held_by_whoever_took_a_snapshot() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     let root = dag_node(1, Codec::DAG_PB);
     let link = Command::Link { parent: root, links: DagLinks::new([dag_node(2, Codec::RAW)]).unwrap() };
     let pin = |mode| Command::Pin { root, mode };
@@ -388,7 +403,8 @@ fn what_is_pinned_and_imported_is_held_by_whoever_took_a_snapshot() {
 
 #[test]
 fn block_refs_of_an_import_that_broke_off_are_in_no_later_one() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     let root = dag_node(1, Codec::DAG_PB);
     let pin = Command::Pin { root, mode: PinMode::Recursive };
     let link = Command::Link { parent: root, links: DagLinks::default() };
@@ -408,7 +424,8 @@ fn block_refs_of_an_import_that_broke_off_are_in_no_later_one() {
 
 #[test]
 fn a_page_ends_early_where_refs_records_are_large_and_a_large_one_goes_alone() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     let many = |block: u64, codec| Command::Link {
         parent: dag_node(block, codec),
         links: DagLinks::new((0..LINKS_MAX as u64).map(|link| dag_node(link, codec))).unwrap(),
@@ -419,7 +436,8 @@ fn a_page_ends_early_where_refs_records_are_large_and_a_large_one_goes_alone() {
     }
     let reader = source.reader();
     let export = reader.export().unwrap();
-    let (mut pages, mut after) = (Vec::new(), None);
+    let mut pages = Vec::new();
+    let mut after = None;
     loop {
         let page = export.rows(after, 9).unwrap();
         let block_refs_bytes: usize = page.rows.iter().map(|row| row.block_refs.len()).sum();
@@ -440,7 +458,8 @@ fn a_page_ends_early_where_refs_records_are_large_and_a_large_one_goes_alone() {
 
 #[test]
 fn bytes_that_are_no_block_refs_and_no_tables_of_clients_are_refused() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     let root = dag_node(1, Codec::DAG_PB);
     let link = Command::Link { parent: root, links: DagLinks::new([dag_node(2, Codec::RAW)]).unwrap() };
     source.apply_one(&log.commands([put(1), link, Command::OpenImport, Command::OpenSession])).unwrap();

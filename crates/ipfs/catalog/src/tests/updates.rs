@@ -78,7 +78,10 @@ fn updates_have_golden_bytes() {
         assert_eq!(decode(&stored).unwrap(), [request]);
         stored
     };
-    let (id, expires, meta, new_owner) = (Some(pin_id(3, 4)), Some(Some(5)), Some(notes(&["k"])), Some(None));
+    let id = Some(pin_id(3, 4));
+    let expires = Some(Some(5));
+    let meta = Some(notes(&["k"]));
+    let new_owner = Some(None);
     let update = UpdatePin(Box::new(PinUpdate { id, expires, meta, new_owner, ..select("a", "x") }));
     let root = postcard::to_vec(&PinRoot::any(node(1))).unwrap();
     let fields = [&[1, 1, b'a'][..], &root, &[1, 1, b'x', 1, 3, 4, 1, 1, 5, 1, 1, 1, b'k', 1, b'7', 1, 0]].concat();

@@ -22,7 +22,8 @@ fn alone(command: impl Into<AnyCommand>) -> Request {
 
 #[test]
 fn the_version_only_rises_and_travels_in_the_record_of_the_totals() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     assert_eq!(catalog.reader().cluster_version().unwrap().value, Initial);
     let steps =
         [(Enable, Requests), (RaiseVersion(Upkeep), Upkeep), (Enable, Upkeep), (RaiseVersion(Requests), Upkeep)];
@@ -37,7 +38,8 @@ fn the_version_only_rises_and_travels_in_the_record_of_the_totals() {
     assert_eq!(record, [7, 0, 0, 0, 0, 0, 0, 0, 0]);
 
     assert_eq!(log.commands([alone(RaiseVersion(Hosting))]).body[..], [9, 1, 0, 13, 7, 12, 3]);
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     carry_out(&mut catalog, log.commands([Hosting, Upkeep].map(|version| alone(RaiseVersion(version)))));
     let mut copy = open(&MemoryTable::new());
     take_over(&mut copy, &catalog);
@@ -54,7 +56,8 @@ fn the_version_only_rises_and_travels_in_the_record_of_the_totals() {
 
 #[test]
 fn commands_and_records_of_version_7_are_read_and_written_as_ever() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let named = NewPin::new(PinRoot::any(leaf(2)), PinMode::Recursive, Label::new("a").unwrap(), Notes::default());
     let commit = MfsCommit::new(None, ReferenceTarget(Cid::v1(Codec::DAG_PB, name(1))), vec![(node(1), vec![leaf(2)])]);
     let finish = FinishReplacement { old: pin_id(2, 1), new: pin_id(300, 7) };
@@ -69,7 +72,8 @@ fn commands_and_records_of_version_7_are_read_and_written_as_ever() {
 
 #[test]
 fn codecs_without_links_take_no_slot_from_the_raise_on() {
-    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut catalog = open(&MemoryTable::new());
+    let mut log = Log::new();
     let marked = |codec: Codec| Codec(codec.0 | 1 << 63);
     let plain = [Codec::JSON, Codec::CBOR, marked(Codec::RAW), marked(Codec::CBOR)];
     catalog

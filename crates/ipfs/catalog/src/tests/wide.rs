@@ -39,7 +39,8 @@ fn the_widest_links_fit_in_a_batch() {
 
 #[test]
 fn a_pin_of_a_wide_block_comes_with_a_snapshot_and_is_released() {
-    let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
+    let mut source = open(&MemoryTable::new());
+    let mut log = Log::new();
     let last = LINKS_MAX as u64 + 1;
     for blocks in (0..=last).collect::<Vec<_>>().chunks(4_000) {
         source.apply_one(&log.commands(blocks.iter().copied().map(put))).unwrap();

@@ -116,7 +116,8 @@ impl<T: Table> CatalogReader<T> {
 impl CatalogExport<'_> {
     /// Puts the place of a block, if it has one, in front of its bond.
     pub(crate) fn add_location(&self, tier: &BucketTier, row: &mut ExportRow) -> Result<(), RowError> {
-        let (view, keys) = (self.view.as_ref(), self.keys);
+        let view = self.view.as_ref();
+        let keys = self.keys;
         let Some(location) = cold_record_in(view, &keys.location(&row.multihash))? else { return Ok(()) };
         let is_trusted =
             if let TierLocation::Packed { pack, .. } = location { is_trusted(view, keys, tier, pack)? } else { false };

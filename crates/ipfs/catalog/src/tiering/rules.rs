@@ -37,7 +37,9 @@ impl ColdRun {
         let [a, b, c, d, ..] = *chain.as_bytes();
         tier.former.append(&mut tier.adopted);
         tier.former.push(core::mem::replace(&mut tier.epoch, Epoch(u32::from_le_bytes([a, b, c, d]))));
-        (tier.is_in_doubt, tier.purge_wanted, tier.checkpoint_wanted) = (true, tier.purged, self.now);
+        tier.is_in_doubt = true;
+        tier.purge_wanted = tier.purged;
+        tier.checkpoint_wanted = self.now;
     }
 
     /// Whether the command was carried out.
@@ -114,7 +116,9 @@ impl ColdRun {
                 tier.checkpoint_time = time;
                 tier.change_history(HistoryChange::Keep, now);
                 tier.tenure = Some(PrefixClaim { folder: dir, holder: Some(holder), destination: None });
-                (tier.epoch, tier.former, tier.checkpoint_wanted) = (epoch, former, now);
+                tier.epoch = epoch;
+                tier.former = former;
+                tier.checkpoint_wanted = now;
             }
             ColdChange::Inherit { id, epoch, nonce, length, written, time }
                 if id > CommandPosition::ZERO && id < now =>
@@ -245,7 +249,9 @@ impl PackRecord {
 
 impl BucketTier {
     fn ask_anew(&mut self, phase: TierPhase, now: CommandPosition) {
-        (self.phase, self.since, self.reports) = (phase, now, Vec::new());
+        self.phase = phase;
+        self.since = now;
+        self.reports = Vec::new();
         self.tenure.iter_mut().for_each(|tenure| tenure.destination = None);
     }
 
@@ -256,7 +262,8 @@ impl BucketTier {
             ColdChange::WantCheckpoint => self.checkpoint_wanted = now,
             ColdChange::BeginCheckpoint(time) if self.checkpoints.len() < CHECKPOINTS_MAX => {
                 self.checkpoint_time = time.max(self.checkpoint_time.saturating_add(1));
-                let (time, epoch) = (self.checkpoint_time, self.epoch);
+                let time = self.checkpoint_time;
+                let epoch = self.epoch;
                 self.checkpoints.push(Checkpoint {
                     begun: now,
                     through: CommandPosition(u64::MAX),
@@ -267,7 +274,8 @@ impl BucketTier {
             }
             ColdChange::CompleteCheckpoint(begun, through) => {
                 let Some(checkpoint) = self.checkpoint(begun, &[Open, Complete]) else { return false };
-                (checkpoint.state, checkpoint.through) = (Complete, through);
+                checkpoint.state = Complete;
+                checkpoint.through = through;
             }
             ColdChange::PublishCheckpoint(begun) => {
                 let Some(checkpoint) = self.checkpoint(begun, &[Complete, Published]) else { return false };

@@ -141,7 +141,9 @@ impl ColdRun {
 
     /// Replaces the tier, and removes all places and packs.
     pub(super) fn wipe(&mut self, tier: BucketTier) {
-        (self.tier, self.records, self.is_wiped) = (Some(tier), RecordOverlay::default(), true);
+        self.tier = Some(tier);
+        self.records = RecordOverlay::default();
+        self.is_wiped = true;
     }
 
     pub(super) fn count(&mut self, change: impl FnOnce(&mut BucketTier)) {

@@ -51,13 +51,17 @@ impl CatalogExport<'_> {
     /// The pages of the increment over the state at `since`. The sequence ends after the first error, which is
     /// [`RowError::NoState`] unless the member [knows the changes](crate::CatalogReader::knows_changes).
     pub fn increment(&self, since: LogIndex) -> impl Iterator<Item = Result<DumpPage, RowError>> {
-        let (mut names, mut after, mut has_more) = (BTreeSet::new(), None, true);
+        let mut names = BTreeSet::new();
+        let mut after = None;
+        let mut has_more = true;
         let mut next = move || {
             if names.is_empty() && has_more {
                 names = self.changed_names(since, after.as_ref())?;
-                (after, has_more) = (names.last().cloned(), names.len() == NAMES_IN_MEMORY);
+                after = names.last().cloned();
+                has_more = names.len() == NAMES_IN_MEMORY;
             }
-            let (mut changes, mut bytes) = (Vec::new(), 0);
+            let mut changes = Vec::new();
+            let mut bytes = 0;
             while !is_full(changes.len(), bytes)
                 && let Some((_, name)) = names.pop_first()
             {
@@ -85,7 +89,8 @@ impl CatalogExport<'_> {
     }
 
     fn value_of(&self, name: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
-        let (view, keys) = (self.view.as_ref(), self.keys);
+        let view = self.view.as_ref();
+        let keys = self.keys;
         let found = RecordKind::ALL.into_iter().find_map(|kind| Some((kind, name.strip_prefix(&[kind.name()])?)));
         let (kind, key) = found.ok_or(RowError::Key { source: DecodeRecordError::Pin })?;
         if kind != RecordKind::Rows {

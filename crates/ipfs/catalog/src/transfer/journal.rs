@@ -20,7 +20,8 @@ impl<T: Table> CatalogReader<T> {
     /// # Errors
     /// The table can't be read.
     pub fn knows_changes(&self, since: LogIndex) -> Result<bool, RowError> {
-        let (view, mut names) = (self.view(), 0);
+        let view = self.view();
+        let mut names = 0;
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(read(view.as_ref(), keys, since, |_| names += 1)? == position.index && names <= NAMES_MAX)
     }
@@ -32,7 +33,8 @@ pub(crate) fn write(
     [(before, old), (after, new)]: [(LogIndex, Option<&BucketTier>); 2],
     changes: &mut Vec<Change>,
 ) {
-    let (old, new) = (start(before, old), start(after, new));
+    let old = start(before, old);
+    let new = start(after, new);
     if new.is_some()
         && let Some(value) = record(keys, before, changes)
     {
@@ -53,7 +55,8 @@ pub(crate) fn read(
     since: LogIndex,
     mut visit: impl FnMut(&[u8]),
 ) -> Result<LogIndex, RowError> {
-    let (mut reached, end) = (since, keys.journal(LogIndex(u64::MAX)));
+    let mut reached = since;
+    let end = keys.journal(LogIndex(u64::MAX));
     loop {
         let page = scan(view, &keys.journal(LogIndex(reached.0.saturating_add(1))), &end, PAGE_BATCHES)?;
         for (key, value) in &page {
@@ -73,7 +76,8 @@ pub(crate) fn rank(name: &[u8]) -> Option<usize> {
     if name.first() == Some(&RecordKind::Rows.name()) {
         return Some(0);
     }
-    let (kind, tier) = (split_name(name).ok()?.0, split_name(&[RecordKind::Tier.name()]).ok()?.0);
+    let kind = split_name(name).ok()?.0;
+    let tier = split_name(&[RecordKind::Tier.name()]).ok()?.0;
     (kind < tier).then_some(kind + 1)
 }
 
@@ -86,7 +90,8 @@ fn start(applied: LogIndex, tier: Option<&BucketTier>) -> Option<LogIndex> {
 
 /// `None` if the changes don't name their records, or concern an alarm: earlier states may be copies of a wrong catalog.
 fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8>> {
-    let (letter_at, mut names) = (keys.first(RecordKind::Rows).len() - 1, Vec::new());
+    let letter_at = keys.first(RecordKind::Rows).len() - 1;
+    let mut names = Vec::new();
     let kinds = RecordKind::ALL.map(|kind| (keys.first(kind), kind));
     let alarm = keys.reference(AUDIT_ALARM);
     for change in changes {

@@ -58,9 +58,11 @@ impl PinRecordPage {
                 (kind, Some([&keys.first(KINDS[kind])[..], key, &[0]].concat()))
             }
         };
-        let (mut records, mut bytes) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut bytes = 0;
         for &kind in KINDS.iter().skip(from) {
-            let (start, end) = (keys.first(kind), keys.end(kind));
+            let start = keys.first(kind);
+            let end = keys.end(kind);
             let first = behind.take().unwrap_or_else(|| start.clone());
             let range = KeyRange { first: &first, end: &end };
             let pairs = view.scan(range, limit - records.len()).map_err(|source| RowError::Table { source })?;
@@ -84,7 +86,8 @@ impl ReceivedRecords {
         let mut changes = Vec::with_capacity(records.len());
         for PinRecord { name, value } in records {
             let (number, rest) = split_name(name)?;
-            let (kind, here) = (KINDS[number], Some((number, name.slice_ref(rest))));
+            let kind = KINDS[number];
+            let here = Some((number, name.slice_ref(rest)));
             if here <= self.after {
                 return Err(DecodeRecordError::Pin);
             }

@@ -120,7 +120,8 @@ impl<'a> CatalogExport<'a> {
             Some((last, _)) => BTreeMap::from_iter(scan_block_refs(self.view.as_ref(), self.keys, after, last, limit)?),
             None => BTreeMap::new(),
         };
-        let (mut rows, mut block_refs_bytes) = (Vec::with_capacity(found.len()), 0);
+        let mut rows = Vec::with_capacity(found.len());
+        let mut block_refs_bytes = 0;
         for &(multihash, row) in &found {
             let block_refs =
                 refs_records.remove(&multihash).map(|block_refs| self.carried(multihash, block_refs)).transpose()?;
@@ -296,7 +297,8 @@ pub enum SnapshotImportError {
 impl<T: Table> SnapshotImporter<T> {
     pub(crate) fn new(shared: Arc<SharedCatalog<T>>, group: KeySpace) -> Self {
         let received = (0, ReceivedRecords::default());
-        let (state, pins) = (SnapshotImportState::Open, PinExpectation::Unknown);
+        let state = SnapshotImportState::Open;
+        let pins = PinExpectation::Unknown;
         Self { shared, group, after: None, blocks: 0, bytes: 0, locations: 0, state, pins, received, import: 0 }
     }
 
@@ -336,7 +338,8 @@ impl<T: Table> SnapshotImporter<T> {
             let (location, block_refs) = snapshot_location::split(&row.block_refs)
                 .map_err(|source| SnapshotImportError::BlockRefs { multihash, source })?;
             if let Some(location) = location {
-                let (length, key) = (row.row.length, keys.location(&multihash));
+                let length = row.row.length;
+                let key = keys.location(&multihash);
                 changes.push(Change::Set { key, value: encode(&location) });
                 changes.push(Change::Set { key: location.of(multihash, length).key(keys), value: encode(&length) });
                 locations += 1;
@@ -456,7 +459,10 @@ impl<T: Table> SnapshotImporter<T> {
 
     /// Begins again from the first name, with another snapshot.
     pub const fn restart(&mut self) {
-        (self.after, self.blocks, self.bytes, self.state) = (None, 0, 0, SnapshotImportState::Open);
+        self.after = None;
+        self.blocks = 0;
+        self.bytes = 0;
+        self.state = SnapshotImportState::Open;
         (self.locations, self.pins, self.import) = (0, PinExpectation::Unknown, self.import + 1);
     }
 

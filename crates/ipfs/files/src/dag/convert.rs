@@ -81,7 +81,9 @@ impl TryFrom<Ipld> for Value {
 /// Converts children before their parent, with the open lists and maps on the heap.
 fn convert<T: ConvertibleValue>(root: &T) -> Result<T::Other, ConvertValueError> {
     let mut parents = Vec::new();
-    let (mut current, mut waiting, mut converted) = (root, root.children().unwrap_or_default().into_iter(), Vec::new());
+    let mut current = root;
+    let mut waiting = root.children().unwrap_or_default().into_iter();
+    let mut converted = Vec::new();
     loop {
         if let Some(child) = waiting.next() {
             parents.push((current, waiting, converted));
@@ -89,7 +91,8 @@ fn convert<T: ConvertibleValue>(root: &T) -> Result<T::Other, ConvertValueError>
             if children.is_some() && parents.len() >= DEPTH_MAX {
                 return Err(ConvertValueError::TooDeep);
             }
-            (current, waiting) = (child, children.unwrap_or_default().into_iter());
+            waiting = children.unwrap_or_default().into_iter();
+            current = child;
             converted = Vec::with_capacity(waiting.len());
         } else {
             let other = current.to_other(converted)?;

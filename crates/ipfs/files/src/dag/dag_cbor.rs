@@ -185,7 +185,8 @@ impl<'a> CborReader<'a> {
     fn head(&mut self) -> Result<ItemHeader, DecodeValueError> {
         let at = self.at;
         let first = self.take(1)?.first().copied().unwrap_or_default();
-        let (major, minor) = (first >> 5, first & 31);
+        let major = first >> 5;
+        let minor = first & 31;
         let number = match minor {
             0..24 => u64::from(minor),
             24..28 => self.take(1 << (minor - 24))?.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)),
@@ -305,7 +306,8 @@ fn simple(at: usize, minor: u8, number: u64) -> Result<ValueEvent<'static>, Deco
 
 /// A float of 16 bits: sign, 5 bits of exponent, 10 bits of fraction.
 fn half(bits: u16) -> f64 {
-    let (exponent, fraction) = (i32::from(bits >> 10 & 31), f64::from(bits & 0x3ff));
+    let exponent = i32::from(bits >> 10 & 31);
+    let fraction = f64::from(bits & 0x3ff);
     let magnitude = match exponent {
         0 => fraction * 2f64.powi(-24),
         31 => f64::INFINITY,

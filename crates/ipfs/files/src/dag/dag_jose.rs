@@ -25,7 +25,8 @@ impl<'a> LinkReader<'a> {
 
 impl<'a> EventReader<'a> for LinkReader<'a> {
     fn next_event(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
-        let (event, is_payload) = (self.inner.next_event()?, std::mem::take(&mut self.is_at_payload));
+        let event = self.inner.next_event()?;
+        let is_payload = std::mem::take(&mut self.is_at_payload);
         let mut link = None;
         match &event {
             Some(ValueEvent::ListBegins | ValueEvent::MapBegins) => self.depth += 1,

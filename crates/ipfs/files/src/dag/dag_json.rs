@@ -262,7 +262,8 @@ impl<'a> JsonReader<'a> {
 
     /// The link or the bytes that begin here, or nothing before an ordinary map.
     fn reserved(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
-        let (start, mut has_escapes) = (self.at, false);
+        let start = self.at;
+        let mut has_escapes = false;
         match self.link_or_bytes(&mut has_escapes) {
             Ok(None) => {}
             // Releases before 0.5.0 took every map with an escaped name for a plain one, and such blocks must still open.

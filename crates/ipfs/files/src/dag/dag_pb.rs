@@ -181,14 +181,19 @@ pub(crate) fn visit_links<'a>(
     mut visit: impl FnMut(LinkRef<'a>),
 ) -> Result<Option<&'a [u8]>, DecodePbError> {
     let mut fields = FieldReader::new(bytes, 0);
-    let (mut data, mut has_links, mut links_ended) = (None, false, false);
+    let mut data = None;
+    let mut has_links = false;
+    let mut links_ended = false;
     while let Some(ProtobufField { number, value, offset }) = fields.next()? {
         match (number, value) {
             (LINKS, FieldValue::Bytes { bytes: link, offset: inner }) if !links_ended => {
                 has_links = true;
                 visit(decode_link(link, inner)?);
             }
-            (DATA, FieldValue::Bytes { bytes, .. }) if data.is_none() => (data, links_ended) = (Some(bytes), has_links),
+            (DATA, FieldValue::Bytes { bytes, .. }) if data.is_none() => {
+                data = Some(bytes);
+                links_ended = has_links;
+            }
             (LINKS | DATA, FieldValue::Bytes { .. }) => return Err(DecodePbError::Order { offset }),
             _ => return Err(DecodePbError::UnknownField { offset }),
         }
@@ -208,7 +213,9 @@ pub(crate) fn peek_data(node: &Bytes) -> Option<Bytes> {
 
 #[inline]
 fn decode_link(link: &[u8], link_offset: usize) -> Result<LinkRef<'_>, DecodePbError> {
-    let (mut cid, mut name, mut size) = (None, None, None);
+    let mut cid = None;
+    let mut name = None;
+    let mut size = None;
     let mut fields = FieldReader::new(link, link_offset);
     let mut last = 0;
     while let Some(ProtobufField { number, value, offset }) = fields.next()? {

@@ -71,7 +71,8 @@ pub(crate) fn cid_length(bytes: &[u8]) -> Result<usize, ParseCidError> {
         return Ok(V0_BYTES);
     }
     // Version, codec, hash function and digest length are varints. The digest follows.
-    let (mut rest, mut number) = (bytes, 0);
+    let mut rest = bytes;
+    let mut number = 0;
     for part in 0..4 {
         (number, rest) = unsigned_varint::decode::u64(rest).map_err(|_| ParseCidError::Varint)?;
         if part == 0 && number != 1 {

@@ -61,7 +61,8 @@ impl<'a> HamtBuilder<'a> {
         entry: Option<Entry>,
         blocks: &'a mut Vec<NamedBlock>,
     ) -> Result<TrieRoot, EqualHashes> {
-        let (mut trie, mut slot) = (Self { unixfs_options, bits: 0, blocks }, entry);
+        let mut trie = Self { unixfs_options, bits: 0, blocks };
+        let mut slot = entry;
         let no_bucket = || EqualHashes { name: name.clone() };
         for Shard { mut slots, position, bits } in way.into_iter().rev() {
             trie.bits = bits;
@@ -96,7 +97,8 @@ impl<'a> HamtBuilder<'a> {
         position: ShardPosition,
         metadata: Metadata,
     ) -> Result<TrieRoot, EqualHashes> {
-        let (bits, mut slots) = (self.bits, ShardSlots::new());
+        let bits = self.bits;
+        let mut slots = ShardSlots::new();
         let index = |hash: u64| position.index(hash, bits);
         for bucket in entries.chunk_by(|(a, _), (b, _)| index(*a) == index(*b)) {
             let Some((hash, first)) = bucket.first() else { continue };
@@ -266,7 +268,8 @@ pub(crate) fn hash(name: &[u8]) -> u64 {
         (both as u64, (both >> 64) as u64)
     };
 
-    let (mut h1, mut h2) = (0_u64, 0_u64);
+    let mut h1 = 0_u64;
+    let mut h2 = 0_u64;
     let (blocks, tail) = name.as_chunks::<16>();
     for block in blocks {
         let (k1, k2) = words(block);

@@ -198,7 +198,8 @@ impl UnixFs {
 
 /// Reads a time. A time without seconds, or with invalid nanoseconds, counts as absent, as in kubo.
 fn decode_time(bytes: &[u8], offset: usize) -> Result<Option<UnixFsTime>, DecodeUnixFsError> {
-    let (mut seconds, mut nanoseconds) = (None, None);
+    let mut seconds = None;
+    let mut nanoseconds = None;
     let mut fields = FieldReader::new(bytes, offset);
     while let Some(ProtobufField { number, value, offset }) = fields.next()? {
         match (number, value) {

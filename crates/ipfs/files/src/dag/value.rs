@@ -179,7 +179,8 @@ impl Value {
     ///
     /// [`NoSuchStep`] if a name or index is missing.
     pub fn resolve<'v, 's>(&'v self, steps: &'s [&'s str]) -> Result<ResolvedValue<'v, 's>, NoSuchStep> {
-        let (mut value, mut rest) = (self, steps);
+        let mut value = self;
+        let mut rest = steps;
         while let Some((step, behind)) = rest.split_first() {
             if matches!(value, Self::Link(_) | Self::ForeignLink(_)) {
                 break;

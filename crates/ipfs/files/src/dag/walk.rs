@@ -276,7 +276,8 @@ impl DagWalk {
     /// Drops the supplied blocks, and forgets the requests. All of them are wanted again.
     pub(crate) fn drop_blocks(&mut self) {
         self.asked.clear();
-        (self.in_flight, self.held_bytes) = (0, 0);
+        self.in_flight = 0;
+        self.held_bytes = 0;
     }
 
     /// Leaves out `links`, the links of the latest visit. To be called directly after that visit.

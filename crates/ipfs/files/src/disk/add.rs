@@ -80,8 +80,10 @@ async fn insert(
     path: &Path,
     mut cache: Option<&mut FileCache>,
 ) -> Result<Bytes, AddPathError> {
-    let (sink, options) = (tree.sink, tree.options());
-    let (mut scan, mut name) = (DirectoryScan::new(path, options), None);
+    let sink = tree.sink;
+    let options = tree.options();
+    let mut scan = DirectoryScan::new(path, options);
+    let mut name = None;
     loop {
         let batch: Vec<_>;
         (batch, scan) = offload(move || (scan.by_ref().take(SCANNED_AT_ONCE).collect(), scan)).await;
@@ -90,7 +92,8 @@ async fn insert(
         }
         for found in batch {
             let found = found?;
-            let (in_tree, own) = (found.in_tree.clone(), found.own);
+            let in_tree = found.in_tree.clone();
+            let own = found.own;
             name.get_or_insert_with(|| in_tree.clone());
             match found.kind {
                 ScannedKind::Directory => tree.insert_directory_with(in_tree, own).await?,
@@ -118,7 +121,8 @@ async fn add_found(
     // A link or a pipe may have taken the place of a plain file since the scan.
     let flags = if found.status.is_file() { OFlags::NOFOLLOW | OFlags::NONBLOCK } else { OFlags::empty() };
     let file = File::options().read(true).custom_flags(flags.bits().cast_signed()).open(&found.on_disk).await?;
-    let (mut blocks, is_cached) = (Vec::new(), cached.is_some());
+    let mut blocks = Vec::new();
+    let is_cached = cached.is_some();
     let note = |name| blocks.extend(is_cached.then_some(name));
     let file = add_file_naming(sink, file, options.unixfs_options(), options.stored_metadata(found.own), note).await?;
     if let Some((key, cache)) = cached.filter(|_| file.file_size == found.status.len()) {

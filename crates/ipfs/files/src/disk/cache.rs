@@ -68,7 +68,8 @@ impl FileCache {
     ///
     /// [`AccessError`] if the presence of a block is unknown.
     pub async fn forget_missing<A: BlockAccess + ?Sized>(&mut self, access: &A) -> Result<(), AccessError> {
-        let (mut asked, mut lacking) = (Vec::new(), HashSet::new());
+        let mut asked = Vec::new();
+        let mut lacking = HashSet::new();
         for (key, record) in &self.known {
             for name in fields(&mut record.fields.clone()).skip(2) {
                 match Multihash::from_bytes(&name) {
@@ -101,7 +102,8 @@ impl FileCache {
     pub async fn save(self) -> io::Result<()> {
         offload(move || {
             // Only a run that makes the cache grow has to make it shrink.
-            let (step, mut records) = (u8::from(!self.added.is_empty()), self.added);
+            let step = u8::from(!self.added.is_empty());
+            let mut records = self.added;
             for (key, record) in self.known {
                 match record.missed.map_or(0, |missed| missed.saturating_add(step)) {
                     0 => push_field(&mut records, &key),
@@ -159,7 +161,8 @@ impl FileCache {
     }
 
     pub(super) fn remember(&mut self, key: &Multihash, file: &AddedFile, blocks: &[Multihash]) {
-        let (size, cid) = (file.total_size.to_be_bytes(), file.cid.to_bytes());
+        let size = file.total_size.to_be_bytes();
+        let cid = file.cid.to_bytes();
         for field in [key.as_bytes(), &size, &cid].into_iter().chain(blocks.iter().map(Multihash::as_bytes)) {
             push_field(&mut self.added, field);
         }
@@ -173,7 +176,8 @@ fn read(path: &Path) -> io::Result<HashMap<Bytes, CacheRecord>> {
     if !file.metadata()?.is_file() {
         return Err(foreign());
     }
-    let (mut header, mut rest) = (Vec::new(), Vec::new());
+    let mut header = Vec::new();
+    let mut rest = Vec::new();
     (&file).take(HEADER.len() as u64).read_to_end(&mut header)?;
     if !header.is_empty() && header != HEADER {
         return Err(foreign());

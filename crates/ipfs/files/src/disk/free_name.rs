@@ -47,7 +47,8 @@ mod tests {
         fs::create_dir(at("folder")).unwrap();
         std::os::unix::fs::symlink("taken", at("link")).unwrap();
         for copy in ["file", "folder", "link"].map(at) {
-            let (kind, free) = (fs::symlink_metadata(&copy).unwrap().file_type(), copy.with_extension("free"));
+            let kind = fs::symlink_metadata(&copy).unwrap().file_type();
+            let free = copy.with_extension("free");
             assert_eq!(rename_portably(&copy, &at("taken")).unwrap_err().kind(), io::ErrorKind::AlreadyExists);
             rename_portably(&copy, &free).unwrap();
             assert_eq!(fs::symlink_metadata(&free).unwrap().file_type(), kind);

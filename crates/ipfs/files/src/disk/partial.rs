@@ -46,7 +46,8 @@ impl PartialFile {
                 Ok(piece) => piece,
                 Err(error) => return Ok(Err(error)),
             };
-            let (length, left) = (piece.len() as u64, self.length - offset);
+            let length = piece.len() as u64;
+            let left = self.length - offset;
             if !self.check(offset, length.min(left), move |bytes| piece.starts_with(&bytes)).await? {
                 return Ok(Ok(FileComparison::Other));
             }
@@ -61,9 +62,11 @@ impl PartialFile {
     /// The length of the beginning that has the hashes of the leaves, and whether the graph ends there. Stops at any block
     /// that is absent or unusual.
     async fn hashed_bytes(&self, access: &dyn BlockAccess, root: &Cid) -> io::Result<(u64, bool)> {
-        let (mut offset, mut parts) = (0, vec![(root.clone(), self.length, 0)]);
+        let mut offset = 0;
+        let mut parts = vec![(root.clone(), self.length, 0)];
         while let Some((cid, size, depth)) = parts.pop() {
-            let (may_be_leaf, leaf) = (size <= (self.length - offset).min(BLOCK_BYTES_MAX.into()), cid.clone());
+            let may_be_leaf = size <= (self.length - offset).min(BLOCK_BYTES_MAX.into());
+            let leaf = cid.clone();
             if may_be_leaf && self.check(offset, size, move |bytes| is_leaf(&leaf, bytes)).await? {
                 offset += size;
                 continue;
@@ -78,7 +81,8 @@ impl PartialFile {
     }
 
     async fn check(&self, at: u64, size: u64, test: impl FnOnce(Vec<u8>) -> bool + Send + 'static) -> io::Result<bool> {
-        let (file, mut bytes) = (Arc::clone(&self.file), vec![0; size as usize]);
+        let file = Arc::clone(&self.file);
+        let mut bytes = vec![0; size as usize];
         let is_long = bytes.len() > SHORT_BYTES_MAX;
         offload_if(is_long, move || file.read_exact_at(&mut bytes, at).map(|()| test(bytes))).await
     }
@@ -90,7 +94,8 @@ fn is_leaf(cid: &Cid, bytes: Vec<u8>) -> bool {
     if cid.codec() != Codec::DAG_PB {
         return cid.codec() == Codec::RAW && name.names(&bytes);
     }
-    let (file_size, data) = (Some(bytes.len() as u64), Some(bytes::Bytes::from(bytes)));
+    let file_size = Some(bytes.len() as u64);
+    let data = Some(bytes::Bytes::from(bytes));
     [UnixFsKind::File, UnixFsKind::Raw].into_iter().any(|kind| {
         let message = UnixFs { data: data.clone(), file_size, ..UnixFs::new(kind) };
         name.names(&PbNode { links: Vec::new(), data: Some(message.encode().into()) }.encode())

@@ -232,7 +232,8 @@ impl RestoreContext<'_> {
         path: &Path,
         skip: &mut (dyn FnMut(RestoreError) -> Result<(), RestoreError> + Send),
     ) -> Result<(RestoreSummary, DirectoryStamps), RestoreError> {
-        let (mut restored, mut stamps) = (RestoreSummary::default(), DirectoryStamps::default());
+        let mut restored = RestoreSummary::default();
+        let mut stamps = DirectoryStamps::default();
         let mut entries = 0_u64;
         let mut dirs = Vec::new();
         restored.count(self.make(root, path.to_owned()).await?, &mut dirs);
@@ -359,7 +360,8 @@ impl RestoreContext<'_> {
                 }
             }
             Content::File { .. } if found.is_file() => {
-                let (mut options, length) = (File::options(), found.len());
+                let mut options = File::options();
+                let length = found.len();
                 options.custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed());
                 let partial = PartialFile { file: options.read(true).open(path).map_err(failed)?.into(), length };
                 let comparison = partial.compare(self.access, &cid).await.map_err(failed)?;

@@ -67,7 +67,8 @@ impl DirectoryScan {
     }
 
     fn visit(&mut self, path: &Path, dir: Option<&[u8]>) -> io::Result<ScannedEntry> {
-        let (metadata, name) = (fs::symlink_metadata(path)?, name(path)?);
+        let metadata = fs::symlink_metadata(path)?;
+        let name = name(path)?;
         let in_tree = Bytes::from(match dir {
             Some(dir) => [dir, b"/", &name].concat(),
             None => name,

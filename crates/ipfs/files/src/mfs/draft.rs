@@ -204,7 +204,8 @@ impl<'a> MfsDraft<'a> {
             }
             None => {}
         }
-        let (mut above, mut inherited) = (MfsPath::ROOT, CidFormat::of(&self.tree.root));
+        let mut above = MfsPath::ROOT;
+        let mut inherited = CidFormat::of(&self.tree.root);
         for name in &path.names {
             above = above.join(name.clone());
             match self.tree.find(&above).await? {

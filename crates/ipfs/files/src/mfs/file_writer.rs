@@ -39,7 +39,8 @@ pub(super) async fn write_file<'a>(
     let produce = |sink: BlockSink| async move {
         let pieces = pieces(sink.clone()).fuse().boxed();
         let input = WriteInput { pieces, at_hand: Bytes::new(), taken: 0, zeros: 0, zeros_per_leaf: 0 };
-        let (raw_zeros, overwritten) = (raw_leaves, BTreeMap::new());
+        let raw_zeros = raw_leaves;
+        let overwritten = BTreeMap::new();
         let mut writer =
             MfsFileWriter { access, sink, input, cid_format, raw_leaves, raw_zeros, zero_leaf: None, overwritten };
         let root = writer.run(file, options).await?;
@@ -124,7 +125,8 @@ impl MfsFileWriter<'_> {
         match root.node.links.as_slice() {
             // A single raw leaf is the file.
             [only] if is_bare && self.raw_leaves && only.cid.codec() == Codec::RAW => {
-                let (node, bytes) = (leaf(UnixFsKind::File, Bytes::new()), usize::try_from(root.size()).unwrap_or(0));
+                let node = leaf(UnixFsKind::File, Bytes::new());
+                let bytes = usize::try_from(root.size()).unwrap_or(0);
                 Ok(MfsStat { size: root.size(), ..MfsStat::of(only.cid.clone(), &node, bytes) })
             }
             _ => Ok(self.close(root).await),
@@ -182,9 +184,11 @@ impl MfsFileWriter<'_> {
                     }
                     let mut child = self.open(&link.cid, Some(*size), depth + 1).await?;
                     self.overwrite(&mut child, offset.saturating_sub(start), depth + 1).await?;
-                    let (node, child) = (child.node.clone(), self.close(child).await);
+                    let node = child.node.clone();
+                    let child = self.close(child).await;
                     self.overwritten.insert(depth + 1, (child.cid.clone(), node));
-                    (link.cid, link.size) = (child.cid, Some(child.total_size));
+                    link.size = Some(child.total_size);
+                    link.cid = child.cid;
                 }
                 start += size;
             }

@@ -34,7 +34,9 @@ impl<'a> BlockOverlay<'a> {
 
     /// Takes the new blocks that `root` leads to. The others were steps on the way.
     pub(super) fn take_below(&self, root: &Cid) -> Vec<NamedBlock> {
-        let (mut new, mut ahead, mut found) = (self.new.lock(), vec![root.clone()], Vec::new());
+        let mut new = self.new.lock();
+        let mut ahead = vec![root.clone()];
+        let mut found = Vec::new();
         while let Some(cid) = ahead.pop() {
             if let Some(block) = cid.multihash().and_then(|name| new.remove(name)) {
                 let node = PbNode::decode_shared(block.bytes()).unwrap_or_default();

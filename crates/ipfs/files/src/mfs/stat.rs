@@ -72,7 +72,8 @@ pub(super) async fn read_node<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) ->
 
 /// A node with these bytes of a file.
 pub(super) fn leaf(kind: UnixFsKind, bytes: Bytes) -> UnixFsNode {
-    let (file_size, data) = (Some(bytes.len() as u64), Some(bytes).filter(|bytes| !bytes.is_empty()));
+    let file_size = Some(bytes.len() as u64);
+    let data = Some(bytes).filter(|bytes| !bytes.is_empty());
     UnixFsNode { links: Vec::new(), message: UnixFs { data, file_size, ..UnixFs::new(kind) } }
 }
 

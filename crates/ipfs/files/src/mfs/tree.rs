@@ -69,7 +69,8 @@ impl<'a> MfsTree<'a> {
             let (mut dirs, last) = self.trail(&above.names).await?;
             dirs.push(last);
             for (dir, name) in dirs.into_iter().zip(&path.names).rev() {
-                let (unixfs_options, name) = (CidFormat::of(&dir).unixfs_options(), name.clone());
+                let unixfs_options = CidFormat::of(&dir).unixfs_options();
+                let name = name.clone();
                 let mut edit = match below {
                     Some((cid, total_size)) => DirectoryEdit::set(dir, unixfs_options, Entry { name, cid, total_size }),
                     None => DirectoryEdit::remove(dir, unixfs_options, name),
@@ -87,7 +88,8 @@ impl<'a> MfsTree<'a> {
 
     /// The folders on the way from the root, and the end of the way.
     pub(super) async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), MfsError> {
-        let (mut dirs, mut end) = (Vec::new(), self.root.clone());
+        let mut dirs = Vec::new();
+        let mut end = self.root.clone();
         for name in names {
             let mut lookup = DirectoryLookup::new(end.clone(), name.clone());
             let entry = match drive(&self.blocks, &mut lookup, DirectoryLookup::step, DirectoryLookup::give).await {

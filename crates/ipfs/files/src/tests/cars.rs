@@ -222,13 +222,16 @@ fn a_large_export_forgets_blocks_and_still_writes_each_once() {
         let mut blocks: Vec<Block> =
             (0..9_000_u32).map(|n| Block::hash(HashCode::Sha2_256, n.to_le_bytes().to_vec())).collect();
         let names: Vec<Cid> = blocks.iter().map(|leaf| leaf.cid(Codec::RAW)).collect();
-        let (shared, last) = (node_of(&names), node_of(&[]));
+        let shared = node_of(&names);
+        let last = node_of(&[]);
         let roots = [&shared, &shared, &last].map(|node| node.cid(Codec::DAG_JSON));
         blocks.extend([shared, last]);
         let store = Counted::new();
         store.put_blocks(blocks).await.unwrap();
 
-        let (mut expected, mut car, mut record) = (Vec::<u8>::new(), Vec::<u8>::new(), Record::default());
+        let mut expected = Vec::<u8>::new();
+        let mut car = Vec::<u8>::new();
+        let mut record = Record::default();
         export(&store, roots.to_vec(), &mut expected, &|_| {}).await.unwrap();
         let exported = export_large(&store, roots.to_vec(), &mut car, &mut record, &|_| {}).await.unwrap();
         assert!(car == expected);
@@ -239,8 +242,10 @@ fn a_large_export_forgets_blocks_and_still_writes_each_once() {
 #[test]
 fn an_export_has_a_block_under_both_of_its_cids() {
     run(async {
-        let (store, empty) = (Counted::new(), Block::hash(HashCode::Sha2_256, &b"\x0a\x02\x08\x01"[..]));
-        let (v0, v1) = (Cid::v0(*empty.multihash()).unwrap(), empty.cid(Codec::DAG_PB));
+        let store = Counted::new();
+        let empty = Block::hash(HashCode::Sha2_256, &b"\x0a\x02\x08\x01"[..]);
+        let v0 = Cid::v0(*empty.multihash()).unwrap();
+        let v1 = empty.cid(Codec::DAG_PB);
         let root = node_of(&[v0.clone(), v1, v0]);
         let roots = vec![root.cid(Codec::DAG_JSON)];
         store.put_blocks(vec![empty, root]).await.unwrap();

@@ -13,8 +13,10 @@ use crate::tree::TreeOptions;
 
 #[tokio::test]
 async fn a_directory_is_added_and_restored_with_one_call_each() {
-    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (original, copy) = (dir.path().join("d"), dir.path().join("copy"));
+    let store = Counted::new();
+    let dir = tempfile::tempdir().unwrap();
+    let original = dir.path().join("d");
+    let copy = dir.path().join("copy");
     let options = TreeOptions::new(Profile::UNIXFS_V0_2015);
     fs::create_dir_all(original.join("e")).unwrap();
     fs::write(original.join("a"), "x").unwrap();
@@ -36,8 +38,10 @@ async fn a_directory_is_added_and_restored_with_one_call_each() {
 
 #[tokio::test]
 async fn a_dropped_restore_leaves_nothing() {
-    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (root, copy) = (store.add(&[7; 1_000], SMALL).await.cid, dir.path().join("copy"));
+    let store = Counted::new();
+    let dir = tempfile::tempdir().unwrap();
+    let root = store.add(&[7; 1_000], SMALL).await.cid;
+    let copy = dir.path().join("copy");
     let entries = || fs::read_dir(dir.path()).unwrap().count();
     let mut restoring = Box::pin(restore(&store, root, &copy, Existing::Kept, &|_| {}));
     while entries() == 0 {

@@ -43,7 +43,8 @@ async fn waiters_are_served_in_order_even_if_one_is_cancelled_or_not_polled() {
 
 #[tokio::test(start_paused = true)]
 async fn stalled_holders_delay_another_transfer_only_once() {
-    let (budget, began) = (MemoryBudget::new(2 * CHUNK), Instant::now());
+    let budget = MemoryBudget::new(2 * CHUNK);
+    let began = Instant::now();
     let stalled = budget.reserve(2 * CHUNK).await;
     for _ in 0..10 {
         drop(budget.reserve(CHUNK).await);
@@ -64,7 +65,8 @@ fn a_single_block_as_large_as_the_budget_needs_no_wait() {
 
 #[tokio::test]
 async fn stalled_readers_hold_one_block_each_once_the_spare_memory_is_used() {
-    let (store, bytes) = (store(48), content(20));
+    let store = store(48);
+    let bytes = content(20);
     let cid = store.add(&bytes, PROFILE).await.cid;
     let mut stalled = Vec::new();
     for _ in 0..20 {
@@ -87,7 +89,8 @@ async fn stalled_readers_hold_one_block_each_once_the_spare_memory_is_used() {
 
 #[tokio::test(start_paused = true)]
 async fn uploads_that_exceed_the_budget_together_finish_without_a_stall() {
-    let (store, bytes) = (store(7), content(3));
+    let store = store(7);
+    let bytes = content(3);
     let expected = Counted::new().add(&bytes, PROFILE).await;
     let (mut encoder, header) = CarEncoder::begin(&[]);
     let mut car = header.to_vec();
@@ -108,11 +111,13 @@ async fn uploads_that_exceed_the_budget_together_finish_without_a_stall() {
 
 #[tokio::test(start_paused = true)]
 async fn paused_downloads_give_their_blocks_back_and_later_continue() {
-    let (store, bytes) = (store(12), content(20));
+    let store = store(12);
+    let bytes = content(20);
     let cid = store.add(&bytes, PROFILE).await.cid;
     let mut paused = Vec::new();
     for start in 0..30_usize {
-        let (began, mut pieces) = (Instant::now(), download(store.clone(), cid.clone(), start as u64..u64::MAX));
+        let began = Instant::now();
+        let mut pieces = download(store.clone(), cid.clone(), start as u64..u64::MAX);
         let first = pieces.try_next().await.unwrap().unwrap();
         assert_eq!(began.elapsed(), Duration::ZERO);
         paused.push((start, first.to_vec(), pieces));
@@ -141,7 +146,8 @@ async fn copied_pieces_are_left_to_the_buffer_charge_of_their_connection() {
 async fn an_export_that_loses_its_blocks_after_every_piece_is_the_same_file() {
     let store = store(48);
     let cid = store.add(&content(6), PROFILE).await.cid;
-    let (mut expected, mut read) = (Vec::<u8>::new(), Vec::<u8>::new());
+    let mut expected = Vec::<u8>::new();
+    let mut read = Vec::<u8>::new();
     export(&store, vec![cid.clone()], &mut expected, &|_| {}).await.unwrap();
     let mut pieces = export_pieces(store.clone(), vec![cid]);
     while let Some(piece) = pieces.try_next().await.unwrap() {

@@ -43,8 +43,10 @@ fn options() -> TreeOptions {
 
 #[tokio::test]
 async fn modes_and_times_come_back() {
-    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (original, copy) = (dir.path().join("d"), dir.path().join("copy"));
+    let store = Counted::new();
+    let dir = tempfile::tempdir().unwrap();
+    let original = dir.path().join("d");
+    let copy = dir.path().join("copy");
     make(&original);
     let root =
         add_path(&store, &original, options().preserve_mode(true).preserve_time(true), &|_| {}).await.unwrap().cid;
@@ -59,8 +61,10 @@ async fn modes_and_times_come_back() {
 
 #[tokio::test]
 async fn setuid_and_setgid_are_not_restored() {
-    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (original, copy) = (dir.path().join("d"), dir.path().join("copy"));
+    let store = Counted::new();
+    let dir = tempfile::tempdir().unwrap();
+    let original = dir.path().join("d");
+    let copy = dir.path().join("copy");
     make(&original);
     let metadata = Metadata::new(Some(0o6755), Some(UnixFsTime { seconds: 9, nanoseconds: 0 }));
     let root = add_path(&store, &original, options().metadata(metadata), &|_| {}).await.unwrap().cid;
@@ -73,8 +77,10 @@ async fn setuid_and_setgid_are_not_restored() {
 
 #[tokio::test]
 async fn a_failed_restore_leaves_no_write_protected_directories() {
-    let (store, dir) = (Counted::new(), tempfile::tempdir().unwrap());
-    let (original, copy) = (dir.path().join("d"), dir.path().join("copy"));
+    let store = Counted::new();
+    let dir = tempfile::tempdir().unwrap();
+    let original = dir.path().join("d");
+    let copy = dir.path().join("copy");
     make(&original);
     let options = options().metadata(Metadata::new(Some(0o500), None));
     let root = add_path(&store, &original, options, &|_| {}).await.unwrap().cid;

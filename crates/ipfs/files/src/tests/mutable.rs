@@ -59,7 +59,8 @@ fn a_write_across_the_end_of_a_file_with_subtrees_reads_no_block_before_it_is_st
         // The last leaf is one, two and three levels below the root.
         for leaves in [174, 175, 1_100] {
             let store = Counted::new();
-            let (mut draft, end) = (MfsDraft::new(&store, None), leaves * 4096);
+            let mut draft = MfsDraft::new(&store, None);
+            let end = leaves * 4096;
             for step in 1..=4 {
                 write(&mut draft, at(leaves * step / 4 * 4096), b"").await;
             }
@@ -73,7 +74,8 @@ fn a_write_across_the_end_of_a_file_with_subtrees_reads_no_block_before_it_is_st
 fn appended_leaves_form_the_trickle_layout_of_add() {
     run(async {
         let store = Counted::new();
-        let (mut draft, mut size) = (MfsDraft::new(&store, None), 0);
+        let mut draft = MfsDraft::new(&store, None);
+        let mut size = 0;
         // A gap has leaves of 4 KiB, so 1,100 leaves reach the second level of subtrees.
         for leaves in [100, 74, 1, 500, 300, 125] {
             size += leaves * 4096;
@@ -120,7 +122,8 @@ fn a_write_that_another_overtook_is_done_again_on_the_newer_file() {
 #[test]
 fn an_overtaken_long_write_is_left_to_the_caller_unless_the_write_empties_the_file() {
     run(async {
-        let (store, long) = (Counted::new(), vec![7; 2 << 20]);
+        let store = Counted::new();
+        let long = vec![7; 2 << 20];
         let mut draft = MfsDraft::new(&store, None);
         let partial = draft.write(path("/f"), at(4), long.as_slice()).await.unwrap();
         let whole = draft.write(path("/f"), WriteOptions { truncate: true, ..at(0) }, long.as_slice()).await.unwrap();

@@ -47,7 +47,9 @@ async fn add_cached(store: &Counted, path: &Path, options: TreeOptions, now: i12
 
 #[tokio::test]
 async fn only_changed_files_and_files_with_absent_blocks_are_read_again() {
-    let (store, (_directory, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL));
+    let store = Counted::new();
+    let (_directory, path) = original();
+    let options = TreeOptions::new(SMALL);
     let add = async |options| add_cached(&store, &path, options, i128::MAX).await;
     assert_eq!([add(options).await, add(options).await, add(options).await], [0, 3, 3]);
 
@@ -66,7 +68,9 @@ async fn only_changed_files_and_files_with_absent_blocks_are_read_again() {
 
 #[tokio::test]
 async fn new_files_and_damaged_caches_are_not_trusted_and_other_files_stay() {
-    let (store, (_directory, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL));
+    let store = Counted::new();
+    let (_directory, path) = original();
+    let options = TreeOptions::new(SMALL);
     add_cached(&store, &path, options, 0).await;
     assert_eq!(add_cached(&store, &path, options, i128::MAX).await, 0);
 
@@ -82,8 +86,11 @@ async fn new_files_and_damaged_caches_are_not_trusted_and_other_files_stay() {
 #[tokio::test]
 async fn a_directory_is_completed_from_any_byte_without_the_leaves_on_the_disk() {
     for profile in [SMALL, Profile { leaves: LeafFormat::DagPb, ..SMALL }] {
-        let (store, (_directory, path), options) = (Counted::new(), original(), TreeOptions::new(profile));
-        let (root, copy) = (add_path(&store, &path, options, &|_| {}).await.unwrap().cid, path.with_file_name("copy"));
+        let store = Counted::new();
+        let (_directory, path) = original();
+        let options = TreeOptions::new(profile);
+        let root = add_path(&store, &path, options, &|_| {}).await.unwrap().cid;
+        let copy = path.with_file_name("copy");
         let go_on = || resume(&store, root.clone(), &copy, Existing::Kept, &|_| {}).boxed();
         assert_eq!(go_on().await.unwrap().found_bytes, 0);
         for length in 0..=LONG.len() {
@@ -102,8 +109,11 @@ async fn a_directory_is_completed_from_any_byte_without_the_leaves_on_the_disk()
 
 #[tokio::test]
 async fn other_content_is_replaced_only_on_request_and_no_link_is_followed() {
-    let (store, (_directory, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL));
-    let (root, copy) = (add_path(&store, &path, options, &|_| {}).await.unwrap().cid, path.with_file_name("copy"));
+    let store = Counted::new();
+    let (_directory, path) = original();
+    let options = TreeOptions::new(SMALL);
+    let root = add_path(&store, &path, options, &|_| {}).await.unwrap().cid;
+    let copy = path.with_file_name("copy");
     restore(&store, root.clone(), &copy, Existing::Kept, &|_| {}).await.unwrap();
     let go_on = |existing| resume(&store, root.clone(), &copy, existing, &|_| {});
     for other in [LONG.replace('m', "M"), format!("{LONG}+"), "abX".to_owned()] {
@@ -124,7 +134,9 @@ async fn other_content_is_replaced_only_on_request_and_no_link_is_followed() {
 
 #[tokio::test]
 async fn a_cache_survives_a_new_top_name_and_empty_runs_but_forgets_in_the_end() {
-    let (store, (_directory, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL));
+    let store = Counted::new();
+    let (_directory, path) = original();
+    let options = TreeOptions::new(SMALL);
     let renamed = path.with_file_name("new");
     let add = async |path: &Path| add_cached(&store, path, options, i128::MAX).await;
     add(&path).await;
@@ -142,8 +154,11 @@ async fn a_cache_survives_a_new_top_name_and_empty_runs_but_forgets_in_the_end()
 
 #[tokio::test]
 async fn a_skipped_file_is_left_out_and_the_others_are_written() {
-    let (store, (_directory, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL));
-    let (root, copy) = (add_path(&store, &path, options, &|_| {}).await.unwrap().cid, path.with_file_name("copy"));
+    let store = Counted::new();
+    let (_directory, path) = original();
+    let options = TreeOptions::new(SMALL);
+    let root = add_path(&store, &path, options, &|_| {}).await.unwrap().cid;
+    let copy = path.with_file_name("copy");
     store.remove(&Multihash::of(HashCode::Sha2_256, b"123")).await;
     let restored = resume_with(&store, root, &copy, Existing::Kept, &|_| {}, &mut |_| Ok(())).boxed().await.unwrap();
     fs::remove_file(path.join("short")).unwrap();
@@ -152,8 +167,11 @@ async fn a_skipped_file_is_left_out_and_the_others_are_written() {
 
 #[tokio::test]
 async fn read_only_entries_are_updated_and_other_hard_links_keep_their_bytes_and_modes() {
-    let (store, (dir, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL).preserve_mode(true));
-    let (root, copy) = (add_path(&store, &path, options, &|_| {}).await.unwrap().cid, path.with_file_name("copy"));
+    let store = Counted::new();
+    let (dir, path) = original();
+    let options = TreeOptions::new(SMALL).preserve_mode(true);
+    let root = add_path(&store, &path, options, &|_| {}).await.unwrap().cid;
+    let copy = path.with_file_name("copy");
     let old = dir.path().join("old");
     fs::create_dir_all(old.join("below")).unwrap();
     fs::create_dir_all(copy.join("below")).unwrap();

@@ -13,7 +13,8 @@ fn cid(number: u64) -> Cid {
 
 #[test]
 fn a_map_without_spare_memory_keeps_the_smallest_numbers_in_files() {
-    let (budget, cids) = (MemoryBudget::new(0), Vec::from_iter((0..4_000).map(cid)));
+    let budget = MemoryBudget::new(0);
+    let cids = Vec::from_iter((0..4_000).map(cid));
     let mut map = CidMap::new(&budget);
     for (number, before) in [(5, None), (7, Some(5)), (3, Some(5))] {
         assert!(cids.iter().all(|cid| map.set_min(cid, number).unwrap() == before), "{number}");
@@ -26,7 +27,8 @@ fn a_map_without_spare_memory_keeps_the_smallest_numbers_in_files() {
 
 #[test]
 fn a_stack_keeps_its_order_while_it_grows_and_shrinks_through_its_file() {
-    let (mut stack, mut expected) = (LinkStack::default(), Vec::<(Cid, Bytes, u64)>::new());
+    let mut stack = LinkStack::default();
+    let mut expected = Vec::<(Cid, Bytes, u64)>::new();
     for (pushes, pops) in [(1_000, 600), (900, 100), (10, 1_210)] {
         for number in 0..pushes {
             let link = (cid(number), vec![number as u8; 1_000].into(), number);

@@ -62,8 +62,10 @@ fn other_tasks_run_between_insertions() {
 #[tokio::test]
 async fn pieces_are_hashed_at_once_within_the_budget_and_keep_their_order() {
     static BUDGET: Semaphore = Semaphore::const_new(1 << 20);
-    let (mut hashing, size) = (HashQueue::within(&BUDGET), HashJobSize { bytes: 1 << 20, blocks: 1 });
-    let ((release, released), (end, ended)) = (mpsc::channel::<()>(), tokio::sync::oneshot::channel());
+    let mut hashing = HashQueue::within(&BUDGET);
+    let size = HashJobSize { bytes: 1 << 20, blocks: 1 };
+    let (release, released) = mpsc::channel::<()>();
+    let (end, ended) = tokio::sync::oneshot::channel();
     hashing.push(size, move || released.recv().map_or(0, |()| 1));
     assert_eq!(hashing.next_or(&mut PieceRead::new(ready(()))).await, UploadEvent::Read(()));
     hashing.push(size, move || end.send(()).map_or(0, |()| 2));

@@ -50,7 +50,8 @@ impl<'a> TreeBuilder<'a> {
     /// As [`Self::insert_file`].
     pub async fn insert_link(&mut self, path: Bytes, target: Bytes, own: Metadata) -> Result<(), TreeError> {
         self.share_thread().await;
-        let (options, is_long) = (self.options(), target.len() > SHORT_BYTES_MAX);
+        let options = self.options();
+        let is_long = target.len() > SHORT_BYTES_MAX;
         let build = move || symlink_with(&options.unixfs_options(), target, options.stored_metadata(own));
         let BuiltNode { blocks, cid, total_size } = offload_if(is_long, build).await;
         for named in blocks {
@@ -96,7 +97,8 @@ impl<'a> TreeBuilder<'a> {
     ///
     /// [`TreeError::Directory`] for names that were made to collide.
     pub async fn finish(mut self) -> Result<AddedTree, TreeError> {
-        let (is_large, outline) = (self.is_large(), self.take());
+        let is_large = self.is_large();
+        let outline = self.take();
         let (tree, blocks) = offload_if(is_large, move || outline.build()).await?;
         for named in blocks {
             self.sink.put(named.block).await;

@@ -117,7 +117,8 @@ impl TreeOutline {
         }
         let dir = &mut self.directories[dir];
         if !dir.is_explicit {
-            (dir.is_explicit, dir.own) = (true, own);
+            dir.is_explicit = true;
+            dir.own = own;
         }
         Ok(())
     }
@@ -136,7 +137,9 @@ impl TreeOutline {
                 .with_metadata(options.stored_metadata(own));
             OpenDirectory { name, path, rest: rest.into_iter(), builder }
         };
-        let (mut open, mut roots, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
+        let mut open = Vec::new();
+        let mut roots = Vec::new();
+        let mut blocks = Vec::new();
         if options.wrap {
             open.push(begin(Bytes::new(), Bytes::new(), Metadata::NONE, mem::take(&mut top_level)));
         }
@@ -164,7 +167,8 @@ impl TreeOutline {
                     drop(rest);
                     let mut built = builder.finish()?;
                     blocks.append(&mut built.blocks);
-                    let (cid, total_size) = (built.cid.clone(), built.total_size);
+                    let cid = built.cid.clone();
+                    let total_size = built.total_size;
                     entries.push(AddedEntry { path, cid, kind: EntryKind::Directory, total_size });
                     built.into_entry(name)
                 }
@@ -192,10 +196,12 @@ impl TreeOutline {
             return Err(UnsafeName { name }.into());
         }
         let last = names.next_back().unwrap_or_default();
-        let (mut parent, mut start) = (TOP, 0);
+        let mut parent = TOP;
+        let mut start = 0;
         for name in names {
             let end = start + name.len();
-            (parent, start) = (self.directory(parent, name, path.slice(..end))?, end + 1);
+            parent = self.directory(parent, name, path.slice(..end))?;
+            start = end + 1;
         }
         Ok((parent, last))
     }

@@ -36,7 +36,8 @@ fn every_tree_has_the_cid_of_the_importer_in_javascript() {
             "unixfs-v0-2015" => Profile::UNIXFS_V0_2015,
             other => panic!("unknown profile {other}"),
         };
-        let (chunk_bytes, links_per_node) = (number("chunk"), number("width"));
+        let chunk_bytes = number("chunk");
+        let links_per_node = number("width");
         let random = &mut Random::new(number("seed") as u32);
         let found: Cid = match case["shape"].as_str().unwrap() {
             "file" => {

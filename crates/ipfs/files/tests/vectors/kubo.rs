@@ -14,7 +14,8 @@ const KIB: u64 = 1 << 10;
 
 #[test]
 fn files_around_a_chunk_and_around_a_full_node() {
-    let (old, new) = (Profile::UNIXFS_V0_2015, Profile::UNIXFS_V1_2025);
+    let old = Profile::UNIXFS_V0_2015;
+    let new = Profile::UNIXFS_V1_2025;
     let cases = [
         (old, "chunk-v0-seed", 256 * KIB, "QmWmRj3dFDZdb6ABvbmKhEL6TmPbAfBZ1t5BxsEyJrcZhE"),
         (old, "chunk-v0-seed", 256 * KIB + 1, "QmYyLxtzZyW22zpoVAtKANLRHpDjZtNeDjQdJrcQNWoRkJ"),
@@ -42,7 +43,8 @@ fn files_around_a_chunk_and_around_a_full_node() {
 
 #[test]
 fn directories_at_the_limit_and_a_byte_above() {
-    let (old, new) = (Profile::UNIXFS_V0_2015, Profile::UNIXFS_V1_2025);
+    let old = Profile::UNIXFS_V0_2015;
+    let new = Profile::UNIXFS_V1_2025;
     let cases = [
         (old, "hamt-unixfs-v0-2015", 4096, 30, 30, "QmX5GtRk3TSSEHtdrykgqm4eqMEn3n2XhfkFAis5fjyZmN"),
         (old, "hamt-unixfs-v0-2015", 4033, 31, 31, "QmeMiJzmhpJAUgynAcxTQYek5PPKgdv3qEvFsdV3XpVnvP"),
@@ -61,7 +63,8 @@ fn directories_at_the_limit_and_a_byte_above() {
 
 #[test]
 fn directories_with_numbered_files() {
-    let (old, new) = (Profile::UNIXFS_V0_2015, Profile::KUBO_CID_V1);
+    let old = Profile::UNIXFS_V0_2015;
+    let new = Profile::KUBO_CID_V1;
     let cases = [
         (old, 1..=5960, "QmWfjnRWRvdvYezQWnfbvrvY7JjrpevsE9cato1x76UqGr"),
         (old, 6..=5960, "QmbVxi5zDdzytrjdufUejM92JsWj8wGVmukk6tiPce3p1m"),

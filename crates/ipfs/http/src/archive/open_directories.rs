@@ -86,7 +86,8 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
                 return Ok(Some(listed));
             }
             directory.memory.resize(0);
-            let ((count, memory), mut entries) = (entries_ahead(&self.access.memory_budget(), depth), Vec::new());
+            let (count, memory) = entries_ahead(&self.access.memory_budget(), depth);
+            let mut entries = Vec::new();
             if let Some(listing) = &mut self.listing {
                 let mut next = listing.next().await;
                 while let Some(entry) = next {

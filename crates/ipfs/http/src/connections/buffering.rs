@@ -86,10 +86,8 @@ impl ResponseBuffers {
 
     async fn measure(&self, response: Response, effect: RequestEffect, stall: &StallTracker) -> Response {
         let (mut head, body) = response.into_parts();
-        let (mut buffer, mut rest) = (
-            ResponseBuffer { bytes: Vec::new(), reservation: self.budget.charge(0), overdraft: None },
-            body.into_data_stream(),
-        );
+        let mut buffer = ResponseBuffer { bytes: Vec::new(), reservation: self.budget.charge(0), overdraft: None };
+        let mut rest = body.into_data_stream();
         let filled = self.fill(&mut buffer, &mut rest, effect, stall).await;
         let bytes = Bytes::from_owner(buffer);
         head.headers.remove(TRAILER);

@@ -118,7 +118,8 @@ impl ConnectionTable {
 
     /// Takes a place, after an idle connection has left if need be. `None` if the client can't have one.
     pub(crate) async fn admit(&mut self, address: IpAddr, allowance: ConnectionAllowance) -> Option<ConnectionPermit> {
-        let (client, kind) = (client_of(address), self.kind);
+        let client = client_of(address);
+        let kind = self.kind;
         let outcome = self.shared.taken.lock().try_admit(client, allowance, self.capacity, kind);
         match outcome {
             AdmissionOutcome::Free => {}

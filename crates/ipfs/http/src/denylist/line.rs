@@ -43,7 +43,8 @@ impl<'a> RuleLine<'a> {
         let is_cut = ends_in_name && words().next().is_some_and(|word| !is_hint(word));
         let has_second =
             words().chain(item.split([',', ';']).skip(1)).any(|word| word != "//" && begins_like_rule(word));
-        let (is_exception, tail) = (first.starts_with('!'), if is_cut { text.strip_prefix(first)? } else { "" });
+        let is_exception = first.starts_with('!');
+        let tail = if is_cut { text.strip_prefix(first)? } else { "" };
         let is_unclear = has_second || (is_cut && is_exception) || tail.len() > TAIL_BYTES_MAX;
         let is_ignored = is_exception && (first.starts_with("!!") || !is_canonical(item));
         (!is_unclear).then(|| Self { item, is_exception, is_ignored, status: status_hint(rest), tail })

@@ -148,7 +148,8 @@ fn file(
     repeats: CarRepeats,
 ) -> BoxStream<'static, Result<Bytes, CarFault>> {
     let (mut encoder, header) = CarEncoder::begin(&[root]);
-    let (mut met, mut sent) = (0_usize, CidMap::new(&access.memory_budget()));
+    let mut met = 0_usize;
+    let mut sent = CidMap::new(&access.memory_budget());
     let pieces = blocks.map(move |block| {
         let (cid, block) = block?;
         // A hostile graph of 100 blocks can have 2^50 paths.

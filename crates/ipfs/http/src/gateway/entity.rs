@@ -65,7 +65,8 @@ pub(crate) async fn entity(
 fn range(EntityBytes { first, last }: EntityBytes, length: u64) -> Option<Range<u64>> {
     let length = i128::from(length);
     let offset = |number: i64| if number < 0 { length + i128::from(number) } else { i128::from(number) };
-    let (first, end) = (offset(first), last.map_or(length, |last| offset(last) + 1));
+    let first = offset(first);
+    let end = last.map_or(length, |last| offset(last) + 1);
     let is_outside = length != 0 && (length <= first || end <= 0);
     let within = |offset: i128| u64::try_from(offset.clamp(0, length)).unwrap_or_default();
     (!is_outside).then(|| within(first)..within(end))

@@ -93,7 +93,8 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
 
     /// The path that a rule leads to. An error page must be a file, or a directory with an index page.
     pub(crate) async fn page(&self, destination: &RedirectTarget) -> Result<ContentPath, GatewayError> {
-        let (to, status) = (&destination.to, destination.status);
+        let to = &destination.to;
+        let status = destination.status;
         let path = format!("ipfs://{}{to}", self.root).parse::<ContentPath>();
         let mut path = path.map_err(|error| unusable(&format!("{to} is not a valid path in the site: {error}")))?;
         if status == StatusCode::OK || status.is_redirection() {

@@ -65,7 +65,8 @@ impl ResponseHeaders {
 
     /// Follows the parameters `download` and `filename`.
     pub(crate) fn dispose_as_asked(&mut self, gateway_request: &GatewayRequest, name: &str) {
-        let (is_download, chosen_name) = (is_download(gateway_request), gateway_request.query.filled("filename"));
+        let is_download = is_download(gateway_request);
+        let chosen_name = gateway_request.query.filled("filename");
         if is_download || chosen_name.is_some() {
             self.dispose(if is_download { "attachment" } else { "inline" }, chosen_name.unwrap_or(name));
         }

@@ -37,7 +37,8 @@ async fn dispatch(
     }
     let (parts, body) = request.into_parts();
     if let Some(origin) = RequestOrigin::of(&parts, &served) {
-        let (hosts, name) = (served.hosts(), origin.authority.host());
+        let hosts = served.hosts();
+        let name = origin.authority.host();
         let is_of_content = hosts.find(name).map(|host| host != HostTarget::Domain || hosts.site(name).is_some());
         let may_be_linked = served.node.swarm().is_some() && linked_domain(&origin, &parts).is_some();
         if is_of_content.unwrap_or(may_be_linked) {

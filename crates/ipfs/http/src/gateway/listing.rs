@@ -31,7 +31,8 @@ pub(crate) async fn listing(
     let mut entries = list(access.clone(), traversal.end.clone()).fuse();
     // A status can tell of a fault only in front of the first byte.
     let first = entries.try_next().await?;
-    let (dir, gateway) = (escape(&directory(gateway_request)), gateway(gateway_request));
+    let dir = escape(&directory(gateway_request));
+    let gateway = gateway(gateway_request);
     let mut head = opening(gateway_request, "Index of")
         + "<table>\n<tr><th>Name</th><th>CID</th><th>DAG size in bytes</th></tr>\n";
     if !gateway_request.spelled_names().is_empty() {
@@ -45,7 +46,8 @@ pub(crate) async fn listing(
 }
 
 fn row(Entry { name, cid, total_size }: &Entry, dir: &str, gateway: Option<&str>) -> String {
-    let (address, text) = (encode(name), visible(&String::from_utf8_lossy(name)));
+    let address = encode(name);
+    let text = visible(&String::from_utf8_lossy(name));
     // Kubo encodes the name twice here, and the conformance tests of gateways demand it.
     let file_name = encode(address.as_bytes());
     let cid = gateway.map_or_else(

@@ -107,7 +107,8 @@ pub(crate) fn no_link(name: &[u8], parent: &Cid) -> String {
 impl PathTraversal {
     /// The trail of a path without names.
     pub(crate) fn at(root: Cid, proof: ProofMode) -> Self {
-        let (roots, blocks) = (vec![root.clone()], Vec::new());
+        let roots = vec![root.clone()];
+        let blocks = Vec::new();
         Self {
             roots,
             blocks,
@@ -145,7 +146,8 @@ impl PathTraversal {
         node: &DirectoryNode,
     ) -> Result<Arc<DirectoryIndex>, GatewayError> {
         let decode = |bytes: &Bytes| {
-            let (node, bytes) = (node.clone(), bytes.clone());
+            let node = node.clone();
+            let bytes = bytes.clone();
             decode_aside(bytes.len(), move || {
                 let index = DirectoryIndex::decode(&node, &bytes);
                 index.map(Arc::new).map_err(|error| GatewayError::of(StatusCode::NOT_FOUND, &error))
@@ -186,7 +188,9 @@ impl PathTraversal {
             (None, CidTarget::Inline(bytes)) => bytes,
             (None, CidTarget::Stored(_)) => return Ok(None),
         };
-        let (inside, bytes, names) = (cid.clone(), bytes.clone(), names.to_vec());
+        let inside = cid.clone();
+        let bytes = bytes.clone();
+        let names = names.to_vec();
         match decode_aside(bytes.len(), move || resolve_inside(&inside, &bytes, &names)).await? {
             InBlockTarget::Link(link, left) => {
                 if let Some(block) = block {

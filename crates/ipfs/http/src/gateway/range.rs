@@ -56,7 +56,8 @@ fn range(text: &str, bytes: u64) -> Option<Range<u64>> {
         ("", last) => Some(bytes.saturating_sub(number(last)?)..bytes),
         (first, "") => Some(number(first)?..bytes),
         (first, last) => {
-            let (first, last): (u64, u64) = (number(first)?, number(last)?);
+            let first: u64 = number(first)?;
+            let last: u64 = number(last)?;
             (first <= last).then(|| first..bytes.min(last.saturating_add(1)))
         }
     }

@@ -66,7 +66,8 @@ fn respond(record: Vec<u8>, name: &str, request: &Parts) -> Response {
     if is_known(&request.headers, &etag) {
         return (StatusCode::NOT_MODIFIED, [(header::ETAG, etag)]).into_response();
     }
-    let (query, usual) = (GatewayQuery::parse(request.uri.query().unwrap_or_default()), format!("{name}.ipns-record"));
+    let query = GatewayQuery::parse(request.uri.query().unwrap_or_default());
+    let usual = format!("{name}.ipns-record");
     let attachment = disposition("attachment", query.filled("filename").unwrap_or(&usual));
     let headers = [
         (header::CONTENT_TYPE, "application/vnd.ipfs.ipns-record"),

@@ -172,7 +172,9 @@ impl<'a> RedirectRule<'a> {
         if !self.status.is_redirection() && !self.to.starts_with('/') {
             return Err("the gateway can't proxy requests: a URL needs a status from 301 to 308");
         }
-        let (mut to, mut rest, mut is_query) = (String::new(), self.to, false);
+        let mut to = String::new();
+        let mut rest = self.to;
+        let mut is_query = false;
         while let Some((text, behind)) = rest.split_once(':') {
             to += text;
             is_query |= text.contains('?');

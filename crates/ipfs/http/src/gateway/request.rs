@@ -59,7 +59,8 @@ impl GatewayRequest {
 
     /// A request below `start`, which is `/ipns/NAME` with this value.
     pub(crate) fn named(start: &str, value: &ContentPath, request: Parts) -> Result<Self, GatewayError> {
-        let (spelled, ContentPath { root, names }) = (request.uri.path().to_owned(), value);
+        let spelled = request.uri.path().to_owned();
+        let ContentPath { root, names } = value;
         let rest = spelled.strip_prefix(start).unwrap_or_default();
         let start = PathRoot::Name { spelled: start.to_owned(), depth: names.len() };
         // The names of the value come later, so that `..` can't lead above them.

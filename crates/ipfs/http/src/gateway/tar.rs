@@ -48,7 +48,8 @@ pub(crate) async fn tar(
     let heads = TarHeaderBuilder::new(TimePrecision::Seconds, SystemTime::now());
     let mut pieces = archive(root, end.to_string().into(), heads, check(access.clone(), gateway_request))?.fuse();
     // A status can tell of a fault only in front of the first byte.
-    let (mut held, mut bytes) = (Vec::new(), 0);
+    let mut held = Vec::new();
+    let mut bytes = 0;
     while bytes < HELD_BYTES
         && let Some(piece) = pieces.try_next().await?
     {
@@ -75,7 +76,8 @@ fn check(
     access: PublicBlocks,
     gateway_request: &GatewayRequest,
 ) -> impl FnMut(&[Bytes], &Cid) -> Result<(), AccessError> + use<> {
-    let (path, mut entries) = (gateway_request.path.clone(), 0);
+    let path = gateway_request.path.clone();
+    let mut entries = 0;
     move |names, cid| {
         // A hostile graph of 100 blocks can have 2^50 paths.
         entries += 1;

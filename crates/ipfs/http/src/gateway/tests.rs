@@ -200,7 +200,8 @@ fn mutated_redirects_files_are_explained_or_let_no_path_choose_the_host() {
     let paths = [&["a", "/evil.test", "b"][..], &["\\evil.test", "b\r\n"], &["a b"], &[]];
     let paths = paths.map(|names| Vec::from_iter(names.iter().copied().map(Bytes::from)));
     check_parser(&samples, |bytes| {
-        let (text, problems) = (String::from_utf8_lossy(bytes), redirects_problems(bytes));
+        let text = String::from_utf8_lossy(bytes);
+        let problems = redirects_problems(bytes);
         let Ok(rules) = RedirectRules::parse(&text) else {
             assert!(!problems.is_empty());
             return false;

@@ -32,7 +32,8 @@ pub(crate) async fn value_page(
     gateway_request: &GatewayRequest,
     traversal: &PathTraversal,
 ) -> Result<Response, GatewayError> {
-    let (cid, codec) = (&traversal.end, traversal.end.codec());
+    let cid = &traversal.end;
+    let codec = traversal.end.codec();
     let bytes = read(access, cid).await?;
     if !gateway_request.is_directory() {
         return Ok(add_slash(gateway_request));

@@ -234,9 +234,12 @@ impl MetricsPage {
         const NAME: &str = "blockraft_put_stage_seconds";
         let help = "Duration of each stage of a block write. The sum is an estimate within 20 percent.";
         self.family(NAME, MetricKind::Histogram, help);
-        let (bucket, sum, count) = (format!("{NAME}_bucket"), format!("{NAME}_sum"), format!("{NAME}_count"));
+        let bucket = format!("{NAME}_bucket");
+        let sum = format!("{NAME}_sum");
+        let count = format!("{NAME}_count");
         for times in stages {
-            let (mut seen, mut seconds) = (0_u64, 0.0);
+            let mut seen = 0_u64;
+            let mut seconds = 0.0;
             for (step, times_in_step) in times.times.counts.iter().enumerate() {
                 seen = seen.saturating_add(*times_in_step);
                 // A step ends at the square root of 2 times its start; the middle is the best guess.

@@ -40,7 +40,8 @@ impl MetricsPage {
         }
         self.family(TIME, MetricKind::Histogram, "Time until the HTTP response started or the client disconnected.");
         for (route, name) in ROUTES {
-            let (counters, mut seen) = (traffic.of(route), 0);
+            let counters = traffic.of(route);
+            let mut seen = 0;
             for (end, count) in SECONDS.iter().map(f64::to_string).chain(["+Inf".to_owned()]).zip(&counters.times) {
                 seen += count.load(Ordering::Relaxed);
                 self.sample(&format!("{TIME}_bucket"), &[("route", &name), ("le", &end)], seen);

@@ -34,7 +34,8 @@ pub(crate) fn describe(status: &BucketStatus, caller: &Caller) -> Option<Value> 
 type BucketProblem = (String, &'static str);
 
 fn member_problem(member: &BucketMember, caller: &Caller) -> Option<BucketProblem> {
-    let (node, problem) = (member.node.0, member.trouble.as_ref()?);
+    let node = member.node.0;
+    let problem = member.trouble.as_ref()?;
     let cause =
         if caller.may(TokenScope::Admin) { format!(": {}", problem.trim_end_matches('.')) } else { String::new() };
     let advice =

@@ -28,7 +28,8 @@ pub(super) fn add_report(seen: &ClusterObservations, node: NodeId, member: &mut 
 }
 
 fn describe_report(seen: &ClusterObservations, report: &MemberReport) -> Option<Value> {
-    let (group, health) = (report.group()?, report.health?);
+    let group = report.group()?;
+    let health = report.health?;
     let committed = seen.newest()?.group()?.commit_index;
     let reaches = group.members.iter().filter(|member| member.connection == Connection::Up).map(|member| member.node.0);
     Some(json!({

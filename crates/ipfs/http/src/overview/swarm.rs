@@ -8,7 +8,8 @@ use crate::token::TokenScope;
 
 /// `None` without a swarm. Only administrators get the texts of troubles, which may name files and private peers.
 pub(crate) fn describe(node: &Node, caller: &Caller) -> Option<Value> {
-    let (status, fetches) = (node.swarm()?.status(), node.fetch_counts());
+    let status = node.swarm()?.status();
+    let fetches = node.fetch_counts();
     let what = "This node has trouble on the IPFS network.";
     let mut problems: Vec<(&str, &str)> = status.problems.iter().map(|problem| (what, problem.as_str())).collect();
     if !caller.may(TokenScope::Admin) && !problems.is_empty() {

@@ -41,7 +41,8 @@ impl ActivePins {
         if !self.lock().insert(pin) {
             return None;
         }
-        let (permit, node) = (ActivePinPermit { active_pins: self.clone(), pin, _slot: slot }, node.clone());
+        let permit = ActivePinPermit { active_pins: self.clone(), pin, _slot: slot };
+        let node = node.clone();
         Some(tokio::spawn(async move {
             // The closure takes the whole place, which stays taken until the end of the work.
             let permit = permit;
@@ -95,7 +96,8 @@ mod tests {
 
     #[test]
     fn the_pins_of_one_owner_leave_slots_for_others() {
-        let (active_pins, owner) = (ActivePins::default(), "alice".parse::<Owner>().unwrap());
+        let active_pins = ActivePins::default();
+        let owner = "alice".parse::<Owner>().unwrap();
         let held: Vec<_> = std::iter::from_fn(|| active_pins.admit(Some(&owner))).collect();
         assert!(active_pins.admit(None).is_some());
         assert_eq!(held.len(), 64);

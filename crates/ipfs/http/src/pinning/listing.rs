@@ -74,9 +74,11 @@ pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &PinListFilter) -> 
 impl NewestPins<'_> {
     /// Takes in the complete pins, or the unfinished pins: those that may have one of these statuses.
     async fn search(&mut self, pins: &PinSet, statuses: &[&str]) -> Result<(), PinningError> {
-        let (filter, earlier) = (self.filter, self.count);
+        let filter = self.filter;
+        let earlier = self.count;
         let mut query = filter.query.clone();
-        (query.only_pin_requests, query.is_complete) = (true, Some(statuses == [PINNED]));
+        query.only_pin_requests = true;
+        query.is_complete = Some(statuses == [PINNED]);
         let total = pins.count(&query, Consistency::Linearizable).await?;
         let total = total.filter(|_| filter.meta.is_empty() && statuses.iter().all(|status| filter.wants(status)));
         let reads_all =

@@ -9,7 +9,8 @@ use crate::routing::filters::passes;
 
 /// The record of the node's peer; `None` unless peers get the block, at an address that the client may learn and wants.
 pub(crate) async fn provider(node: &Node, cid: &Cid, client: RoutingClient, query: &str) -> Option<Value> {
-    let (swarm, name) = (node.swarm()?, *cid.multihash()?);
+    let swarm = node.swarm()?;
+    let name = *cid.multihash()?;
     if !swarm.shares(name).await {
         return None;
     }

@@ -40,7 +40,8 @@ struct StoredUrl {
 
 /// The address of this node's gateway, as far as the configuration tells.
 pub(crate) fn own(served: &HandlerState) -> Option<GatewayUrl> {
-    let (config, has_tls) = (&served.config, served.has_tls_at_gateway);
+    let config = &served.config;
+    let has_tls = served.has_tls_at_gateway;
     let bound = config.gateway?;
     config
         .gateway_url
@@ -51,7 +52,8 @@ pub(crate) fn own(served: &HandlerState) -> Option<GatewayUrl> {
 /// The gateways of the other members that this machine can reach, as far as this replica knows.
 pub(crate) async fn others(served: &HandlerState) -> Vec<MemberGateway> {
     let membership = served.node.memberships().borrow().membership.clone();
-    let (own, mut gateways) = (served.peer_id(), Vec::new());
+    let own = served.peer_id();
+    let mut gateways = Vec::new();
     for (node, incarnation) in membership.members() {
         let peer_id = served.peer_id_of(node, incarnation);
         let Ok(reference) = served.node.reference(label(&peer_id), Consistency::Local).await else { continue };
@@ -74,11 +76,13 @@ pub(crate) async fn others(served: &HandlerState) -> Vec<MemberGateway> {
 
 /// Keeps this node's record true. Nothing is written while the record is right, or while the node is the only member.
 pub(crate) async fn announce(served: &HandlerState) -> Infallible {
-    let (node, config) = (&served.node, &served.config);
+    let node = &served.node;
+    let config = &served.config;
     let record = own(served).map(|url| GatewayRecord { url, is_open: config.public_reads || config.insecure });
     let target = record.and_then(|record| ReferenceTarget::of_record(&record).ok());
     let name = label(&served.peer_id());
-    let (mut memberships, mut roles) = (node.memberships(), node.roles());
+    let mut memberships = node.memberships();
+    let mut roles = node.roles();
     loop {
         // Both waits fail only on a node that has stopped.
         let _stopped = memberships.wait_for(|in_force| in_force.membership.members().count() > 1).await.is_err();

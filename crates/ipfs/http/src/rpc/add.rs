@@ -33,7 +33,8 @@ use crate::rpc::upload_factory::UploadFactory;
 use crate::token::TokenScope;
 
 pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
-    let (keep, pin_name) = (call.query.flag("pin", true)?, call.query.text("pin-name").unwrap_or_default());
+    let keep = call.query.flag("pin", true)?;
+    let pin_name = call.query.text("pin-name").unwrap_or_default();
     if !keep && !pin_name.is_empty() {
         return Err(RpcError::bad_request("option pin-name needs a pin; leave out pin=false"));
     }
@@ -44,7 +45,8 @@ pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
             TokenScope::Pin
         )));
     }
-    let (upload_factory, destination) = (call.upload_factory(keep)?, MfsDestination::open(&call).await?);
+    let upload_factory = call.upload_factory(keep)?;
+    let destination = MfsDestination::open(&call).await?;
     let adding = AddOperation {
         node: call.node().clone(),
         options: tree_options(
@@ -142,7 +144,8 @@ impl AddOperation {
         let Some(first) = &next else { return Ok((added, Vec::new())) };
         // As in Kubo, a directory without a name holds all parts behind it.
         let wrap = self.wrap || (first.kind == PartKind::Directory && clean_path(&first.path)?.is_empty());
-        let (mut tree, recipe) = (TreeBuilder::new(sink, self.options.wrap(wrap)), self.options.unixfs_options());
+        let mut tree = TreeBuilder::new(sink, self.options.wrap(wrap));
+        let recipe = self.options.unixfs_options();
         let mut count = PartCount::default();
         // A stream without a name is called by its CID.
         let name_of = |cid: &Cid| clean_path(self.text.text(cid).as_bytes());

@@ -20,7 +20,8 @@ pub(crate) fn tree_options(
 ) -> Result<TreeOptions, RpcError> {
     let mut recipe = recipe(query, defaults, block_bytes_max)?;
     let metadata = Metadata::new(mode(query)?, modified(query)?);
-    let (keeps_mode, keeps_time) = (query.flag("preserve-mode", false)?, query.flag("preserve-mtime", false)?);
+    let keeps_mode = query.flag("preserve-mode", false)?;
+    let keeps_time = query.flag("preserve-mtime", false)?;
     let has_metadata = keeps_mode || keeps_time || !metadata.is_empty();
     let raw_by_default = defaults.raw_leaves.unwrap_or(recipe.profile.cid_version == CidVersion::V1);
     let has_raw_leaves = query.flag("raw-leaves", raw_by_default && !has_metadata)?;
@@ -50,7 +51,10 @@ fn recipe(query: &RpcQuery, defaults: &AddDefaults, block_bytes_max: usize) -> R
     // In Kubo, `default` and 0 mean the built-in values, and not the configured ones.
     let built_in = AddDefaults::default().recipe;
     match query.text("chunker").unwrap_or_default() {
-        "default" => (recipe.chunker, recipe.profile.chunk_bytes) = (built_in.chunker, built_in.profile.chunk_bytes),
+        "default" => {
+            recipe.chunker = built_in.chunker;
+            recipe.profile.chunk_bytes = built_in.profile.chunk_bytes;
+        }
         chunker => recipe.set_chunker(chunker, block_bytes_max).map_err(refusal)?,
     }
     match query.number("max-file-links")? {

@@ -24,12 +24,16 @@ use crate::rpc::upload_factory::UploadFactory;
 use crate::token::TokenScope;
 
 pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
-    let (form, text, keep) = (BlockForm::of(&call.query)?, call.cid_text()?, call.query.flag("pin", false)?);
-    let (upload_factory, node) = (call.upload_factory(keep)?, call.node().clone());
+    let form = BlockForm::of(&call.query)?;
+    let text = call.cid_text()?;
+    let keep = call.query.flag("pin", false)?;
+    let upload_factory = call.upload_factory(keep)?;
+    let node = call.node().clone();
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
             let block = Block::hash(form.hash, whole(&node, part).await?);
-            let (cid, size) = (form.cid(&block), block.bytes().len());
+            let cid = form.cid(&block);
+            let size = block.bytes().len();
             store(&upload_factory, block, &cid, keep).await?;
             output.line(&json!({ "Key": text.text(&cid), "Size": size })).await?;
         }
@@ -166,10 +170,14 @@ pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, RpcError> {
 }
 
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, access, record) = (call.cid_text()?, call.access(), call.record.clone());
-    let (force, quiet) = (call.query.flag("force", false)?, call.query.flag("quiet", false)?);
+    let text = call.cid_text()?;
+    let access = call.access();
+    let record = call.record.clone();
+    let force = call.query.flag("force", false)?;
+    let quiet = call.query.flag("quiet", false)?;
     // All paths are resolved first, since one may lead through a block that another removes.
-    let (paths, mut cids) = (call.query.some_arguments()?, Vec::new());
+    let paths = call.query.some_arguments()?;
+    let mut cids = Vec::new();
     for path in &paths {
         cids.push(block_at(&access, path).await);
     }

@@ -147,7 +147,8 @@ impl RpcCall {
         C: FnOnce(RpcOutput) -> F,
         F: Future<Output = Result<(), RpcError>> + Send + 'static,
     {
-        let (deadline, record) = (self.deadline.clone(), self.record.clone());
+        let deadline = self.deadline.clone();
+        let record = self.record.clone();
         let note = move |done: &Result<(), RpcError>| record.end(|| outcome(done));
         stream(self.late, form, move |output| deadline.bound(command(output)).inspect(note))
     }
@@ -160,8 +161,11 @@ impl RpcCall {
     where
         F: Future<Output = Result<(), RpcError>> + Send + 'static,
     {
-        let (late, deadline, record) = (self.late, self.deadline.clone(), self.record);
-        let (upload, rest) = (MultipartUpload::of(&self.headers, self.body.clone())?, self.body);
+        let late = self.late;
+        let deadline = self.deadline.clone();
+        let record = self.record;
+        let upload = MultipartUpload::of(&self.headers, self.body.clone())?;
+        let rest = self.body;
         stream(late, StreamFormat::Lines, |output| {
             let command = Box::pin(deadline.bound(command(upload, output)));
             async move {

@@ -71,8 +71,11 @@ impl CarImportOptions {
         if self.pin_roots {
             access.open_import().await?;
         }
-        let (mut roots, mut blocks, mut bytes) = (Vec::new(), 0, 0);
-        let (uploaded, mut own) = (UploadedNames::new(access), HashSet::new());
+        let mut roots = Vec::new();
+        let mut blocks = 0;
+        let mut bytes = 0;
+        let uploaded = UploadedNames::new(access);
+        let mut own = HashSet::new();
         while let Some(part) = upload.next().await? {
             let options = CarOptions { block_bytes_max: self.block_bytes_max, ..CarOptions::default() };
             let imported = read_car(&uploaded, part.into_read(|_| {}), options, &|_| {}).await?;
@@ -121,7 +124,8 @@ pub(crate) async fn export(call: RpcCall) -> Result<Response, RpcError> {
         access.node.get(name, access.consistency).await?;
     }
     call.stream(StreamFormat::Bytes("application/vnd.ipld.car"), |output| async move {
-        let (mut pieces, mut gathered) = (export_pieces(access, vec![root]), Vec::new());
+        let mut pieces = export_pieces(access, vec![root]);
+        let mut gathered = Vec::new();
         while let Some(piece) = pieces.next().await {
             match piece {
                 Ok(piece) if gathered.len() + piece.len() < GATHERED_BYTES_MAX => gathered.extend_from_slice(&piece),

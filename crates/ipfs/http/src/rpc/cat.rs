@@ -17,7 +17,8 @@ pub(crate) async fn cat(call: RpcCall) -> Result<Response, RpcError> {
     let mut skip = call.query.number("offset")?.unwrap_or(0);
     // Old clients ask for everything with -1.
     let length = if call.query.text("length") == Some("-1") { None } else { call.query.number("length")? };
-    let (mut parts, mut total) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut total = 0;
     for path in paths {
         let cid = readable_at(&access, &path).await?;
         let content = open(&access, &cid).await.map_err(|error| match error {

@@ -18,8 +18,10 @@ use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
 use crate::rpc::output::StreamFormat;
 
 pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, keep) = (call.cid_text()?, call.query.flag("pin", false)?);
-    let (upload_factory, node) = (call.upload_factory(keep)?, call.node().clone());
+    let text = call.cid_text()?;
+    let keep = call.query.flag("pin", false)?;
+    let upload_factory = call.upload_factory(keep)?;
+    let node = call.node().clone();
     let input = codec(&call.query, "input-codec", Codec::DAG_JSON)?;
     let stored = codec(&call.query, "store-codec", Codec::DAG_CBOR)?;
     let hash: HashCode = match call.query.text("hash") {
@@ -68,13 +70,15 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
 /// Reads a block, and reserves memory for it and for its text. Holds nothing while it waits for the memory.
 async fn block_with_memory(access: &ReadAccess, cid: &Cid) -> Result<(Bytes, MemoryReservation), RpcError> {
     access.filter.check_cid(cid)?;
-    let (budget, block) = (access.node.memory_budget(), bytes_of(&access.node, cid).await?);
+    let budget = access.node.memory_budget();
+    let block = bytes_of(&access.node, cid).await?;
     let bytes = block.len() * MEMORY_PER_BYTE;
     if let Some(memory) = budget.reserve_now(bytes) {
         return Ok((block, memory));
     }
     drop(block);
-    let (memory, names) = (budget.reserve(bytes).await, Vec::from_iter(cid.multihash().copied()));
+    let memory = budget.reserve(bytes).await;
+    let names = Vec::from_iter(cid.multihash().copied());
     let found = access.get_blocks(&names).await?.pop().flatten();
     Ok((found.ok_or_else(|| RpcError::absent(cid))?.into_bytes(), memory))
 }
@@ -87,14 +91,19 @@ pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
 
 /// Counts the blocks of graphs, and what the graphs share.
 pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, access) = (call.cid_text()?, call.access());
+    let text = call.cid_text()?;
+    let access = call.access();
     let paths = call.query.some_arguments()?;
     call.stream(StreamFormat::Lines, |output| async move {
-        let (mut all, mut stats) = (CidMap::new(access.node.memory_budget()), Vec::new());
-        let (mut unique_blocks, mut unique_bytes, mut all_bytes) = (0_u64, 0_u64, 0_u64);
+        let mut all = CidMap::new(access.node.memory_budget());
+        let mut stats = Vec::new();
+        let mut unique_blocks = 0_u64;
+        let mut unique_bytes = 0_u64;
+        let mut all_bytes = 0_u64;
         for path in paths {
             let root = readable_at(&access, &path).await?;
-            let (mut blocks, mut bytes) = (0_u64, 0_u64);
+            let mut blocks = 0_u64;
+            let mut bytes = 0_u64;
             let mut walk =
                 LinkWalk::new(access.node.clone(), RepeatPolicy::Skipped, u64::MAX).filtered(access.filter.clone());
             walk.begin(&root)?;

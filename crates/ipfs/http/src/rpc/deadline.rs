@@ -61,7 +61,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_remark_comes_before_the_clients_own_timer() {
-        let (start, deadline) = (Instant::now(), RequestDeadline::after(Some(Duration::from_secs(60))));
+        let start = Instant::now();
+        let deadline = RequestDeadline::after(Some(Duration::from_secs(60)));
         deadline.remark(Some("why".to_owned()));
         let failure = deadline.slightly_earlier().bound::<(), _>(pending()).await.unwrap_err();
         assert_eq!((failure.message(), start.elapsed().as_secs()), ("context deadline exceeded: why", 59));

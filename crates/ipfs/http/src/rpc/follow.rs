@@ -69,7 +69,8 @@ pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<PathTarget
         };
         RpcError::bad_request(format!("invalid path {path:?}: {}", failure.message()))
     })?;
-    let (mut cid, mut names) = (parsed.root, parsed.names);
+    let mut cid = parsed.root;
+    let mut names = parsed.names;
     if !names.is_empty() {
         access.filter.check_path(&cid, &names)?;
     }
@@ -88,7 +89,9 @@ pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<PathTarget
             }
         }
         let steps: Vec<String> = names.iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect();
-        let (codec, bytes, inside) = (cid.codec(), bytes_of(&access.node, &cid).await?, steps.clone());
+        let codec = cid.codec();
+        let bytes = bytes_of(&access.node, &cid).await?;
+        let inside = steps.clone();
         let link = decode_aside(bytes.len(), move || link_inside(codec, &bytes, &inside, failure)).await?;
         let Some((next, taken)) = link else { return Ok(PathTarget { cid, steps }) };
         names.drain(..taken);
@@ -118,7 +121,9 @@ async fn link_named(access: &ReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid,
     let found = match resolve(access, ContentPath { root: cid.clone(), names: vec![name.clone()] }).await {
         Err(ResolvePathError::Path(ResolveError::Absent { .. })) => None,
         Err(ResolvePathError::Path(error)) => {
-            let (bytes, cid, name) = (bytes_of(&access.node, cid).await?, cid.clone(), name.clone());
+            let bytes = bytes_of(&access.node, cid).await?;
+            let cid = cid.clone();
+            let name = name.clone();
             let found = decode_aside(bytes.len(), move || -> Result<Option<Cid>, RpcError> {
                 if UnixFsNode::read(&cid, &bytes).is_ok() {
                     return Err(error.into());

@@ -31,7 +31,8 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let access = call.access();
     let asked = call.query.argument()?.to_owned();
     let path = immutable(&access, &asked).await?;
-    let (is_archive, compression) = (call.query.flag("archive", false)?, compression(&call.query)?);
+    let is_archive = call.query.flag("archive", false)?;
+    let compression = compression(&call.query)?;
     let root = readable_at(&access, &path).await?;
     let parsed: ContentPath = path.parse()?;
     let name = parsed.names.last().cloned().unwrap_or_else(|| parsed.root.to_string().into());

@@ -20,7 +20,8 @@ pub(crate) async fn generate(call: RpcCall) -> Result<Response, RpcError> {
 
 /// Leaves out the keys that only other members have.
 pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, mut told) = (NameText::of(&call.query)?, Vec::new());
+    let text = NameText::of(&call.query)?;
+    let mut told = Vec::new();
     let mut keys = if let Some(swarm) = call.node().swarm() { swarm.keys().await? } else { Vec::new() };
     keys.retain(|key| key.name.is_some());
     keys.sort_by_cached_key(|key| key.name.clone().filter(|name| name != OWN_KEY));
@@ -31,8 +32,11 @@ pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
 }
 
 pub(crate) async fn rename(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, force, swarm) = (NameText::of(&call.query)?, call.query.flag("force", false)?, call.swarm()?);
-    let (names, keys) = (call.query.some_arguments()?, swarm.keys().await?);
+    let text = NameText::of(&call.query)?;
+    let force = call.query.flag("force", false)?;
+    let swarm = call.swarm()?;
+    let names = call.query.some_arguments()?;
+    let keys = swarm.keys().await?;
     let [old, new] = names.as_slice() else { return Err(RpcError::bad_request("an old and a new name are required")) };
     changeable(&keys, old)?;
     let overwrites = force && old != new && changeable(&keys, new).is_ok();
@@ -45,9 +49,12 @@ pub(crate) async fn rename(call: RpcCall) -> Result<Response, RpcError> {
 
 /// A key that can't be removed doesn't stop the others.
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, swarm) = (NameText::of(&call.query)?, call.swarm()?);
-    let (names, keys) = (call.query.some_arguments()?, swarm.keys().await?);
-    let (mut removed, mut failures) = (Vec::new(), BatchFailures::of(names.len()));
+    let text = NameText::of(&call.query)?;
+    let swarm = call.swarm()?;
+    let names = call.query.some_arguments()?;
+    let keys = swarm.keys().await?;
+    let mut removed = Vec::new();
+    let mut failures = BatchFailures::of(names.len());
     for name in &names {
         let result = remove(&*swarm, &keys, name).await;
         call.record.end_object(&outcome(&result));

@@ -133,7 +133,8 @@ pub(crate) async fn push_links(
     number: u64,
     has_names: bool,
 ) -> Result<(), RpcError> {
-    let (codec, bytes) = (cid.codec(), bytes_of(node, cid).await?);
+    let codec = cid.codec();
+    let bytes = bytes_of(node, cid).await?;
     let mut stack = mem::take(pending);
     *pending = decode_aside(decoding_cost(codec, &bytes), move || -> Result<LinkStack, RpcError> {
         if codec == Codec::DAG_PB {

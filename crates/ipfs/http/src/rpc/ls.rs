@@ -155,7 +155,8 @@ type EntryStream = BoxStream<'static, Result<Entry, RpcError>>;
 
 /// Sorts the entries that fit [`SORTED_BYTES_MAX`] by name. The others follow as they are stored.
 async fn sorted(mut entries: EntryStream, mut memory: MemoryReservation) -> Result<EntryStream, RpcError> {
-    let (mut first, mut bytes) = (Vec::new(), 0);
+    let mut first = Vec::new();
+    let mut bytes = 0;
     while bytes < SORTED_BYTES_MAX {
         let Some(entry) = entries.try_next().await? else {
             entries = stream::empty().boxed();

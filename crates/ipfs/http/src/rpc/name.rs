@@ -21,16 +21,21 @@ use crate::rpc::output::StreamFormat;
 
 /// Sets the key's reference, and publishes the reference.
 pub(crate) async fn publish(call: RpcCall) -> Result<Response, RpcError> {
-    let (swarm, query, node) = (call.swarm()?, &call.query, call.node());
+    let swarm = call.swarm()?;
+    let query = &call.query;
+    let node = call.node();
     let path = query.argument()?;
     if path.starts_with("/ipns/") {
         let advice = "to publish its present value, use the output of `ipfs resolve`";
         return Err(RpcError::bad_request(format!("a name can't follow another name, such as {path:?}; {advice}")));
     }
-    let (name_text, cid_text) = (NameText::of(query)?, call.cid_text()?);
-    let (allows_offline, needs_block) = (query.flag("allow-offline", false)?, query.flag("resolve", true)?);
+    let name_text = NameText::of(query)?;
+    let cid_text = call.cid_text()?;
+    let allows_offline = query.flag("allow-offline", false)?;
+    let needs_block = query.flag("resolve", true)?;
     let mut publishing = Publishing::new(query.duration("lifetime")?, query.duration("ttl")?);
-    (publishing.sequence, publishing.allows_offline) = (query.number("sequence")?, allows_offline);
+    publishing.sequence = query.number("sequence")?;
+    publishing.allows_offline = allows_offline;
     publishing.check()?;
     let keys = swarm.keys().await?;
     let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;
@@ -97,11 +102,13 @@ async fn set(node: &Node, name: &Label, cid: &Cid) -> Result<ReferenceChange, Rp
 }
 
 pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
-    let (swarm, text) = (call.swarm()?, call.cid_text()?);
+    let swarm = call.swarm()?;
+    let text = call.cid_text()?;
     let name = call.query.arguments().find(|name| !name.is_empty()).map_or_else(|| swarm.status().id, str::to_owned);
     let name = name.strip_prefix("/ipns/").unwrap_or(&name);
     let timeout = RequestDeadline::after(call.query.duration("dht-timeout")?.filter(|time| !time.is_zero()));
-    let (may_be_cached, is_stream) = (!call.query.flag("nocache", false)?, call.query.flag("stream", false)?);
+    let may_be_cached = !call.query.flag("nocache", false)?;
+    let is_stream = call.query.flag("stream", false)?;
     let path = if call.query.flag("offline", false)? || call.query.flag("local", false)? {
         let (name, rest) = name.split_at(name.find('/').unwrap_or(name.len()));
         match swarm.resolve_offline(name).await {

@@ -112,7 +112,8 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, CommandSignature>
     let mut commands = BTreeMap::<_, CommandSignature>::new();
     for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let mut words = line.split_whitespace();
-        let (signature, kind) = (commands.entry(words.next()?).or_default(), words.next()?);
+        let signature = commands.entry(words.next()?).or_default();
+        let kind = words.next()?;
         if kind == "arguments" {
             signature.arguments_max = Some(words.next()?.parse().ok()?);
         }

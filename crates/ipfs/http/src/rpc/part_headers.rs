@@ -71,7 +71,9 @@ pub(crate) fn check_encoding(headers: &HeaderMap) -> Result<(), RpcError> {
 /// The path as bytes; empty for a stream without a name. The multipart parser would drop a name that isn't UTF-8.
 pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, PartStat), RpcError> {
     let mut rest = headers.get(CONTENT_DISPOSITION).map(HeaderValue::as_bytes).unwrap_or_default();
-    let (mut plain, mut extended, mut stat) = (None, None, PartStat::default());
+    let mut plain = None;
+    let mut extended = None;
+    let mut stat = PartStat::default();
     while !rest.is_empty() {
         let (before, behind) = cut(rest, b'=');
         let key = before.rsplit(|byte| *byte == b';').next().unwrap_or_default();

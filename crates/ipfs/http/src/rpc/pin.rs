@@ -28,15 +28,19 @@ use crate::rpc::pins_by_cid::{PinsByCid, whole_dags};
 use crate::rpc::query::RpcQuery;
 
 pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
+    let text = call.cid_text()?;
+    let access = call.access();
+    let set = call.pins()?;
     let extent = if call.query.flag("recursive", true)? { PinExtent::Recursive } else { PinExtent::Direct };
     let options = pins::options(extent, call.query.text("name"))?;
-    let (paths, progress) = (call.query.some_arguments()?, call.query.flag("progress", false)?);
+    let paths = call.query.some_arguments()?;
+    let progress = call.query.flag("progress", false)?;
     let adder = PinAdder::of(&call)?;
     let expires = call.expiry()?;
     let may_renew = expires.is_some() && options.name.is_empty() && extent == PinExtent::Recursive;
     call.stream(StreamFormat::Lines, |output| async move {
-        let (mut pinned, mut blocks) = (Vec::new(), 0_u64);
+        let mut pinned = Vec::new();
+        let mut blocks = 0_u64;
         let mut failures = BatchFailures::of(paths.len());
         for path in paths {
             let Some(cid) = failures.note(&path, block_at(&access, &path).await)? else { continue };
@@ -130,7 +134,9 @@ async fn held_blocks(set: &PinSet, cid: &Cid, options: &PinOptions) -> u64 {
 }
 
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
+    let text = call.cid_text()?;
+    let access = call.access();
+    let set = call.pins()?;
     let extents =
         if call.query.flag("recursive", true)? { UnpinExtents::Both } else { UnpinExtents::DirectUnlessRecursive };
     let mut roots = Vec::new();
@@ -141,7 +147,8 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     for cid in roots.iter().skip(1) {
         check_removable(call.node(), &set, cid, extents).await?;
     }
-    let (options, mut seen) = (UnpinOptions::new(extents).exact_cid(), BTreeSet::new());
+    let options = UnpinOptions::new(extents).exact_cid();
+    let mut seen = BTreeSet::new();
     for cid in &roots {
         let is_repeated = !seen.insert(PinRoot::for_cid(cid).dag_node());
         match set.remove(cid, &options).await.map(|response| response.value) {
@@ -187,10 +194,14 @@ fn pinned_recursively(cid: &Cid) -> RpcError {
 }
 
 pub(crate) async fn update(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
-    let (paths, unpins) = (call.query.some_arguments()?, call.query.flag("unpin", true)?);
+    let text = call.cid_text()?;
+    let access = call.access();
+    let set = call.pins()?;
+    let paths = call.query.some_arguments()?;
+    let unpins = call.query.flag("unpin", true)?;
     let [old, new] = paths.as_slice() else { return Err(RpcError::bad_request("an old and a new root are required")) };
-    let (old, new) = (block_at(&access, old).await?, block_at(&access, new).await?);
+    let old = block_at(&access, old).await?;
+    let new = block_at(&access, new).await?;
     let mut before = own_pins(&set, &old).await?;
     before.retain(|pin| pin.name.kept_reference().is_none());
     if !before.iter().any(PinInfo::keeps_dag) {
@@ -219,8 +230,11 @@ pub(crate) async fn update(call: RpcCall) -> Result<Response, RpcError> {
 
 /// Checks that each block of each recursive pin is in the catalog, and not known to be lost. `repo/verify` reads the bytes.
 pub(crate) async fn verify(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, node, set) = (call.cid_text()?, call.node().clone(), call.pins()?);
-    let (verbose, quiet) = (call.query.flag("verbose", false)?, call.query.flag("quiet", false)?);
+    let text = call.cid_text()?;
+    let node = call.node().clone();
+    let set = call.pins()?;
+    let verbose = call.query.flag("verbose", false)?;
+    let quiet = call.query.flag("quiet", false)?;
     call.stream(StreamFormat::Lines, |output| async move {
         let mut pins = PinsByCid::new(&set);
         while let Some(page) = pins.next_page().await? {
@@ -260,7 +274,8 @@ pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
         "" if !call.query.flag("names", false)? => PinNameOptions::Hidden,
         _ => PinNameOptions::Containing(part),
     };
-    let (node, text) = (call.node().clone(), call.cid_text()?);
+    let node = call.node().clone();
+    let text = call.cid_text()?;
     let listing = PinLister { node, set: call.pins()?, text, wanted: PinTypeFilter::of(&call.query)?, names };
     let line_each = call.query.flag("stream", false)?;
     let mut cids = Vec::new();
@@ -353,7 +368,8 @@ impl PinTypeFilter {
 
 impl PinLister {
     async fn all(&self, lines: &mut PinListWriter) -> Result<(), RpcError> {
-        let (mut roots, mut told) = (LinkStack::default(), CidMap::new(self.node.memory_budget()));
+        let mut roots = LinkStack::default();
+        let mut told = CidMap::new(self.node.memory_budget());
         // Blocks below a root have no names.
         let finds_indirect = matches!(self.wanted, PinTypeFilter::All | PinTypeFilter::Indirect) && self.names.take("");
         let mut pins = PinsByCid::new(&self.set);

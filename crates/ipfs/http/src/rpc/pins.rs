@@ -64,7 +64,8 @@ pub(crate) async fn root_above(
             return Ok(found.map(|pin| pin.cid.clone()));
         }
     }
-    let (mut pins, mut walk) = (PinsByCid::new(pins), LinkWalk::new(node.clone(), RepeatPolicy::Skipped, u64::MAX));
+    let mut pins = PinsByCid::new(pins);
+    let mut walk = LinkWalk::new(node.clone(), RepeatPolicy::Skipped, u64::MAX);
     while let Some(page) = pins.next_page().await? {
         for root in whole_dags(page) {
             if !passes(&root, PinExtent::Recursive) {

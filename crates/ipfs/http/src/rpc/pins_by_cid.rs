@@ -37,7 +37,8 @@ impl PinsByCid {
             return Ok(Some(by_cid(self.next_of_owner(LIST_LIMIT_MAX).await?)));
         }
         let page = self.pins.list(self.after, Consistency::default()).await?.value;
-        (self.after, self.is_over) = (page.next, page.next.is_none());
+        self.is_over = page.next.is_none();
+        self.after = page.next;
         Ok(Some(by_cid(page.items)))
     }
 
@@ -45,7 +46,8 @@ impl PinsByCid {
     async fn next_of_owner(&mut self, limit: usize) -> Result<Vec<PinInfo>, RpcError> {
         let page =
             self.pins.search(&PinQuery::default(), self.cursor.take(), limit, Consistency::default()).await?.value;
-        (self.is_over, self.cursor) = (page.next.is_none(), page.next);
+        self.is_over = page.next.is_none();
+        self.cursor = page.next;
         let (ids, roots): (BTreeSet<_>, BTreeSet<_>) =
             page.items.iter().map(|pin| (pin.id, pin.root.dag_node())).unzip();
         let pins = self.pins.of_roots(&roots - &self.listed).await?;
@@ -82,13 +84,16 @@ mod tests {
 
     #[tokio::test]
     async fn the_pins_of_a_root_come_together_and_once_from_the_pages_of_an_owner() {
-        let (site, alice) = (Site::new().await, "alice".parse::<Owner>().unwrap());
+        let site = Site::new().await;
+        let alice = "alice".parse::<Owner>().unwrap();
         site.access.node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
-        let (all, own) = (site.access.node.pin_set(), site.access.node.pin_set().of_owner(alice));
+        let all = site.access.node.pin_set();
+        let own = site.access.node.pin_set().of_owner(alice);
         for (set, bytes, name) in [(&own, "1", "a"), (&own, "2", "b"), (&own, "1", "c"), (&all, "1", "d")] {
             set.add(&site.add_block(Codec::RAW, bytes).await, &PinOptions::default().named(name)).await.unwrap();
         }
-        let (mut listing, mut pages) = (PinsByCid::new(&own), Vec::<String>::new());
+        let mut listing = PinsByCid::new(&own);
+        let mut pages = Vec::<String>::new();
         while !listing.is_over {
             let page = listing.next_of_owner(1).await.unwrap();
             pages.push(page.iter().map(|pin| pin.name.as_str()).collect());

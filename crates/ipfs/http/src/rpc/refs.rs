@@ -13,7 +13,8 @@ use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
 use crate::rpc::output::StreamFormat;
 
 pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, access) = (call.cid_text()?, call.access());
+    let text = call.cid_text()?;
+    let access = call.access();
     let unique = if call.query.flag("unique", false)? { RepeatPolicy::Skipped } else { RepeatPolicy::Followed };
     let depth_max = match (call.query.flag("recursive", false)?, call.query.text("max-depth")) {
         (false, _) => 1,
@@ -57,7 +58,8 @@ pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
 
 /// Names all present blocks. Blocks have no codec by themselves, so all of them are raw here, as in Kubo.
 pub(crate) async fn local(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, node) = (call.cid_text()?, call.node().clone());
+    let text = call.cid_text()?;
+    let node = call.node().clone();
     call.stream(StreamFormat::Lines, |output| async move {
         let mut after = None;
         loop {

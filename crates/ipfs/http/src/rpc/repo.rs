@@ -30,10 +30,15 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
 
 /// Removes all blocks without a pin, for the whole cluster. An owner removes only its own uploads.
 pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
-    let (text, node, record) = (call.cid_text()?, call.node().clone(), call.record.clone());
-    let (quiet, owner) = (call.query.flag("silent", false)?, call.caller.owner().cloned());
+    let text = call.cid_text()?;
+    let node = call.node().clone();
+    let record = call.record.clone();
+    let quiet = call.query.flag("silent", false)?;
+    let owner = call.caller.owner().cloned();
     call.stream(StreamFormat::Lines, |output| async move {
-        let (mut after, mut spared, mut blocks) = (None, 0, 0);
+        let mut after = None;
+        let mut spared = 0;
+        let mut blocks = 0;
         loop {
             let swept = match &owner {
                 Some(owner) => node.sweep_uploads_of(owner, after).await,
@@ -69,12 +74,15 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
 pub(crate) async fn verify(call: RpcCall) -> Result<Response, RpcError> {
     let node = call.node().clone();
     call.stream(StreamFormat::Lines, |output| async move {
-        let (mut run, mut done, mut damaged) = (node.scrub_now(), 0_u64, 0_u64);
+        let mut run = node.scrub_now();
+        let mut done = 0_u64;
+        let mut damaged = 0_u64;
         while let Some(step) = run.step().await? {
             done += step.checked;
             for multihash in step.unrepairable {
                 damaged += 1;
-                let (cid, failure) = (Cid::v1(Codec::RAW, multihash), RpcError::from(ReadError::NoCopy { multihash }));
+                let cid = Cid::v1(Codec::RAW, multihash);
+                let failure = RpcError::from(ReadError::NoCopy { multihash });
                 let message = format!("block {cid} was corrupt ({})", failure.message());
                 output.line(&json!({ "Msg": message, "Progress": 0 })).await?;
             }

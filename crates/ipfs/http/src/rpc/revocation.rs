@@ -26,7 +26,8 @@ async fn removal(node: Node, name: TokenName, token: Token) {
     loop {
         sleep(LOOK_PERIOD).await;
         // In a task: this future is polled only with the body, and a suspended read keeps one of the node's few read slots.
-        let (node, label) = (node.clone(), name.token_label());
+        let node = node.clone();
+        let label = name.token_label();
         if let Ok(Ok(found)) = tokio::spawn(async move { node.reference(label, Consistency::Local).await }).await
             && found.value.is_none_or(|reference| reference.target != token.to_target())
         {

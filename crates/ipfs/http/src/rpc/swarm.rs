@@ -44,10 +44,13 @@ pub(crate) fn bandwidth(call: &RpcCall) -> Response {
 
 /// As in Kubo, one address of each peer has to work. An unreachable peer doesn't stop the others.
 pub(crate) async fn connect(call: RpcCall) -> Result<Response, RpcError> {
-    let (swarm, mut lines) = (call.swarm()?, Vec::new());
-    let (mut failures, mut is_invalid) = (Vec::new(), true);
+    let swarm = call.swarm()?;
+    let mut lines = Vec::new();
+    let mut failures = Vec::new();
+    let mut is_invalid = true;
     for (peer, addresses) in by_peer(&call)? {
-        let (mut connected, mut errors) = (None, Vec::new());
+        let mut connected = None;
+        let mut errors = Vec::new();
         for address in addresses {
             match swarm.connect(&address).await {
                 Ok(id) => {
@@ -74,7 +77,8 @@ pub(crate) async fn connect(call: RpcCall) -> Result<Response, RpcError> {
 
 /// As in Kubo, a peer without a connection gets a line, and doesn't fail the command.
 pub(crate) async fn disconnect(call: RpcCall) -> Result<Response, RpcError> {
-    let (swarm, mut lines) = (call.swarm()?, Vec::new());
+    let swarm = call.swarm()?;
+    let mut lines = Vec::new();
     for (peer, addresses) in by_peer(&call)? {
         let Some(address) = addresses.first() else { continue };
         lines.push(match swarm.disconnect(address).await {

@@ -65,7 +65,8 @@ impl MultipartUpload {
         let next = poll_fn(|context| self.pieces.feed(|| self.parts.poll_next_field(context))).await;
         let Some(field) = next? else { return Ok(None) };
         check_encoding(field.headers())?;
-        let ((path, stat), kind) = (path_and_stat_of(field.headers())?, kind_of(field.headers()));
+        let (path, stat) = path_and_stat_of(field.headers())?;
+        let kind = kind_of(field.headers());
         Ok(Some(UploadPart { field, pieces: self.pieces.clone(), path, kind, stat }))
     }
 }
@@ -90,7 +91,8 @@ impl UploadPart {
         budget: &MemoryBudget,
         bytes_max: usize,
     ) -> Result<Option<Bytes>, RpcError> {
-        let (mut bytes, mut reservation) = (BytesMut::new(), None);
+        let mut bytes = BytesMut::new();
+        let mut reservation = None;
         let mut content = self.into_stream();
         while let Some(piece) = content.try_next().await? {
             if bytes_max - bytes.len() < piece.len() {
@@ -142,7 +144,8 @@ impl BodyChunks {
 
     /// Reads what is left after a failure, since many clients read the answer only behind the whole upload.
     pub(crate) async fn drain(mut self) {
-        let (mut bytes, began) = (0_usize, Instant::now());
+        let mut bytes = 0_usize;
+        let began = Instant::now();
         self.unread.store(0, Ordering::Relaxed);
         while let Ok(Some(Ok(piece))) = timeout(DRAINED_PAUSE_MAX, self.next()).await {
             self.unread.store(0, Ordering::Relaxed);

@@ -131,7 +131,8 @@ async fn pages_of_other_sites_are_refused_with_a_token_too() {
 #[tokio::test]
 async fn an_open_gateway_is_for_reading() {
     let site = async |is_open| Secure::new(|config| config.public_reads = is_open).await;
-    let (open, closed) = (site(true).await, site(false).await);
+    let open = site(true).await;
+    let closed = site(false).await;
     let cid = open.site.add_block(Codec::RAW, "hello").await;
     let routing = format!("/routing/v1/providers/{cid}");
     for target in ["/ipfs/bafkqaaa", &routing] {
@@ -166,7 +167,8 @@ async fn other_machines_need_tls_unless_the_operator_says_that_it_is_insecure() 
     let node = Site::new().await.access.node;
     let bind = async |insecure| {
         let mut config = HttpConfig::new("1.2.3");
-        (config.api, config.insecure) = (Some("127.0.0.1:0".parse().unwrap()), insecure);
+        config.api = Some("127.0.0.1:0".parse().unwrap());
+        config.insecure = insecure;
         Server::bind_as(node.clone(), config, |_| AddressScope::Elsewhere).await
     };
     assert_eq!(bind(false).await.unwrap_err().kind(), io::ErrorKind::InvalidInput);
@@ -247,7 +249,8 @@ async fn the_scope_write_pins_only_roots_that_it_uploads() {
 async fn a_gateway_on_loopback_serves_other_names_only_if_it_is_open() {
     for (public_reads, insecure, status) in [(false, false, 403), (true, false, 200), (false, true, 403)] {
         let mut config = HttpConfig::new("1.2.3");
-        (config.public_reads, config.insecure) = (public_reads, insecure);
+        config.public_reads = public_reads;
+        config.insecure = insecure;
         let response = Site::of(1, config).await.get("/ipfs/bafkqaaa", &["Host: node.example"]).await;
         assert_eq!(response.status, status);
         assert!(status == 200 || response.text().contains(if insecure { "IP address" } else { "http_public_reads" }));
@@ -301,9 +304,11 @@ async fn a_mistyped_or_misplaced_owners_token_is_refused_where_no_token_is_neede
 
 #[tokio::test]
 async fn an_owner_names_a_pin_after_a_reference_only_with_the_grant() {
-    let (site, mut update) = (Site::new().await, OwnerUpdate::default());
+    let site = Site::new().await;
+    let mut update = OwnerUpdate::default();
     update.grant.push(Label::new("blog").unwrap());
-    let (alice, cid) = (User::new(&site, "alice", update).await, site.add_block(Codec::RAW, "here").await);
+    let alice = User::new(&site, "alice", update).await;
+    let cid = site.add_block(Codec::RAW, "here").await;
     for command in ["add?pin-name".to_owned(), format!("pin/add?arg={cid}&n")] {
         for (reference, status) in [("www", 403), ("blog", 200)] {
             let response = alice.call(&format!("{command}=blockraft/ref/{reference}"), b"file").await;
@@ -317,8 +322,9 @@ async fn foreign_credentials_count_as_none_but_a_bad_token_is_refused() {
     let basic = |login: &str| format!("Authorization: Basic {}", Base::Base64Pad.encode(login));
     for mode in ["closed", "shared", "reads", "insecure"] {
         let mut config = HttpConfig::new("1.2.3");
-        (config.public_shared, config.public_reads, config.insecure) =
-            (mode == "shared", mode == "reads", mode == "insecure");
+        config.public_shared = mode == "shared";
+        config.public_reads = mode == "reads";
+        config.insecure = mode == "insecure";
         let site = Site::of(1, config).await;
         let private = format!("/ipfs/{}", site.add_block(Codec::RAW, "private").await);
         let statuses = async |header: &str| {

@@ -23,10 +23,12 @@ use crate::tests::site::Site;
 async fn each_removed_object_is_logged_with_its_token_and_outcome() {
     let (trace, _traced) = Trace::at(Level::INFO);
     let secure = Secure::new(|_| {}).await;
-    let (site, node) = (&secure.site, &secure.site.access.node);
+    let site = &secure.site;
+    let node = &secure.site.access.node;
     let admin = token(node, "ops", TokenScope::Admin, None, None).await;
     let reader = token(node, "web", TokenScope::Read, None, None).await;
-    let (kept, loose) = (site.add_block(Codec::RAW, "kept").await, site.add_block(Codec::RAW, "loose").await);
+    let kept = site.add_block(Codec::RAW, "kept").await;
+    let loose = site.add_block(Codec::RAW, "loose").await;
     for (token, command, status) in [
         (admin.as_str(), "block/put".to_owned(), 200),
         (&admin, format!("pin/add?arg={kept}"), 200),
@@ -71,7 +73,8 @@ async fn a_removed_pin_request_is_logged_with_its_root_and_name() {
 async fn a_removal_names_the_owners_that_lost_pins() {
     let (trace, _traced) = Trace::at(Level::INFO);
     let site = Site::new().await;
-    let (node, cid) = (&site.access.node, site.add_block(Codec::RAW, "kept").await);
+    let node = &site.access.node;
+    let cid = site.add_block(Codec::RAW, "kept").await;
     let alice: Owner = "alice".parse().unwrap();
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
     node.pin_set().of_owner(alice).add(&cid, &PinOptions::default().named("a")).await.unwrap();
@@ -117,7 +120,8 @@ async fn the_logs_hold_no_secret_and_no_forged_line() {
     secure.post(&text, &format!("pin/rm?arg=a%22%0Ab&arg={text}&key={secret}"), b"").await;
     secure.post(&text, &format!("config?arg={secret}"), b"").await;
     secure.ask(secure.site.gateway, "GET", &format!("/ipfs/{text}?key={secret}"), &["Host: www.example"]).await;
-    let (audited, requested) = (trace.lines("audited").concat(), trace.lines("requested"));
+    let audited = trace.lines("audited").concat();
+    let requested = trace.lines("requested");
     assert!(audited.contains(r#"objects=["a\"\nb", "blockraft_ci_…"]"#), "{audited}");
     assert_eq!(requested.len(), 3, "{requested:?}");
     assert!(requested[0].starts_with(r#"who="token:ci" action="POST /api/v0/pin/rm" objects=["a"#), "{requested:?}");
@@ -156,7 +160,8 @@ pub(crate) struct Trace(pub(crate) Arc<Mutex<Vec<u8>>>);
 impl Trace {
     pub(crate) fn at(level: Level) -> (Self, impl Sized) {
         // With a single subscriber, another test's thread could disable an event for all threads.
-        let (trace, second) = (Self::default(), Dispatch::new(NoSubscriber::new()));
+        let trace = Self::default();
+        let second = Dispatch::new(NoSubscriber::new());
         let writer = trace.clone();
         let subscriber = tracing_subscriber::fmt().with_ansi(false).with_max_level(level);
         (trace, (second, tracing::subscriber::set_default(subscriber.with_writer(move || writer.clone()).finish())))

@@ -51,7 +51,8 @@ async fn metrics_and_overview_follow_packs_reads_and_an_outage() {
     }
 
     cold.await_status(|status| status.scrub_age.is_some()).await;
-    let (metrics, status) = (text(&cold, "/metrics").await, cold.node().bucket_status());
+    let metrics = text(&cold, "/metrics").await;
+    let status = cold.node().bucket_status();
     assert!(value(&metrics, "scrub_age_seconds").unwrap() < value(&metrics, "scrub_period_seconds").unwrap());
     for (name, expected) in [
         ("phase{phase=\"attached\"}", 1),

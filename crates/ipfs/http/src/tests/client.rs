@@ -57,7 +57,9 @@ impl TestResponse {
             let (name, value) = line.split_once(':').unwrap();
             (name.to_ascii_lowercase(), value.trim().to_owned())
         });
-        let (headers, body, trailers) = (headers.collect(), Vec::new(), String::new());
+        let headers = headers.collect();
+        let body = Vec::new();
+        let trailers = String::new();
         let mut response = Self { status, headers, body, ending: Ending::Whole, trailers };
         let sent = &bytes[end + 4..];
         if method == "HEAD" {
@@ -78,7 +80,8 @@ impl TestResponse {
             let length = usize::from_str_radix(str::from_utf8(&sent[..end]).unwrap(), 16).unwrap();
             sent = &sent[end + 2..];
             if length == 0 {
-                (self.ending, self.trailers) = (Ending::Whole, String::from_utf8_lossy(sent).into_owned());
+                self.trailers = String::from_utf8_lossy(sent).into_owned();
+                self.ending = Ending::Whole;
                 return;
             }
             self.body.extend_from_slice(&sent[..length.min(sent.len())]);

@@ -36,7 +36,8 @@ fn body(response: &TestResponse, status: u16) -> &[u8] {
 #[tokio::test]
 async fn the_gateway_serves_evicted_blocks() {
     let cold = ColdSite::new().await;
-    let ([file, dir, block], site) = (fill(&cold).await, &cold.site);
+    let [file, dir, block] = fill(&cold).await;
+    let site = &cold.site;
     let car = format!("/ipfs/{dir}?format=car");
     let warm = site.get(&car, &[]).await;
     cold.evict_all().await;
@@ -50,8 +51,10 @@ async fn the_gateway_serves_evicted_blocks() {
 
 #[tokio::test]
 async fn a_range_fetches_each_of_its_blocks_once_and_no_other() {
-    let (cold, mut profile) = (ColdSite::new().await, SMALL);
-    (profile.chunk_bytes, profile.links_per_node) = (4_000, 174);
+    let cold = ColdSite::new().await;
+    let mut profile = SMALL;
+    profile.chunk_bytes = 4_000;
+    profile.links_per_node = 174;
     let bytes: Vec<u8> = (0..150).flat_map(|number| [number; 4_000]).collect();
     let file = blockraft_files::add(&cold.site.access, bytes.as_slice(), profile, &|_| {}).await.unwrap().cid;
     cold.evict_all().await;
@@ -102,7 +105,8 @@ async fn with_a_failing_bucket_the_gateway_returns_503_and_hides_the_cause() {
     let name = Label::new("www").unwrap();
     config.hosts.add_site("www.example", "www").unwrap();
     let cold = ColdSite::with(config).await;
-    let ([file, dir, block], site) = (fill(&cold).await, &cold.site);
+    let [file, dir, block] = fill(&cold).await;
+    let site = &cold.site;
     let target = Some(ReferenceTarget(dir.clone()));
     cold.node().change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
     cold.evict_all().await;
@@ -145,7 +149,8 @@ async fn a_failure_of_the_bucket_behind_the_first_block_breaks_the_connection() 
     cold.cut();
     let dir = cold.site.add_directory(SMALL, vec![file]).await.cid;
 
-    let (target, command) = (format!("/ipfs/{dir}?format=car"), format!("dag/export?arg={dir}"));
+    let target = format!("/ipfs/{dir}?format=car");
+    let command = format!("dag/export?arg={dir}");
     for response in <[TestResponse; 2]>::from(tokio::join!(cold.site.get(&target, &[]), cold.rpc(&command))) {
         assert_eq!((response.status, response.ending), (200, Ending::CutOff));
     }

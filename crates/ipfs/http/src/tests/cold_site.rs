@@ -37,7 +37,8 @@ impl ColdSite {
     }
 
     pub(crate) async fn with(config: HttpConfig) -> Self {
-        let (blocks, objects) = (Arc::new(MemoryStore::new()), FaultyObjects::new(Arc::new(MemoryObjects::new())));
+        let blocks = Arc::new(MemoryStore::new());
+        let objects = FaultyObjects::new(Arc::new(MemoryObjects::new()));
         let node = node_with(1, Arc::clone(&blocks)).await;
         node.set_bucket_opener(Arc::new(Opener(objects.clone())));
         node.set_cold_policy(policy(None));

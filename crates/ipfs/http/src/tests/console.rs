@@ -35,7 +35,8 @@ async fn quota_of_ann(site: &Site) -> Option<u64> {
 async fn only_an_administrator_on_the_consoles_origin_reaches_quotas_and_tokens() {
     let site = site_with_tokens().await;
     let ann = User::new(&site, "ann", OwnerUpdate::default()).await;
-    let (pinner, admin) = (operator(&site, TokenScope::Pin).await, operator(&site, TokenScope::Admin).await);
+    let pinner = operator(&site, TokenScope::Pin).await;
+    let admin = operator(&site, TokenScope::Admin).await;
     for (method, target) in ADMIN_ROUTES {
         for (headers, status) in [
             (&[][..], 401),

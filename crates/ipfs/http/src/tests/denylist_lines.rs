@@ -131,7 +131,8 @@ async fn rules_for_a_name_apply_on_every_route() {
     let mut config = HttpConfig::new("1.2.3");
     config.public_reads = true;
     let site = Site::of(1, config).await;
-    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_text_files(&[("a", "a"), ("b", "b")]).await);
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let root = site.add_text_files(&[("a", "a"), ("b", "b")]).await;
     let value = ResolvedIpnsName::new(format!("/ipfs/{root}"), std::time::Duration::ZERO);
     swarm.state.lock().names.insert("a.test".to_owned(), Ok(value));
     for (rule, others) in [("/ipns/a.test", 410), ("/ipns/a.test/a", 200)] {

@@ -76,7 +76,8 @@ async fn a_cached_directory_stays_hidden_below_a_direct_pin() {
     config.public_shared = true;
     let site = Site::of(1, config).await;
     let root = site.add_text_files(&[("inner/a.txt", "text")]).await;
-    let (pins, path) = (site.access.node.pin_set(), format!("/ipfs/{root}/inner/absent.txt"));
+    let pins = site.access.node.pin_set();
+    let path = format!("/ipfs/{root}/inner/absent.txt");
     let shared = |extent| PinOptions::new(extent).named("public/a");
     pins.add(&root, &shared(PinExtent::Recursive)).await.unwrap();
     assert_eq!(site.get(&path, &[]).await.status, 404);
@@ -88,13 +89,15 @@ async fn a_cached_directory_stays_hidden_below_a_direct_pin() {
 #[test]
 fn the_cache_stays_within_its_part_of_the_memory_budget_and_keeps_what_is_used() {
     let decoded = |number: u8| {
-        let (mut builder, cid) = (DirectoryBuilder::new(SMALL), Block::hash(HashCode::Sha2_256, "").cid(Codec::RAW));
+        let mut builder = DirectoryBuilder::new(SMALL);
+        let cid = Block::hash(HashCode::Sha2_256, "").cid(Codec::RAW);
         builder.add(Entry { name: vec![b'a' + number; 10_000].into(), cid, total_size: 0 }).unwrap();
         let built = builder.finish().unwrap();
         let node = DirectoryNode::root(built.cid);
         (Arc::new(DirectoryIndex::decode(&node, built.blocks[0].block.bytes()).unwrap()), node)
     };
-    let (cache, budget) = (DirectoryCache::default(), MemoryBudget::new(32 * 25_000));
+    let cache = DirectoryCache::default();
+    let budget = MemoryBudget::new(32 * 25_000);
     let directories: Vec<_> = (0..5).map(decoded).collect();
     for (index, node) in &directories {
         cache.insert(node, index, &budget);
@@ -104,7 +107,8 @@ fn the_cache_stays_within_its_part_of_the_memory_budget_and_keeps_what_is_used()
     assert_eq!(kept, [true, false, false, false, true]);
     assert!((20_000..=25_000).contains(&budget.used()), "{} bytes", budget.used());
 
-    let (_transfers, (index, node)) = (budget.charge(budget.total()), decoded(5));
+    let _transfers = budget.charge(budget.total());
+    let (index, node) = decoded(5);
     cache.insert(&node, &index, &budget);
     assert!(cache.get(&node).is_none());
 }

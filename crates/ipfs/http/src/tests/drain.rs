@@ -31,7 +31,8 @@ use crate::{HttpConfig, TlsCertificate};
 
 /// Starts a server that streams each request's body back.
 async fn echo_server(tls: Option<TlsCertificate>) -> (SocketAddr, ConnectionDrain) {
-    let (listener, drain) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), ConnectionDrain::default());
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let drain = ConnectionDrain::default();
     let address = listener.local_addr().unwrap();
     let router = Router::new().route("/", post(|body: Body| async move { body }));
     let door = ListenerKind {
@@ -48,7 +49,8 @@ fn start(drain: ConnectionDrain, time_max: Duration) -> JoinHandle<()> {
 
 /// Sends `request` on a new connection, and reads the response up to `end`.
 async fn begin(address: SocketAddr, request: &str, end: &str) -> (TcpStream, Vec<u8>) {
-    let (mut stream, mut bytes) = (TcpStream::connect(address).await.unwrap(), Vec::new());
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let mut bytes = Vec::new();
     stream.write_all(request.as_bytes()).await.unwrap();
     while !bytes.ends_with(end.as_bytes()) {
         bytes.push(stream.read_u8().await.unwrap());

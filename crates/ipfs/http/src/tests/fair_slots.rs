@@ -47,7 +47,8 @@ async fn ten_thousand_idle_connections_crowd_out_no_honest_client() {
 #[tokio::test]
 async fn slow_uploads_of_two_addresses_crowd_out_no_honest_client() {
     let mut config = HttpConfig::new("1.2.3");
-    (config.insecure, config.requests_max) = (true, 16);
+    config.insecure = true;
+    config.requests_max = 16;
     let site = Site::reached_from(AddressScope::Elsewhere, 1, config).await;
     let form = ["Content-Length: 99", "Content-Type: multipart/form-data; boundary=line", "Expect: 100-continue"];
     let mut slow = Vec::new();
@@ -79,8 +80,8 @@ async fn stalled_uploads_on_loopback_leave_slots_for_other_requests() {
         timeout(WATCHDOG, client.read_u8()).await.unwrap().unwrap();
         slow.push(client);
     }
-    let (mut honest, mut status) =
-        (TcpStream::from_std(connect_from([127, 0, 1, 1].into(), site.api).await).unwrap(), [0; 12]);
+    let mut honest = TcpStream::from_std(connect_from([127, 0, 1, 1].into(), site.api).await).unwrap();
+    let mut status = [0; 12];
     honest.write_all(request("POST", "/api/v0/version", &[]).as_bytes()).await.unwrap();
     timeout(WATCHDOG, honest.read_exact(&mut status)).await.unwrap().unwrap();
     assert_eq!(&status, b"HTTP/1.1 200");

@@ -26,7 +26,8 @@ async fn stall(site: &Site, host: u8, headers: &[&str]) -> Option<TcpStream> {
 #[tokio::test]
 async fn an_owner_has_one_share_with_any_number_of_tokens_and_addresses() {
     let mut config = HttpConfig::new("1.2.3");
-    (config.tokens_on_loopback, config.requests_max) = (true, 16);
+    config.tokens_on_loopback = true;
+    config.requests_max = 16;
     let site = Site::of(1, config).await;
     let bob = User::new(&site, "bob", OwnerUpdate::default()).await;
     let mut stalled = Vec::new();
@@ -46,7 +47,8 @@ async fn an_owner_has_one_share_with_any_number_of_tokens_and_addresses() {
 #[tokio::test]
 async fn a_forwarded_address_has_its_own_share_only_behind_a_trusted_proxy() {
     let mut config = HttpConfig::new("1.2.3");
-    (config.insecure, config.requests_max) = (true, 16);
+    config.insecure = true;
+    config.requests_max = 16;
     config.trusted_proxies = vec!["127.0.0.2".parse().unwrap()];
     for (proxy, is_trusted) in [(2, true), (3, false)] {
         let site = Site::of(1, config.clone()).await;

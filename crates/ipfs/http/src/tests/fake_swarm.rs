@@ -46,11 +46,13 @@ impl FakeSwarm {
     }
 
     pub(crate) fn attach_with(node: &Node, change: impl FnOnce(&mut SwarmConfig)) -> Arc<Self> {
-        let (swarm, mut config) = (Arc::new(Self::default()), SwarmConfig::new(""));
+        let swarm = Arc::new(Self::default());
+        let mut config = SwarmConfig::new("");
         config.fetch = true;
         change(&mut config);
         let mut state = swarm.state.lock();
-        (state.status.id, state.status.addresses) = ("Own".to_owned(), vec!["/ip4/192.0.2.1/tcp/4002".to_owned()]);
+        state.status.id = "Own".to_owned();
+        state.status.addresses = vec!["/ip4/192.0.2.1/tcp/4002".to_owned()];
         state.keys.push(key("self"));
         drop(state);
         tokio::spawn(node.attach_swarm(&(Arc::clone(&swarm) as Arc<dyn Swarm>), &config));
@@ -87,7 +89,8 @@ pub(crate) fn remote(text: &str) -> Cid {
 pub(crate) fn key(name: &str) -> SwarmKey {
     let mut key = SwarmKey::default();
     key.name = Some(name.to_owned());
-    (key.id, key.peer_id) = (multibase::encode(Base::Base36Lower, name), format!("Peer-{name}"));
+    key.id = multibase::encode(Base::Base36Lower, name);
+    key.peer_id = format!("Peer-{name}");
     key
 }
 

@@ -44,10 +44,13 @@ async fn until(site: &Site, pin: &Value, passes: impl Fn(&Value) -> bool) -> Val
 
 #[tokio::test]
 async fn a_pin_request_is_fetched_and_every_member_tells_how_far() {
-    let (network, machines) = (Network::new(), [1, 2, 3].map(Machine::new));
-    let (site, other) = (machines[0].start(&network, 1).await, machines[1].start(&network, 1).await);
+    let network = Network::new();
+    let machines = [1, 2, 3].map(Machine::new);
+    let site = machines[0].start(&network, 1).await;
+    let other = machines[1].start(&network, 1).await;
     outlast(&site, "GET", "/pins", &Value::Null, 503).await;
-    let (swarm, cid) = (FakeSwarm::attach(&site.access.node), remote("far").to_string());
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let cid = remote("far").to_string();
     swarm.state.lock().status.addresses = (0..21).map(|port| format!("/ip4/192.0.2.1/tcp/{port}")).collect();
     let first = request_pin(&site, json!({ "cid": cid, "origins": [ORIGIN] })).await;
     assert!(["queued", "pinning"].contains(&first["status"].as_str().unwrap()), "{first}");
@@ -68,7 +71,8 @@ async fn a_pin_request_is_fetched_and_every_member_tells_how_far() {
 #[tokio::test]
 async fn a_bad_origin_opens_no_pin_and_present_blocks_need_no_fetch() {
     let site = Site::new().await;
-    let (swarm, cid) = (FakeSwarm::attach(&site.access.node), site.add_block(Codec::RAW, "here").await.to_string());
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let cid = site.add_block(Codec::RAW, "here").await.to_string();
     for origins in [json!(["nonsense"]), json!(ORIGIN), json!([1])] {
         let refused = send(&site, "POST", "/pins", &json!({ "cid": cid, "origins": origins })).await;
         assert!(refused.status == 400 && refused.text().contains("origins"), "{}", refused.text());
@@ -93,7 +97,8 @@ async fn a_pin_request_names_the_first_origins_that_its_fetch_has_no_capacity_fo
     assert_eq!(ignored(20, Value::Null).await, None);
     let reason = "too many origins for one fetch";
     assert_eq!(ignored(21, Value::Null).await, Some(format!("{}: {reason}", origin(20))));
-    let (told, named) = (ignored(100, json!(1)).await.unwrap(), [20, 21, 22, 23, 24].map(origin).join(", "));
+    let told = ignored(100, json!(1)).await.unwrap();
+    let named = [20, 21, 22, 23, 24].map(origin).join(", ");
     assert!(told.starts_with("other: ") && told.ends_with(&format!("; {named} and 75 more: {reason}")), "{told}");
 }
 
@@ -108,7 +113,8 @@ async fn a_swarm_that_does_not_fetch_changes_no_pin_request() {
 
 #[tokio::test]
 async fn a_failed_fetch_tells_its_reason_and_the_same_pin_request_restarts_it() {
-    let (site, is_denied) = (Site::new().await, Arc::new(AtomicBool::new(true)));
+    let site = Site::new().await;
+    let is_denied = Arc::new(AtomicBool::new(true));
     let flag = Arc::clone(&is_denied);
     let swarm = FakeSwarm::attach_with(&site.access.node, |config| {
         config.is_denied = Arc::new(move |_| flag.load(Ordering::Relaxed));
@@ -127,7 +133,8 @@ async fn a_failed_fetch_tells_its_reason_and_the_same_pin_request_restarts_it() 
 #[tokio::test]
 async fn a_replaced_pin_goes_soon_after_the_fetch_without_a_request() {
     let site = Site::new().await;
-    let (swarm, old) = (FakeSwarm::attach(&site.access.node), site.add_block(Codec::RAW, "here").await);
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let old = site.add_block(Codec::RAW, "here").await;
     let first = request_pin(&site, json!({ "cid": old.to_string() })).await;
     let pins = site.access.node.pin_set();
     let id: PinId = pins.of(&old).await.unwrap()[0].id.unwrap();
@@ -157,7 +164,8 @@ async fn going_back_to_a_pin_that_still_fetches_ends_its_replacement() {
     let site = Site::new().await;
     let swarm = FakeSwarm::attach(&site.access.node);
     let root = site.add_block(Codec::DAG_JSON, format!(r#"{{"/":"{}"}}"#, remote("one"))).await;
-    let (one, two) = (json!({ "cid": root.to_string() }), json!({ "cid": remote("two").to_string() }));
+    let one = json!({ "cid": root.to_string() });
+    let two = json!({ "cid": remote("two").to_string() });
     let first = request_pin(&site, one.clone()).await;
     let second = read(&send(&site, "POST", &target(&first), &two).await, 202);
     assert_eq!(target(&read(&send(&site, "POST", &target(&second), &one).await, 202)), target(&first));
@@ -173,7 +181,8 @@ async fn the_callers_quota_pays_for_a_fetch() {
     let swarm = FakeSwarm::attach(&secure.site.access.node);
     swarm.supply("five!");
     let ci = token(&secure.site.access.node, "ci", TokenScope::Pin, Some(4), None).await;
-    let (bearer, cid) = (format!("Authorization: Bearer {ci}"), remote("five!"));
+    let bearer = format!("Authorization: Bearer {ci}");
+    let cid = remote("five!");
     let refused = secure.post(&ci, &format!("pin/add?arg={cid}"), b"").await;
     assert!(refused.text().contains("quota of 4 bytes is used up"), "{}", refused.text());
     let request = with_body("POST", "/pins", &[&bearer], &json!({ "cid": cid.to_string() }));

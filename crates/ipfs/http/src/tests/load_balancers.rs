@@ -47,7 +47,9 @@ async fn pass(seconds: u32) {
 async fn an_address_at_its_connection_limit_gets_health_checks_and_status_429() {
     for (proxies, admitted) in [(vec![], 6), (vec!["127.0.0.0/8".parse().unwrap()], 8)] {
         let mut config = HttpConfig::new("1.2.3");
-        (config.insecure, config.trusted_proxies, config.connections_max) = (true, proxies, 8);
+        config.insecure = true;
+        config.trusted_proxies = proxies;
+        config.connections_max = 8;
         let site = Site::reached_from(AddressScope::Elsewhere, 1, config).await;
         // The node is ready once it has committed a write.
         site.add(b"x").await;

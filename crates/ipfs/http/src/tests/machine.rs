@@ -45,7 +45,8 @@ impl Machine {
 
     /// Starts one of three members.
     pub(crate) async fn node(&self, network: &Network, boot: u64) -> Node {
-        let ((node, incarnation), boot) = (Self::member(self.id), BootNonce(boot));
+        let (node, incarnation) = Self::member(self.id);
+        let boot = BootNonce(boot);
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
         for (peer, _) in [1, 2, 3].map(Self::member).into_iter().filter(|(peer, _)| *peer != node) {

@@ -38,7 +38,8 @@ fn mutated_denylists_mean_the_same_as_a_stream_and_keep_their_last_rule() {
     };
     check_parser(&samples, |bytes| {
         let text = String::from_utf8_lossy(bytes);
-        let (list, streamed) = (text.parse::<Denylist>(), Denylist::from_reader(text.as_bytes()));
+        let list = text.parse::<Denylist>();
+        let streamed = Denylist::from_reader(text.as_bytes());
         assert_eq!(list.as_ref().ok().map(verdicts), streamed.as_ref().ok().map(verdicts));
         let Ok(list) = list else { return false };
         assert!(list.warnings(&text).len() <= text.len());
@@ -70,7 +71,8 @@ fn mutated_origins_and_gateway_urls_agree_on_host_and_port() {
     let samples = ["https://Example.org", "http://127.0.0.1:8080/", "https://[2001:db8::1]:443", "moz-extension://a-1"];
     check_parser(&samples, |bytes| {
         let text = String::from_utf8_lossy(bytes).to_ascii_lowercase();
-        let (origin, url) = (text.parse::<ApiOrigin>(), text.parse::<GatewayUrl>());
+        let origin = text.parse::<ApiOrigin>();
+        let url = text.parse::<GatewayUrl>();
         if let Ok(url) = &url {
             assert!(url.port != 0 && !url.host.is_empty() && !url.host.contains(['/', '@', '*', ' ']), "{url:?}");
         }
@@ -90,9 +92,11 @@ fn an_origin_or_gateway_url_with_text_beside_its_brackets_is_refused() {
 #[test]
 fn mutated_host_names_are_found_in_any_case() {
     check_parser(&["www.Example.org.", "a-1.test", "bafkqaaa.ipfs.dweb.test", "name.ipns.localhost"], |bytes| {
-        let (name, mut hosts) = (String::from_utf8_lossy(bytes), VirtualHosts::default());
+        let name = String::from_utf8_lossy(bytes);
+        let mut hosts = VirtualHosts::default();
         hosts.add_domain("dweb.test").unwrap();
-        let (upper, is_known) = (name.to_ascii_uppercase(), hosts.find(&name).is_some());
+        let upper = name.to_ascii_uppercase();
+        let is_known = hosts.find(&name).is_some();
         assert_eq!(hosts.find(&upper).is_some(), is_known);
         let is_added = hosts.add_site(&name, "www").is_ok();
         assert_eq!(hosts.site(&upper).is_some(), is_added);

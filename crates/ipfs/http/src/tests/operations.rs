@@ -55,8 +55,10 @@ async fn every_line_of_the_metrics_can_be_parsed() {
 
 /// Reads the text format of Prometheus, and refuses all that isn't in the format.
 fn parse(text: &str) -> BTreeMap<String, f64> {
-    let (mut metrics, mut families) = (BTreeMap::new(), BTreeSet::new());
-    let (mut family, mut kind) = ("", "");
+    let mut metrics = BTreeMap::new();
+    let mut families = BTreeSet::new();
+    let mut family = "";
+    let mut kind = "";
     let is_name = |name: &str| {
         let is_letter = |byte: u8| byte.is_ascii_alphabetic() || byte == b'_';
         name.bytes().enumerate().all(|(index, byte)| is_letter(byte) || (index > 0 && byte.is_ascii_digit()))

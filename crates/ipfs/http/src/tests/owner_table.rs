@@ -30,7 +30,8 @@ impl<'a> Fixture<'a> {
     async fn new(site: &'a Site) -> Self {
         let mut rights = OwnerUpdate::default();
         rights.grant = vec![Label::new("secret").unwrap()];
-        let (alice, leaf) = (User::new(site, "alice", rights).await, remote("leaf").to_string());
+        let alice = User::new(site, "alice", rights).await;
+        let leaf = remote("leaf").to_string();
         read(&alice.call("block/put", b"leaf").await, 200);
         let put = read(&alice.call("dag/put", json!([{ "/": leaf }]).to_string().as_bytes()).await, 200);
         let root = put["Cid"]["/"].as_str().unwrap().to_owned();
@@ -84,7 +85,8 @@ async fn an_owner_neither_sees_nor_changes_the_things_of_others() {
     let mut config = HttpConfig::new("1.2.3");
     config.tokens_on_loopback = true;
     let site = Site::of(1, config).await;
-    let (fixture, bob) = (Fixture::new(&site).await, User::new(&site, "bob", OwnerUpdate::default()).await);
+    let fixture = Fixture::new(&site).await;
+    let bob = User::new(&site, "bob", OwnerUpdate::default()).await;
     let mut faults = Vec::new();
     let mut check = async |line: &str, statuses: &[u16]| {
         let (response, fault) = fixture.attempt(&bob, line).await;
@@ -104,8 +106,8 @@ async fn an_owner_neither_sees_nor_changes_the_things_of_others() {
     assert_eq!(faults, [""; 0]);
 
     // The same root and name make a second pin, whatever the metadata.
-    let (before, id) =
-        (fixture.state().await, bob.request_pin(&json!({ "cid": fixture.root, "name": "secret" })).await);
+    let before = fixture.state().await;
+    let id = bob.request_pin(&json!({ "cid": fixture.root, "name": "secret" })).await;
     assert_eq!(bob.send("DELETE", &format!("/pins/{id}"), &Value::Null).await.status, 202);
     assert_eq!(fixture.state().await, before);
 

@@ -22,7 +22,8 @@ use crate::{Token, TokenName, TokenScope};
 
 /// Makes or changes an owner, and returns the text of a new token with the scope `pin`.
 pub(crate) async fn owned_token(node: &Node, name: &str, owner: &str, update: OwnerUpdate) -> String {
-    let (name, owner): (TokenName, Owner) = (name.parse().unwrap(), owner.parse().unwrap());
+    let name: TokenName = name.parse().unwrap();
+    let owner: Owner = owner.parse().unwrap();
     node.set_owner(None, owner.clone(), update).await.unwrap();
     let (token, text) = Token::issue_for(owner, &name, [7; 32], TokenScope::Pin, None);
     let change = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
@@ -130,7 +131,8 @@ async fn a_dropped_request_is_refunded_except_for_its_acknowledged_blocks() {
 #[tokio::test]
 async fn the_oldest_garbage_is_deleted_unless_somebody_else_has_stored_it() {
     let site = Site::new().await;
-    let (alice, bob) = (User::new(&site, "alice", quota(10)).await, User::new(&site, "bob", quota(10)).await);
+    let alice = User::new(&site, "alice", quota(10)).await;
+    let bob = User::new(&site, "bob", quota(10)).await;
     let texts = Vec::from_iter((0..12).map(|number| format!("{number:10}")));
     let blocks = Vec::from_iter(texts.iter().map(|text| Block::hash(HashCode::default(), Bytes::from(text.clone()))));
     let node = &site.access.node;
@@ -165,8 +167,10 @@ async fn leave_garbage(user: &User<'_>, number: usize) {
 async fn garbage_behind_a_foreign_import_refuses_no_upload_and_a_refused_upload_deletes_none() {
     let (trace, _traced) = Trace::at(Level::INFO);
     let site = Site::new().await;
-    let (node, owner) = (&site.access.node, "alice".parse::<Owner>().unwrap());
-    let (alice, import) = (User::new(&site, "alice", quota(10)).await, node.open_import().await.unwrap());
+    let node = &site.access.node;
+    let owner = "alice".parse::<Owner>().unwrap();
+    let alice = User::new(&site, "alice", quota(10)).await;
+    let import = node.open_import().await.unwrap();
     for number in 0..7 {
         leave_garbage(&alice, number).await;
     }
@@ -191,7 +195,8 @@ async fn each_refusal_for_the_quota_gives_the_usage_and_names_unpinned_uploads()
     let site = Site::new().await;
     let mut update = quota(10);
     update.grant.push(Label::new("www").unwrap());
-    let (alice, stored) = (User::new(&site, "alice", update).await, site.add_block(Codec::RAW, "five!").await);
+    let alice = User::new(&site, "alice", update).await;
+    let stored = site.add_block(Codec::RAW, "five!").await;
     read(&alice.call("block/put", b"sixsix").await, 200);
     for refused in [
         alice.call("block/put", b"other").await,
@@ -219,7 +224,8 @@ async fn a_refused_pin_gives_the_size_of_its_dag() {
 async fn the_gc_of_an_owner_deletes_only_the_unpinned_uploads_that_it_alone_has_stored() {
     let site = Site::new().await;
     let node = &site.access.node;
-    let (alice, bob) = (User::new(&site, "alice", quota(20)).await, User::new(&site, "bob", quota(20)).await);
+    let alice = User::new(&site, "alice", quota(20)).await;
+    let bob = User::new(&site, "bob", quota(20)).await;
     let texts = ["lost", "pins", "both", "ours", "bobs", "none"];
     let blocks = texts.map(|text| Block::hash(HashCode::default(), Bytes::from(text)));
     read(&alice.call("block/put?pin=true", b"pins").await, 200);
@@ -262,7 +268,8 @@ async fn each_owner_pays_for_its_own_fetch() {
     let site = Site::new().await;
     let swarm = FakeSwarm::attach(&site.access.node);
     swarm.supply("five!");
-    let (alice, bob) = (User::new(&site, "alice", quota(4)).await, User::new(&site, "bob", quota(5)).await);
+    let alice = User::new(&site, "alice", quota(4)).await;
+    let bob = User::new(&site, "bob", quota(5)).await;
     let command = format!("pin/add?arg={}", remote("five!"));
     let refused = alice.call(&command, b"").await;
     assert!(refused.text().contains("quota has no room for the blocks"), "{}", refused.text());
@@ -273,7 +280,8 @@ async fn each_owner_pays_for_its_own_fetch() {
 #[tokio::test]
 async fn no_token_passes_to_a_later_owner_of_the_same_name() {
     let site = Site::new().await;
-    let (node, alice) = (&site.access.node, || "alice".parse::<Owner>().unwrap());
+    let node = &site.access.node;
+    let alice = || "alice".parse::<Owner>().unwrap();
     let name: TokenName = "old".parse().unwrap();
     let target = Some(Token::issue_for(alice(), &name, [7; 32], TokenScope::Pin, None).0.to_target());
     let change =
@@ -288,11 +296,14 @@ async fn no_token_passes_to_a_later_owner_of_the_same_name() {
 #[tokio::test]
 async fn a_pin_with_the_name_of_a_version_can_be_removed_on_the_page_unless_it_is_one() {
     let site = Site::new().await;
-    let (node, www) = (&site.access.node, Label::new("www").unwrap());
-    let (staged, served) = (site.add_block(Codec::RAW, "staged").await, site.add_block(Codec::RAW, "served").await);
+    let node = &site.access.node;
+    let www = Label::new("www").unwrap();
+    let staged = site.add_block(Codec::RAW, "staged").await;
+    let served = site.add_block(Codec::RAW, "served").await;
     let mut update = OwnerUpdate::default();
     update.grant.push(www.clone());
-    let (alice, pins) = (User::new(&site, "alice", update).await, node.pin_set().of_owner("alice".parse().unwrap()));
+    let alice = User::new(&site, "alice", update).await;
+    let pins = node.pin_set().of_owner("alice".parse().unwrap());
     node.keep_versions_in(None, www.clone(), 1).await.unwrap();
     Box::pin(pins.deploy(&www, &served, |_| true)).await.unwrap();
     read(&alice.call(&format!("pin/add?arg={staged}&name=blockraft/ref/www"), b"").await, 200);
@@ -321,7 +332,8 @@ async fn sharing_needs_the_right() {
 
 #[tokio::test]
 async fn an_owners_token_never_passes_for_one_without_an_owner() {
-    let (site, name) = (Site::new().await, "gone".parse().unwrap());
+    let site = Site::new().await;
+    let name = "gone".parse().unwrap();
     let owned = Token::issue_for("a".repeat(64).parse().unwrap(), &name, [7; 32], TokenScope::Pin, Some(u64::MAX));
     let plain = Token::issue(&name, [7; 32], TokenScope::Pin, None, None);
     for ((token, text), is_owned) in [(owned, true), (plain, false)] {
@@ -336,7 +348,8 @@ async fn an_owners_token_never_passes_for_one_without_an_owner() {
 #[tokio::test]
 async fn an_import_of_stored_blocks_reports_the_quota_for_each_root() {
     let site = Site::new().await;
-    let (alice, bob) = (User::new(&site, "alice", quota(10)).await, User::new(&site, "bob", quota(5)).await);
+    let alice = User::new(&site, "alice", quota(10)).await;
+    let bob = User::new(&site, "bob", quota(5)).await;
     read(&alice.call("block/put?pin=true", b"sixsix").await, 200);
     let car = alice.call(&format!("dag/export?arg={}", remote("sixsix")), b"").await.body;
     let response = bob.call("dag/import", &car).await;

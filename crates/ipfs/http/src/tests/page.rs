@@ -29,7 +29,8 @@ async fn the_page_comes_with_all_its_files_and_runs_no_other_scripts() {
     assert_eq!((again.status, again.text()), (304, ""));
 
     // All files named by the page and the scripts.
-    let (mut waiting, mut seen) = (vec!["/".to_owned()], Vec::new());
+    let mut waiting = vec!["/".to_owned()];
+    let mut seen = Vec::new();
     while let Some(path) = waiting.pop() {
         let file = site.ask_api(&path, &[]).await;
         assert_eq!(file.status, 200, "{path}");
@@ -125,10 +126,12 @@ async fn the_references_of_users_are_listed_in_pages_and_no_token_is() {
     let reader = token(node, "secret-name", TokenScope::Read, None, None).await;
     let names: Vec<String> = (0..199).map(|number| format!("a-{number:03}")).chain(["www".to_owned()]).collect();
     for name in &names {
-        let (name, target) = (Label::new(name).unwrap(), Some(ReferenceTarget("bafkqaaa".parse().unwrap())));
+        let name = Label::new(name).unwrap();
+        let target = Some(ReferenceTarget("bafkqaaa".parse().unwrap()));
         node.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
     }
-    let (mut listed, mut path) = (Vec::new(), Some("/references".to_owned()));
+    let mut listed = Vec::new();
+    let mut path = Some("/references".to_owned());
     while let Some(asked) = path {
         let text = secure
             .ask(secure.site.api, "GET", &asked, &[&format!("Authorization: Bearer {reader}")])

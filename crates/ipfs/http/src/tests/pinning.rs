@@ -177,7 +177,8 @@ async fn filters_choose_pins_and_pages_end() {
     }
     let created: BTreeSet<&str> = pins.iter().map(|pin| pin["created"].as_str().unwrap()).collect();
     assert_eq!(created.len(), pins.len(), "created is unique");
-    let (alpha, beta) = (&pins[1], &pins[3]);
+    let alpha = &pins[1];
+    let beta = &pins[3];
     let cid = |pin: &Value| pin["pin"]["cid"].as_str().unwrap().to_owned();
     let when = |pin: &Value| pin["created"].as_str().unwrap().to_owned();
     for (query, expected) in [
@@ -205,7 +206,8 @@ async fn filters_choose_pins_and_pages_end() {
         );
     }
 
-    let (mut listed, mut before) = (Vec::new(), String::new());
+    let mut listed = Vec::new();
+    let mut before = String::new();
     for count in [5, 3, 1] {
         let page = get(&site, &format!("/pins?limit=2{before}")).await;
         assert_eq!(page["count"], count);
@@ -230,8 +232,8 @@ async fn ten_pins_are_a_page_by_default() {
 #[tokio::test]
 async fn a_replacement_has_a_new_id_and_the_old_pin_goes() {
     let site = Site::new().await;
-    let (old, new) =
-        (site.add(b"the old file, with many bytes").await.cid, site.add(b"the new file, with many bytes").await.cid);
+    let old = site.add(b"the old file, with many bytes").await.cid;
+    let new = site.add(b"the new file, with many bytes").await.cid;
     let known = request_pin(&site, json!({ "cid": old.to_string(), "name": "site" })).await;
     let mut pin = json!({ "cid": new.to_string(), "name": "site", "meta": {} });
     let mut replaced = read(&send(&site, "POST", &address_of(&known), &pin).await, 202);
@@ -270,7 +272,8 @@ async fn cids_come_back_as_they_were_and_pins_of_other_commands_are_listed() {
     let site = Site::new().await;
     let block = Block::hash(HashCode::Sha2_256, vec![]);
     site.put(vec![block.clone()]).await;
-    let (v0, v1) = (Cid::v0(*block.multihash()).unwrap(), block.cid(Codec::DAG_PB));
+    let v0 = Cid::v0(*block.multihash()).unwrap();
+    let v1 = block.cid(Codec::DAG_PB);
     for (cid, name) in [(&v0, "v0"), (&v1, "v1")] {
         assert_eq!(
             request_pin(&site, json!({ "cid": cid.to_string(), "name": name })).await["pin"]["cid"],
@@ -345,7 +348,8 @@ async fn programs_on_this_machine_may_send_a_placeholder_token_and_pages_may_not
 #[tokio::test]
 async fn other_machines_need_a_token_with_the_right_scope() {
     let secure = Secure::new(|_| {}).await;
-    let (site, node) = (&secure.site, &secure.site.access.node);
+    let site = &secure.site;
+    let node = &secure.site.access.node;
     let pin = json!({ "cid": site.add_block(Codec::RAW, "x").await.to_string() });
     let ask = async |method: &str, target: &str, token: &str| {
         let header = format!("Authorization: Bearer {token}");
@@ -377,7 +381,8 @@ async fn other_machines_need_a_token_with_the_right_scope() {
 
 #[tokio::test]
 async fn all_nodes_tell_the_same_pin_also_after_a_restart() {
-    let (network, machines) = (Network::new(), [1, 2, 3].map(Machine::new));
+    let network = Network::new();
+    let machines = [1, 2, 3].map(Machine::new);
     let [first, second, third] = &machines;
     let sites = [first.start(&network, 1).await, second.start(&network, 1).await, third.start(&network, 1).await];
     let cid = sites[0].add_block(Codec::RAW, "x").await;

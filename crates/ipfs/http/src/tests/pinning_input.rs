@@ -14,7 +14,9 @@ use crate::tests::site::Site;
 
 /// Pages like a client that keeps whole milliseconds. Returns the length of each page.
 async fn pages(site: &Site, limit: usize) -> Vec<usize> {
-    let (mut lengths, mut ids, mut before) = (Vec::new(), BTreeSet::new(), String::new());
+    let mut lengths = Vec::new();
+    let mut ids = BTreeSet::new();
+    let mut before = String::new();
     loop {
         let page = get(site, &format!("/pins?status=queued,pinning,pinned&limit={limit}{before}")).await;
         let results = page["results"].as_array().unwrap();
@@ -32,7 +34,9 @@ async fn stored_pins_with_equal_times_or_without_a_time_are_all_listed() {
     let cid = site.add_block(Codec::RAW, "x").await;
     let label = |text: String| Label::new(text).unwrap();
     // The largest times are equal to the nanosecond.
-    let (early, late, last) = (Some(1_600_000_000_000), Some(1_600_000_000_001), Some(u64::MAX));
+    let early = Some(1_600_000_000_000);
+    let late = Some(1_600_000_000_001);
+    let last = Some(u64::MAX);
     for (number, time) in [early, last, None, early, late, None, last, early, None].into_iter().enumerate() {
         let note = time.map(|time| (label(PIN_REQUEST_NOTE.to_owned()), label(format!("{time} {cid}"))));
         let notes = Notes::new(note.into_iter().collect::<BTreeMap<_, _>>()).unwrap();

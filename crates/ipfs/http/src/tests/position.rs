@@ -24,7 +24,8 @@ fn position(response: &TestResponse) -> (u64, u64) {
 
 #[tokio::test]
 async fn a_follower_responds_as_of_the_position_that_a_client_saw() {
-    let (network, machines) = (Network::new(), [1, 2, 3].map(Machine::new));
+    let network = Network::new();
+    let machines = [1, 2, 3].map(Machine::new);
     let [first, second, third] = &machines;
     let sites = [first.start(&network, 1).await, second.start(&network, 1).await, third.start(&network, 1).await];
     let elected = async {

@@ -18,7 +18,8 @@ use crate::{Token, TokenName, TokenScope};
 
 /// What the cluster remembers as stored with the token.
 async fn used(secure: &Secure, name: &str) -> u64 {
-    let (node, name) = (&secure.site.access.node, name.parse::<TokenName>().unwrap());
+    let node = &secure.site.access.node;
+    let name = name.parse::<TokenName>().unwrap();
     let target = async |label| node.reference(label, Consistency::Local).await.unwrap().value.map(|known| known.target);
     let token = Token::from_target(&target(name.token_label()).await.unwrap()).unwrap();
     token.used(target(name.usage_label()).await.as_ref()).unwrap()
@@ -125,7 +126,8 @@ async fn concurrent_calls_share_one_quota() {
     let secure = Secure::new(|_| {}).await;
     let ci = token(&secure.site.access.node, "ci", TokenScope::Write, Some(50), None).await;
     let put = |number: u8| {
-        let (secure, ci) = (&secure, &ci);
+        let secure = &secure;
+        let ci = &ci;
         async move { secure.post(ci, "block/put", &[number; 10]).await.status }
     };
     let mut statuses = join_all((0..8).map(put)).await;

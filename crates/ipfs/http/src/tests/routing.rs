@@ -69,20 +69,23 @@ async fn until_named(gateway: SocketAddr, headers: &[&str], expected: &[&str]) {
 async fn serve(node: &Node, url: Option<&str>, is_open: bool) -> (SocketAddr, tokio::task::JoinSet<()>) {
     let mut config = HttpConfig::new("1.2.3");
     config.gateway = Some(SocketAddr::from(([127, 0, 0, 1], 0)));
-    (config.gateway_url, config.public_reads) = (url.map(|url| url.parse().unwrap()), is_open);
+    config.gateway_url = url.map(|url| url.parse().unwrap());
+    config.public_reads = is_open;
     let server = Server::bind(node.clone(), config).await.unwrap();
     (server.gateway_address().unwrap(), [server.run()].into_iter().collect())
 }
 
 #[tokio::test]
 async fn every_members_gateway_is_named_to_clients_that_can_use_it() {
-    let (network, [one, two, three]) = (Network::new(), [1, 2, 3].map(Machine::new));
+    let network = Network::new();
+    let [one, two, three] = [1, 2, 3].map(Machine::new);
     let [one, two, three] = [one.node(&network, 1).await, two.node(&network, 1).await, three.node(&network, 1).await];
     let (first, _first) = serve(&one, None, true).await;
     let (second, _second) = serve(&two, Some("https://two.example"), true).await;
     let (_, mut third) = serve(&three, Some("http://[2001:db8::3]:81"), false).await;
     let own = format!("/ip4/127.0.0.1/tcp/{}/http", first.port());
-    let (public, closed) = ("/dns/two.example/tcp/443/tls/http", "/ip6/2001:db8::3/tcp/81/http");
+    let public = "/dns/two.example/tcp/443/tls/http";
+    let closed = "/ip6/2001:db8::3/tcp/81/http";
     until_named(first, &[], &[&own, public, closed]).await;
     until_named(second, &[], &[public, &own, closed]).await;
     // A stranger on another machine reaches no loopback address, and has no token.

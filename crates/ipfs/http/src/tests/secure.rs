@@ -66,8 +66,8 @@ impl Secure {
 pub(crate) fn upload(command: &str, headers: &[&str], file: &[u8]) -> Vec<u8> {
     let head = b"--line\r\nContent-Disposition: form-data; name=\"file\"; filename=\"\"\r\n\r\n";
     let body = [head, file, b"\r\n--line--\r\n"].concat();
-    let (length, form) =
-        (format!("Content-Length: {}", body.len()), "Content-Type: multipart/form-data; boundary=line");
+    let length = format!("Content-Length: {}", body.len());
+    let form = "Content-Type: multipart/form-data; boundary=line";
     let headers = [headers, &[&length, form]].concat();
     [request("POST", &format!("/api/v0/{command}"), &headers).into_bytes(), body].concat()
 }

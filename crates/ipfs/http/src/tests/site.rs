@@ -52,10 +52,12 @@ impl Site {
 
     pub(crate) async fn serve(node: Node, address_scope: AddressScope, mut config: HttpConfig) -> Self {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
-        (config.api, config.gateway) = (Some(loopback), Some(loopback));
+        config.api = Some(loopback);
+        config.gateway = Some(loopback);
         config.response_timeouts = COMPLETE_RESPONSES;
         let server = Server::bind_as(node.clone(), config, |_| address_scope).await.unwrap();
-        let (api, gateway) = (server.api_address().unwrap(), server.gateway_address().unwrap());
+        let api = server.api_address().unwrap();
+        let gateway = server.gateway_address().unwrap();
         let denylist = server.denylist();
         tokio::spawn(server.run());
         Self { access: NodeAccess { node, consistency: Consistency::default() }, gateway, api, denylist }
@@ -128,7 +130,8 @@ async fn node(voters: u8) -> Node {
 
 pub(crate) async fn node_with(voters: u8, blocks: Arc<MemoryStore>) -> Node {
     let member = |id: u8| (NodeId(id.into()), Incarnation::from_bytes([id; 16]));
-    let ((node, incarnation), boot) = (member(1), BootNonce(1));
+    let (node, incarnation) = member(1);
+    let boot = BootNonce(1);
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
     let parts = Parts {
         log: Box::new(MemoryDisk::new().open()),
@@ -146,7 +149,8 @@ pub(crate) async fn node_with(voters: u8, blocks: Arc<MemoryStore>) -> Node {
 pub(crate) fn read_car(bytes: &[u8]) -> (Vec<Cid>, Vec<Cid>) {
     let mut decoder = CarDecoder::new(CarOptions::default());
     decoder.push(bytes.to_vec());
-    let (mut roots, mut cids) = (Vec::new(), Vec::new());
+    let mut roots = Vec::new();
+    let mut cids = Vec::new();
     while let Some(item) = decoder.next_item().unwrap() {
         match item {
             CarItem::Header(header) => roots = header.roots,

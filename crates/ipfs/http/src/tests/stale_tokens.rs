@@ -54,7 +54,8 @@ fn bearer(token: &str) -> String {
 #[tokio::test]
 async fn a_lagging_member_never_reports_a_new_token_as_invalid() {
     let cluster = Cluster::start().await;
-    let (first, third) = (&cluster.first, &cluster.third);
+    let first = &cluster.first;
+    let third = &cluster.third;
     // A recent successful check of another token must not justify a 401.
     let old = bearer(&token(first, "old", TokenScope::Read, None, None).await);
     caught_up(&third.access.node).await;
@@ -64,7 +65,8 @@ async fn a_lagging_member_never_reports_a_new_token_as_invalid() {
     let new = bearer(&token(first, "new", TokenScope::Read, None, None).await);
     // The lagging member can't know whether `old` was reissued with this secret.
     let wrong = bearer(&format!("blockraft_old_{}", "0".repeat(64)));
-    let (new, wrong) = ([new.as_str()], [wrong.as_str()]);
+    let new = [new.as_str()];
+    let wrong = [wrong.as_str()];
     let ask_all = async || {
         <[_; 4]>::from(tokio::join!(
             third.head(INLINE, &new),
@@ -88,7 +90,8 @@ async fn a_lagging_member_never_reports_a_new_token_as_invalid() {
 #[tokio::test]
 async fn a_partitioned_member_stops_accepting_a_revoked_token_except_for_diagnosis() {
     let cluster = Cluster::start().await;
-    let (first, third) = (&cluster.first, &cluster.third);
+    let first = &cluster.first;
+    let third = &cluster.third;
     let header = bearer(&token(first, "ci", TokenScope::Read, None, None).await);
     let headers = [header.as_str()];
     caught_up(&third.access.node).await;

@@ -51,7 +51,8 @@ async fn a_subdomain_of_localhost_serves_its_root_and_nothing_else() {
 async fn a_page_under_a_subdomain_is_cross_origin_to_the_api() {
     let site = with_domain(false).await;
     for host in ["bafkqaaa.ipfs.localhost", "bafkqaaa.ipfs.gateway.example", "gateway.example"] {
-        let (own, origin) = (format!("Host: {host}"), format!("Origin: http://{host}"));
+        let own = format!("Host: {host}");
+        let origin = format!("Origin: http://{host}");
         for headers in [&[origin.as_str()][..], &[&own], &[&own, &origin]] {
             assert_eq!(ask(site.api, "POST", "/api/v0/version", headers).await.status, 403, "{headers:?}");
         }
@@ -105,8 +106,10 @@ async fn a_proxy_names_host_and_scheme_but_opens_nothing() {
 
 #[tokio::test]
 async fn no_host_name_and_no_header_brings_other_content_under_the_origin_of_a_root() {
-    let (open, other) = (with_domain(true).await, format!("/ipfs/{}", inline(2)));
-    let (own, forwarded) = ("Host: bafkqaaa.ipfs.gateway.example", "X-Forwarded-Host: other.example");
+    let open = with_domain(true).await;
+    let other = format!("/ipfs/{}", inline(2));
+    let own = "Host: bafkqaaa.ipfs.gateway.example";
+    let forwarded = "X-Forwarded-Host: other.example";
     assert_eq!(open.get(&other, &[own, forwarded]).await.status, open.get(&other, &[own]).await.status);
     assert_eq!(open.get(&other, &["Host: x.bafkqaaa.ipfs.gateway.example"]).await.status, 400);
     open.get("/ipfs/nonsense", &[forwarded]).await.assert_headers(&[("vary", "X-Forwarded-Host")]);

@@ -19,7 +19,8 @@ fn point(swarm: &FakeSwarm, name: &str, path: String, seconds: u64) {
 #[tokio::test]
 async fn the_gateway_follows_a_name_for_its_ttl() {
     let site = Site::new().await;
-    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_text_files(&[("100%/a.txt", "hello")]).await);
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let root = site.add_text_files(&[("100%/a.txt", "hello")]).await;
     point(&swarm, "top", format!("/ipfs/{root}"), 0);
     point(&swarm, "sub", format!("/ipfs/{root}/100%"), 42);
     let file = site.get("/ipns/sub/a.txt", &[]).await;
@@ -49,8 +50,10 @@ async fn the_gateway_follows_a_name_for_its_ttl() {
 
 #[tokio::test]
 async fn the_record_of_a_name_is_served_by_format_by_media_type_and_by_routing() {
-    let (site, media) = (Site::new().await, "application/vnd.ipfs.ipns-record");
-    let (swarm, accept) = (FakeSwarm::attach(&site.access.node), format!("Accept: {media}"));
+    let site = Site::new().await;
+    let media = "application/vnd.ipfs.ipns-record";
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let accept = format!("Accept: {media}");
     point(&swarm, "n", "/ipns/other".to_owned(), 42);
     for (target, accept) in
         [("/ipns/n?format=ipns-record", "Accept: */*"), ("/ipns/n", &accept), ("/routing/v1/ipns/n", &accept)]
@@ -69,9 +72,10 @@ async fn the_record_of_a_name_is_served_by_format_by_media_type_and_by_routing()
 async fn a_linked_domain_and_a_record_show_public_content_alone() {
     let mut config = HttpConfig::new("1.2.3");
     config.public_shared = true;
-    let (site, host) = (Site::of(1, config).await, ["Host: a.test"]);
-    let (swarm, root) =
-        (FakeSwarm::attach(&site.access.node), site.add_text_files(&[("d/a", "hello"), ("b", "")]).await);
+    let site = Site::of(1, config).await;
+    let host = ["Host: a.test"];
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let root = site.add_text_files(&[("d/a", "hello"), ("b", "")]).await;
     let told = async || {
         let responses = [site.get("/d/a", &host).await, site.get("/routing/v1/ipns/a.test", &[]).await];
         responses.map(|response| (response.status, response.text().to_owned()))
@@ -98,7 +102,8 @@ async fn health_checks_hide_no_page_of_a_linked_domain() {
         let mut config = HttpConfig::new("1.2.3");
         config.public_reads = public_reads;
         let site = Site::of(1, config).await;
-        let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_text_files(&[("health", "a page")]).await);
+        let swarm = FakeSwarm::attach(&site.access.node);
+        let root = site.add_text_files(&[("health", "a page")]).await;
         point(&swarm, "a.test", format!("/ipfs/{root}"), 1);
         swarm.state.lock().names.insert("b.test".to_owned(), Err(SwarmErrorKind::Absent));
         for (host, text) in [("Host: a.test", linked), ("Host: b.test", "alive\n")] {
@@ -148,7 +153,8 @@ async fn routing_names_the_peer_for_shared_blocks_and_hides_private_addresses_fr
     let mut config = HttpConfig::new("1.2.3");
     config.public_reads = true;
     let site = Site::of(1, config).await;
-    let (swarm, cid) = (FakeSwarm::attach(&site.access.node), site.add_block(Codec::RAW, "here").await);
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let cid = site.add_block(Codec::RAW, "here").await;
     let all = ["/ip4/127.0.0.1/tcp/1", "/ip4/10.0.0.1/tcp/1", "/ip6/fd00::1/tcp/1", "/ip4/192.0.2.1/tcp/1"];
     swarm.state.lock().status.addresses = all.map(str::to_owned).to_vec();
     let peer = async |query: &str, headers: &[&str]| {
@@ -170,8 +176,8 @@ async fn routing_names_the_peer_for_shared_blocks_and_hides_private_addresses_fr
 async fn keys_connections_and_the_texts_of_problems_need_an_administrator() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
-    let (pin, admin) =
-        (token(node, "a", TokenScope::Pin, None, None).await, token(node, "b", TokenScope::Admin, None, None).await);
+    let pin = token(node, "a", TokenScope::Pin, None, None).await;
+    let admin = token(node, "b", TokenScope::Admin, None, None).await;
     let closed = ["key/gen", "key/rename", "key/rm", "name/publish", "swarm/connect", "swarm/disconnect"];
     for command in closed.iter().chain(&["name/resolve"]) {
         let response = secure.post(&pin, command, b"").await;
@@ -198,9 +204,10 @@ async fn keys_connections_and_the_texts_of_problems_need_an_administrator() {
 #[tokio::test]
 async fn an_upload_needs_the_scope_pin_where_the_name_of_its_pin_shares_it() {
     let secure = Secure::new(|_| {}).await;
-    let (node, marking) = (&secure.site.access.node, "add?pin-name=public/x");
-    let (write, pin) =
-        (token(node, "a", TokenScope::Write, None, None).await, token(node, "b", TokenScope::Pin, None, None).await);
+    let node = &secure.site.access.node;
+    let marking = "add?pin-name=public/x";
+    let write = token(node, "a", TokenScope::Write, None, None).await;
+    let pin = token(node, "b", TokenScope::Pin, None, None).await;
     let swarm = FakeSwarm::attach_with(node, |config| config.share = SharingPolicy::Marked);
     let refused = secure.post(&write, marking, b"one").await;
     assert!(refused.status == 403 && refused.text().contains("scope pin"), "{}", refused.text());
@@ -224,7 +231,9 @@ async fn only_a_node_with_a_swarm_shows_its_figures() {
     let swarm = FakeSwarm::attach(&site.access.node);
     {
         let status = &mut swarm.state.lock().status;
-        (status.peers, status.served_bytes, status.announce_backlog) = (2, 3, 5);
+        status.peers = 2;
+        status.served_bytes = 3;
+        status.announce_backlog = 5;
     }
     let metrics = site.ask_api("/metrics", &[]).await;
     for line in ["peers 2", "served_bytes_total 3", "announce_backlog 5", "fetches_stuck 0"] {

@@ -74,7 +74,8 @@ async fn an_upload_of_a_byte_a_minute_is_given_up() {
     client.write_all(request("POST", "/api/v0/add?only-hash=true", &form).as_bytes()).await.unwrap();
     let part = b"--line\r\nContent-Disposition: form-data; name=\"file\"; filename=\"\"\r\n\r\n";
     client.write_all(part).await.unwrap();
-    let (mut response, mut minutes) = (Vec::new(), 0);
+    let mut response = Vec::new();
+    let mut minutes = 0;
     while timeout(Duration::from_secs(60), client.read_buf(&mut response)).await.is_err() {
         minutes += 1;
         assert!(minutes < 15, "no answer");
@@ -121,7 +122,8 @@ async fn a_client_that_uploads_behind_its_refusal_gets_no_reset_until_the_time_l
     with_stopped_clock(async {
         let mut client = connect(Router::new()).await;
         client.write_all(request("POST", "/", &["Content-Length: 3000000000"]).as_bytes()).await.unwrap();
-        let (mut response, piece) = (Vec::new(), vec![0; 8 << 20]);
+        let mut response = Vec::new();
+        let piece = vec![0; 8 << 20];
         client.read_to_end(&mut response).await.unwrap();
         assert!(response.starts_with(b"HTTP/1.1 404"));
         client.write_all(&piece).await.expect("an open connection");

@@ -58,7 +58,8 @@ async fn kubo_finds_an_open_gateway_with_its_probe() {
     let cid = secure.site.add_block(blockraft_blocks::Codec::RAW, vec![7; 1 << 20]).await;
     let mut response = ask(&client, asked(&format!("/ipfs/{cid}?format=raw"))).await.unwrap();
     assert_eq!(response.headers()["content-length"], "1048576");
-    let (mut bytes, body) = (0, response.body_mut());
+    let mut bytes = 0;
+    let body = response.body_mut();
     while let Some(piece) = body.data().await {
         let piece = piece.unwrap();
         body.flow_control().release_capacity(piece.len()).unwrap();
@@ -90,11 +91,16 @@ async fn long_headers_are_refused_behind_tls() {
 #[tokio::test]
 async fn two_clients_behind_one_address_dont_get_in_each_others_way() {
     // One address gets 128 of these slots for large responses.
-    let secure = Secure::new(|config| (config.public_reads, config.requests_max) = (true, 181)).await;
+    let secure = Secure::new(|config| {
+        config.public_reads = true;
+        config.requests_max = 181;
+    })
+    .await;
     // Longer than what a client takes unasked.
     let cid = secure.site.add_block(blockraft_blocks::Codec::RAW, vec![7; 512 << 10]).await;
     let target = format!("/ipfs/{cid}?format=raw");
-    let (mut clients, mut unread) = (Vec::new(), Vec::new());
+    let mut clients = Vec::new();
+    let mut unread = Vec::new();
     for _ in 0..2 {
         let (client, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
         for _ in 0..64 {
@@ -213,7 +219,8 @@ async fn idle_clients_lose_their_connections() {
     half.write_all(&[22, 3, 1, 2, 0, 1]).await.unwrap();
     closed(Box::new(half)).await;
     let mut half = connect(address, &trusted, "h2").await;
-    let (settings, headers) = ([0, 0, 0, 4, 0, 0, 0, 0, 0], [0, 0, 1, 1, 0, 0, 0, 0, 1, 0x82]);
+    let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+    let headers = [0, 0, 1, 1, 0, 0, 0, 0, 1, 0x82];
     half.write_all(&[b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".as_slice(), &settings, &headers].concat()).await.unwrap();
     closed(Box::new(half)).await;
 

@@ -66,7 +66,8 @@ async fn a_car_file_has_all_headers_and_its_etag_tells_choices_apart() {
     let site = Site::new().await;
     let file = site.add(&[7; 95]).await;
     let dir = site.add_directory(SMALL, vec![file.clone().into_entry("a"), file.into_entry("b")]).await;
-    let (path, cid) = (format!("/ipfs/{}", dir.cid), dir.cid);
+    let path = format!("/ipfs/{}", dir.cid);
+    let cid = dir.cid;
     let got = site.get(&format!("{path}?format=car"), &[]).await;
     assert_eq!((got.status, got.ending), (200, Ending::Whole));
     got.assert_headers(&[
@@ -111,7 +112,9 @@ async fn a_car_file_has_the_way_first_and_then_as_much_as_the_scope_says() {
     let outer = site
         .add_directory(SMALL, vec![blockraft_files::dag::entry::Entry { name: "in".into(), ..inner.clone() }])
         .await;
-    let (outer, inner, file) = (outer.cid, inner.cid, file.cid);
+    let outer = outer.cid;
+    let inner = inner.cid;
+    let file = file.cid;
     let whole = car(&site, &format!("/ipfs/{outer}/in/file?format=car")).await;
     assert_eq!(whole[..3], [outer.clone(), inner.clone(), file.clone()]);
     assert_eq!(whole.len(), 2 + 17);

@@ -142,7 +142,8 @@ async fn an_identity_cid_needs_a_mark_unless_it_is_empty() {
 #[tokio::test]
 async fn a_site_is_public_under_its_host_and_leads_to_no_other_root() {
     let (site, _) = gateway().await;
-    let (other, host) = (site.add_block(Codec::RAW, "secret").await, "Host: www.example.org");
+    let other = site.add_block(Codec::RAW, "secret").await;
+    let host = "Host: www.example.org";
     let rules = format!("/app /index.html 200\n/a /ipfs/{other} 200\n/b /../{other} 200\n/c ipfs://{other} 200");
     let root = site.add_text_files(&[("index.html", "home"), ("_redirects", &rules)]).await;
     let change = ReferenceChange {

@@ -20,7 +20,8 @@ fn config() -> HttpConfig {
 }
 
 async fn deploy(site: &Site, before: Option<&Cid>, root: &Cid) {
-    let (expected, target) = (before.cloned().map(ReferenceTarget), Some(ReferenceTarget(root.clone())));
+    let expected = before.cloned().map(ReferenceTarget);
+    let target = Some(ReferenceTarget(root.clone()));
     let change = ReferenceChange { name: Label::new("www").unwrap(), expected, target };
     site.access.node.change_reference(change).await.unwrap();
 }
@@ -37,7 +38,8 @@ async fn a_site_follows_its_reference_and_no_response_is_kept_unasked() {
     let known = format!("If-None-Match: {}", first.header("etag").unwrap());
     let unchanged = site.get("/", &[HOST, &known]).await;
     deploy(&site, Some(&old), &new).await;
-    let (second, moved) = (site.get("/", &[HOST, &known]).await, site.get("/a", &[HOST]).await);
+    let second = site.get("/", &[HOST, &known]).await;
+    let moved = site.get("/a", &[HOST]).await;
     assert_eq!((first.text(), unchanged.status, second.text(), moved.status), ("old", 304, "new", 301));
     second.assert_headers(&[("x-ipfs-path", &format!("/ipfs/{new}/"))]);
     assert_eq!(site.get(&format!("/ipfs/{old}/"), &[HOST]).await.status, 404, "no other root shares the origin");
@@ -90,7 +92,8 @@ async fn clients_on_other_machines_need_a_token_unless_reads_are_public() {
 
 #[tokio::test]
 async fn all_nodes_serve_a_deployment_at_once_and_the_last_one_without_a_majority() {
-    let (network, mut sites) = (Network::new(), Vec::new());
+    let network = Network::new();
+    let mut sites = Vec::new();
     for machine in [Machine::new(1), Machine::new(2), Machine::with_default_timeout(3)] {
         sites.push(Site::serve(machine.node(&network, 1).await, AddressScope::Loopback, config()).await);
     }

@@ -29,7 +29,8 @@ impl ClockJumpDetector {
             self.jump = Some((now, lead));
         }
         if lead <= JUMP_MIN || self.jump.is_some_and(|(since, _)| self.lasts <= now.saturating_sub(since)) {
-            (self.believed, self.jump) = ((now, wall), None);
+            self.believed = (now, wall);
+            self.jump = None;
         }
     }
 

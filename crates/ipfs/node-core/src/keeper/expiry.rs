@@ -54,7 +54,8 @@ pub async fn report_clock(host: Arc<dyn ClockHost>) {
 }
 
 pub(crate) async fn report(host: &dyn ClockHost, clock_jumps: &mut ClockJumpDetector) -> Result<(), KeeperError> {
-    let (node, time) = (host.id(), host.wall_clock());
+    let node = host.id();
+    let time = host.wall_clock();
     clock_jumps.note(host.now(), time);
     let (reported, due) = read(host, move |rows| {
         let reported = rows.clocks()?.and_then(|clocks| clocks.of(node, rows.state().position.term));
@@ -82,7 +83,8 @@ pub async fn expire_pins(host: Arc<dyn ClockHost>) {
 /// `seen` is the last round, with the time when it was first seen. Tells whether more pins may be due.
 pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Duration)>) -> Result<bool, KeeperError> {
     let Some(clocks) = read(host, KeeperCatalog::clocks).await? else { return Ok(false) };
-    let (round, term) = (clocks.round(), host.rows().state().position.term);
+    let round = clocks.round();
+    let term = host.rows().state().position.term;
     seen.take_if(|(seen, _)| *seen != round);
     let (_, since) = *seen.get_or_insert((round, host.now()));
     if round.term < term || host.now().saturating_sub(since) >= ROUND_TIME {

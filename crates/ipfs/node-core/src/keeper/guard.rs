@@ -41,7 +41,8 @@ impl GcGuard {
     /// The catalog can't be read.
     pub async fn follow(&self, replica: &dyn KeeperReplica) -> Result<(), KeeperError> {
         loop {
-            let (pins, now) = (Arc::clone(&self.pins), replica.now());
+            let pins = Arc::clone(&self.pins);
+            let now = replica.now();
             if read(replica, move |rows| pins.lock().follow(rows, now)).await? {
                 return Ok(());
             }
@@ -54,7 +55,8 @@ impl GcGuard {
     /// The catalog can't be read.
     pub async fn releasing(&self, replica: &dyn KeeperReplica) -> Result<Vec<PinId>, KeeperError> {
         self.follow(replica).await?;
-        let (pins, now) = (Arc::clone(&self.pins), replica.now());
+        let pins = Arc::clone(&self.pins);
+        let now = replica.now();
         read(replica, move |rows| {
             let mut pins = pins.lock();
             for id in pins.releasing.clone() {
@@ -86,7 +88,9 @@ impl GcGuard {
                 break;
             }
             self.follow(replica).await?;
-            let (pins, now, hindered) = (Arc::clone(&self.pins), replica.now(), *self.hindered.lock());
+            let pins = Arc::clone(&self.pins);
+            let now = replica.now();
+            let hindered = *self.hindered.lock();
             let mut moving = read(replica, move |rows| pins.lock().moving(rows, now, hindered)).await?;
             moving.retain(|(pin, _)| walked.insert(*pin));
             if moving.is_empty() {
@@ -117,7 +121,9 @@ async fn spare_dag(
     root: DagNodeId,
     garbage: &mut BTreeSet<Multihash>,
 ) -> Result<bool, KeeperError> {
-    let (mut met, mut ahead, mut reads) = (BTreeSet::from([root]), vec![root], 0);
+    let mut met = BTreeSet::from([root]);
+    let mut ahead = vec![root];
+    let mut reads = 0;
     while let Some(dag_node) = ahead.pop() {
         garbage.remove(&dag_node.multihash);
         if dag_node.is_raw() {

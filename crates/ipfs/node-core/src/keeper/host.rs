@@ -88,7 +88,8 @@ pub(crate) async fn read<T: Send + 'static>(
     replica: &(impl KeeperReplica + ?Sized),
     read: impl FnOnce(&KeeperCatalog) -> Result<T, RowError> + Send + 'static,
 ) -> Result<T, KeeperError> {
-    let (rows, (done, result)) = (replica.rows().clone(), oneshot::channel());
+    let rows = replica.rows().clone();
+    let (done, result) = oneshot::channel();
     replica.run_aside(Box::new(move || drop(done.send(read(&rows))))).await;
     let busy = |_| KeeperError { text: "the node is too busy to read the pins, or is stopping".into(), is_busy: true };
     result.await.map_err(busy)?.map_err(KeeperError::new)

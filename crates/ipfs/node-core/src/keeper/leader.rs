@@ -31,11 +31,13 @@ pub async fn lead(host: Arc<dyn PinKeeperHost>) {
 }
 
 async fn follow(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
-    let (mut seen, mut scan) = (None, PinScan::default());
+    let mut seen = None;
+    let mut scan = PinScan::default();
     loop {
         let changes = host.rows().changed_pins(seen);
         scan.is_wanted |= seen.replace(changes.seen).is_none() || changes.pins.is_none();
-        let (mut pins, mut rest) = (ScannedPins::new(), BEAT);
+        let mut pins = ScannedPins::new();
+        let mut rest = BEAT;
         if let Some(changed) = changes.pins.filter(|changed| !changed.is_empty()) {
             let records =
                 read(host, move |rows| Ok(Vec::from_iter(changed.into_iter().map(|id| (id, rows.gradual_pin(&id))))));
@@ -112,7 +114,8 @@ impl TaskQueue {
 
 /// Only incomplete pins get records of fetches, so this chore rests while there are neither.
 async fn tidy_fetches(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
-    let (mut seen, mut has_records) = (None, true);
+    let mut seen = None;
+    let mut has_records = true;
     loop {
         host.sleep(FETCH_PERIOD).await;
         let before = seen.replace(host.rows().changed_pins(None).seen);

@@ -74,7 +74,8 @@ mod tests {
 
     #[test]
     fn stuck_pins_leave_capacity_for_a_new_pin() {
-        let (mut pin_queue, now) = (PinQueue::default(), Duration::ZERO);
+        let mut pin_queue = PinQueue::default();
+        let now = Duration::ZERO;
         (0..PINS_MAX).for_each(|number| pin_queue.add(pin(number), now));
         assert!(!pin_queue.has_overflowed);
         pin_queue.add(pin(PINS_MAX), now);
@@ -89,7 +90,8 @@ mod tests {
 
     #[test]
     fn a_change_during_the_last_round_brings_another_round() {
-        let (mut pin_queue, now) = (PinQueue::default(), Duration::ZERO);
+        let mut pin_queue = PinQueue::default();
+        let now = Duration::ZERO;
         pin_queue.add(pin(0), now);
         let (pin, memory) = pin_queue.take(now).unwrap();
         pin_queue.add(pin, now);

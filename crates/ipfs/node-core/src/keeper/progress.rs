@@ -33,7 +33,8 @@ pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bo
     if frontier.ahead != 0 || frontier.lacking == 0 {
         return Ok(false);
     }
-    let (mut left, mut after) = (frontier.lacking.min(limit) as usize, None);
+    let mut left = frontier.lacking.min(limit) as usize;
+    let mut after = None;
     while left > 0 {
         let count = left.min(LIST_LIMIT_MAX);
         let page = rows.lacking(&id, after, count)?.value;

@@ -48,9 +48,11 @@ impl Member {
     }
 
     pub(crate) fn apply(&self, command: impl Into<AnyCommand>) -> Option<DagOutcome> {
-        let (mut catalog, mut batch) = (self.catalog.lock(), BatchBuilder::new(BatchLimits::default()));
+        let mut catalog = self.catalog.lock();
+        let mut batch = BatchBuilder::new(BatchLimits::default());
         batch.push(Request { request_id: None, command: command.into() }).unwrap();
-        let (state, body) = (catalog.state(), batch.finish());
+        let state = catalog.state();
+        let body = batch.finish();
         let position = Position { term: Term(1), index: state.position.index.next() };
         let head =
             EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
@@ -165,7 +167,8 @@ fn a_pin_request_waits_for_space_without_entries_and_another_pin_is_abandoned() 
         request.waits = waits;
         let added = member.apply(RequestCommand::AddPin(request).by(CommandAuthor::new(Some(owner()), 0)));
         let Some(DagOutcome::PinOpened { pin }) = added else { panic!("{added:?}") };
-        let (host, mut memory) = (Arc::clone(&member) as Arc<dyn PinKeeperHost>, PinTaskState::default());
+        let host = Arc::clone(&member) as Arc<dyn PinKeeperHost>;
+        let mut memory = PinTaskState::default();
         let mut round = || {
             *member.now.lock() += Duration::from_secs(60);
             PinTask::Fill.run_round(&host, pin, &mut memory).now_or_never().unwrap().unwrap();
@@ -199,7 +202,8 @@ fn an_interim_pin_is_merged_into_its_original_and_stays_without_one() {
             member.apply(RequestCommand::ReleasePin(original));
         }
         member.apply(RequestCommand::RaiseVersion(ClusterVersion::Hosting));
-        let (host, mut memory) = (Arc::clone(&member) as Arc<dyn PinKeeperHost>, PinTaskState::default());
+        let host = Arc::clone(&member) as Arc<dyn PinKeeperHost>;
+        let mut memory = PinTaskState::default();
         for _ in 0..2 {
             *member.now.lock() += Duration::from_secs(60);
             PinTask::DropLeftover.run_round(&host, interim, &mut memory).now_or_never().unwrap().unwrap();

@@ -20,7 +20,8 @@ pub(crate) async fn refund_lost_uploads(host: &dyn PinKeeperHost) {
 pub(crate) async fn sweep(host: &dyn PinKeeperHost) -> Result<(), KeeperError> {
     let begun = read(host, |rows| rows.cluster_version()).await;
     host.sleep(PUT_TIME_MAX).await;
-    let (through, mut after) = (begun?.position.index, None);
+    let through = begun?.position.index;
+    let mut after = None;
     loop {
         let (page, abandoned) = read(host, move |rows| {
             Ok((rows.refundable(after, through)?.value, rows.abandoned_uploads(after, through)?))

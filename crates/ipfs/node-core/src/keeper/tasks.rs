@@ -175,7 +175,8 @@ async fn release(host: &dyn PinKeeperHost, pin: PinId) -> Result<NextRun, Keeper
 async fn measure(host: &Arc<dyn PinKeeperHost>, pin: PinId, time_max: Duration) -> Result<NextRun, KeeperError> {
     // The blocking work ends when this future is dropped.
     let clock = Arc::new(Arc::clone(host));
-    let (alive, deadline) = (Arc::downgrade(&clock), host.now().saturating_add(time_max));
+    let alive = Arc::downgrade(&clock);
+    let deadline = host.now().saturating_add(time_max);
     let goes_on = move || alive.upgrade().is_some_and(|clock| clock.now() < deadline);
     if let Some(size) = read(&**host, move |rows| rows.measure_pin(&pin, goes_on)).await? {
         host.commit(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?;

@@ -105,7 +105,8 @@ impl<'a> ExportReader<'a> {
 
     /// The first `count` records behind the record `after`; fewer, with [`MoreRows::More`], if they don't fit.
     fn records(&self, mut after: Option<Bytes>, count: u64) -> Result<(Vec<PinRecord>, MoreRows), RowError> {
-        let (mut records, mut bytes) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut bytes = 0;
         while (records.len() as u64) < count {
             if bytes >= RECORD_BYTES_MAX {
                 return Ok((records, MoreRows::More));

@@ -197,8 +197,12 @@ impl StoredState {
     /// Whether the member could start from this state.
     fn check(&self, of: &StoppedMember<'_>, log: &dyn LogStore) -> Result<(), RestoreFailure> {
         let (membership_index, membership) = self.membership.clone();
-        let (node, group, applied, reader) = (of.node, of.group, self.applied, log.reader());
-        let (log, reader) = (self.log.clone(), &*reader);
+        let node = of.node;
+        let group = of.group;
+        let applied = self.applied;
+        let reader = log.reader();
+        let log = self.log.clone();
+        let reader = &*reader;
         restore(PersistedState { node, group, log, applied, membership, membership_index, reader }).map(drop)
     }
 }

@@ -61,7 +61,8 @@ impl<P: MemberPayload> NodeGate<P> {
         status: watch::Sender<crate::payloads::ExchangeStatus>,
         bodies: Arc<DecodedBodies>,
     ) -> Self {
-        let (unpersisted, pending) = (VecDeque::new(), GateChanges::default());
+        let unpersisted = VecDeque::new();
+        let pending = GateChanges::default();
         Self {
             exchange,
             inline,

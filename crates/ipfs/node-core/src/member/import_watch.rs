@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn who_is_kept_is_never_due_and_who_is_not_is_after_the_whole_lease() {
-        let (import, lease) = (ImportId { opened: LogIndex(3), number: 0 }, Duration::from_secs(10));
+        let import = ImportId { opened: LogIndex(3), number: 0 };
+        let lease = Duration::from_secs(10);
         let mut watch = ImportWatch::default();
         let mut look = |seconds, last_kept| watch.look(Duration::from_secs(seconds), lease, [(import, last_kept)]);
         for second in 100..109 {
@@ -72,7 +73,8 @@ mod tests {
 
     #[test]
     fn who_did_not_look_for_long_calls_nobody_abandoned() {
-        let (import, lease) = (ImportId { opened: LogIndex(3), number: 0 }, Duration::from_secs(10));
+        let import = ImportId { opened: LogIndex(3), number: 0 };
+        let lease = Duration::from_secs(10);
         let mut watch = ImportWatch::default();
         let mut look = |seconds| watch.look(Duration::from_secs(seconds), lease, [(import, LogIndex(3))]);
         assert_eq!((look(100), look(105), look(111)), (vec![], vec![], vec![]));

@@ -64,7 +64,8 @@ pub(crate) fn examine(
     catalog: &Catalog<Arc<dyn Table>>,
     genesis: &Membership,
 ) -> Result<(), LostTailError> {
-    let (term, applied) = (log.hard_state.term, catalog.state().position);
+    let term = log.hard_state.term;
+    let applied = catalog.state().position;
     // An applied entry implies that its term was durable before. Only the installation of a snapshot is an exception.
     if term < applied.term && !catalog.is_installed() {
         return Err(LostTailError::TermLost { node, term, applied });

@@ -140,7 +140,8 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
     }
 
     fn background_flush(&self) -> Option<BackgroundFlush> {
-        let (flusher, anchor) = (self.flusher.clone(), self.anchor());
+        let flusher = self.flusher.clone();
+        let anchor = self.anchor();
         Some(Box::new(move || {
             flusher.flush().map(|_| anchor).map_err(|source| FlushError { source: Box::new(source) })
         }))

@@ -105,7 +105,8 @@ impl InlinedBlockSource<'_> {
         state: &LogState,
         applied: LogIndex,
     ) -> Result<Vec<(LogIndex, VouchedBlock)>, ReadError> {
-        let (mut found, mut next) = (Vec::new(), state.anchor.position.index.next());
+        let mut found = Vec::new();
+        let mut next = state.anchor.position.index.next();
         while let Some(entries) = self.piece(next, state)? {
             let bodies: Vec<DecodedBody> = entries.iter().map(DecodedBody::of).collect();
             found.extend(self.without_copy(inlined(&entries, &bodies, applied)).await);

@@ -53,7 +53,8 @@ pub fn fill<T>(gathered: &mut Vec<QueuedCommand<T>>, limits: BatchLimits) -> Rea
     };
     let first = gathered.first().map(kind);
     let mut batch = BatchBuilder::new(limits);
-    let (mut requesters, mut refused) = (Vec::with_capacity(gathered.len()), Vec::new());
+    let mut requesters = Vec::with_capacity(gathered.len());
+    let mut refused = Vec::new();
     let mut submissions = core::mem::take(gathered).into_iter();
     while let Some(submission) = submissions.next() {
         if Some(kind(&submission)) != first {

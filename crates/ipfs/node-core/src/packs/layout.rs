@@ -77,7 +77,8 @@ pub async fn read(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Resu
 }
 
 async fn salvage(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
-    let (mut bytes, mut start) = (Vec::new(), range.start);
+    let mut bytes = Vec::new();
+    let mut start = range.start;
     while start < range.end {
         let end = range.end.min((start + 1).next_multiple_of(PART_BYTES));
         match store.get(key, start..end).await {

@@ -119,7 +119,8 @@ impl BackupManifest {
 
     /// Declares the chunks an increment over `parent`.
     pub fn build_on(&mut self, parent: &Self) {
-        (self.below, self.format) = (parent.layers(), LAYERED_FORMAT);
+        self.below = parent.layers();
+        self.format = LAYERED_FORMAT;
     }
 
     /// The parts of the catalog: a dump, and then the increments over it, oldest first.

@@ -60,7 +60,8 @@ impl fmt::Debug for OpenPack {
 
 /// Builds the index of a pack from its bytes. Unlike a CAR decoder, the scan goes on behind a damaged block.
 pub fn scan(pack: &[u8]) -> Index {
-    let (mut blocks, mut rest) = (Vec::new(), pack);
+    let mut blocks = Vec::new();
+    let mut rest = pack;
     while let Some((section, behind)) = decode::usize(rest).ok().and_then(|(length, at)| at.split_at_checked(length)) {
         rest = behind;
         if let Some((name, body)) = block_in(section) {

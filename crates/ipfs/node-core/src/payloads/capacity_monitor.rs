@@ -39,7 +39,8 @@ impl<P: Payload> CapacityMonitor<P> {
             return None;
         }
         self.due = Some(now.saturating_add(self.interval));
-        let (ticket, name) = (tickets.remote(NOTICE_COUNTER), Multihash::of(HashCode::Sha2_256, &[]));
+        let ticket = tickets.remote(NOTICE_COUNTER);
+        let name = Multihash::of(HashCode::Sha2_256, &[]);
         Some(ExchangeMessage::Receipt(PushReceipt {
             ticket,
             name,

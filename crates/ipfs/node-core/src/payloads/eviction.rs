@@ -36,7 +36,8 @@ impl Eviction {
         if self.open.take_if(|open| *open == ticket).is_none() {
             return Vec::new();
         }
-        let (untouched, compacted) = (ledger.end_watch(), ledger.compacted_through());
+        let untouched = ledger.end_watch();
+        let compacted = ledger.compacted_through();
         let free = packed.iter().filter(|(name, needed)| *needed <= compacted && untouched.contains(name));
         free.map(|(name, _)| *name).filter(|name| ledger.drop_copy(*name, out)).take(budget).collect()
     }

@@ -270,7 +270,8 @@ impl Fetches {
         self.reviews_parked = true;
         let rate = i64::try_from(config.snapshot_tick_bytes_max).unwrap_or(i64::MAX);
         self.snapshot_tokens = self.snapshot_tokens.saturating_add(rate).min(rate.saturating_mul(SNAPSHOT_BURST_TICKS));
-        let (timeout, heard) = (config.fetch_ticks_max, core::mem::take(&mut self.heard));
+        let timeout = config.fetch_ticks_max;
+        let heard = core::mem::take(&mut self.heard);
         let overdue = self.give_up_if(|to, since, pool| {
             let moved_at = heard.get(&to).filter(|_| pool == FetchPool::Snapshot).copied().unwrap_or(since);
             let latest = since.saturating_add(timeout.saturating_mul(QUEUED_TIMEOUT_FACTOR));

@@ -41,7 +41,8 @@ impl FetchWindow {
 
     /// Records the answer to one of `in_flight` fetches.
     pub(crate) fn record_response(&mut self, in_flight: usize, (asked_at, now): (u64, u64), config: &ExchangeConfig) {
-        let (waited, timeout) = (now.saturating_sub(asked_at), config.fetch_ticks_max);
+        let waited = now.saturating_sub(asked_at);
+        let timeout = config.fetch_ticks_max;
         let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(timeout) <= now);
         // Answers in a mostly empty window prove nothing about a wider one.
         let is_used = 2 * in_flight > self.fetches_max();

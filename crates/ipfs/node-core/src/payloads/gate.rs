@@ -125,7 +125,8 @@ impl PayloadGate {
         if !self.waiting_for.is_some_and(is_dropped) {
             return Vec::new();
         }
-        (self.waiting_for, self.first_lacks) = (None, 0);
+        self.waiting_for = None;
+        self.first_lacks = 0;
         for name in core::mem::take(&mut self.leased) {
             ledger.release(name, LeaseHolder::Gate);
         }

@@ -145,8 +145,11 @@ impl SnapshotExports {
         // Send one chunk at a time, so that repeated questions cost nothing.
         if export.reading == ExportReadState::Idle {
             export.reading = ExportReadState::Chunk;
-            let (rows_max, payload_bytes_max) = (config.chunk_rows_max, config.chunk_payload_bytes_max);
-            let (to, remote, after) = (from, wanted.export, wanted.after);
+            let rows_max = config.chunk_rows_max;
+            let payload_bytes_max = config.chunk_payload_bytes_max;
+            let to = from;
+            let remote = wanted.export;
+            let after = wanted.after;
             out.push(ExchangeEffect::SendChunk { to, export: ticket, remote, after, rows_max, payload_bytes_max });
         }
     }

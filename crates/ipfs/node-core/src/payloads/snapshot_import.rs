@@ -404,11 +404,14 @@ impl SnapshotImport {
         if let ImportStage::Complete(source) = &self.stage
             && source.manifest.position == position
         {
-            let (from, export, last) = (source.from, source.export, position.index);
+            let from = source.from;
+            let export = source.export;
+            let last = position.index;
             self.followed = Some(FollowedExport { from, export, durable: last, told: last, told_at: round.now });
             self.stage = ImportStage::Idle;
             round.out.extend(self.failures.lost.first().map(|name| ExchangeEffect::SnapshotStuck { name, position }));
-            (self.offer, self.failures) = (None, ImportFailures::NONE);
+            self.offer = None;
+            self.failures = ImportFailures::NONE;
             self.clear(round);
         }
     }
@@ -417,7 +420,8 @@ impl SnapshotImport {
     pub(crate) fn unneeded<P: Payload>(&mut self, position: Position, round: &mut ImportContext<'_, P>) {
         if matches!(&self.stage, ImportStage::Complete(source) if source.manifest.position == position) {
             self.abandon(round);
-            (self.offer, self.failures) = (None, ImportFailures::NONE);
+            self.offer = None;
+            self.failures = ImportFailures::NONE;
             self.clear(round);
         }
     }
@@ -452,7 +456,8 @@ impl SnapshotImport {
             && followed.told < followed.durable
             && followed.told_at.saturating_add(round.config.retry_ticks) <= round.now
         {
-            (followed.told, followed.told_at) = (followed.durable, round.now);
+            followed.told = followed.durable;
+            followed.told_at = round.now;
             let needed = ExportNeeded { export: followed.export, after: followed.durable };
             round.out.push(ExchangeEffect::Send { to: followed.from, message: ExchangeMessage::ExportNeeded(needed) });
         }
@@ -489,7 +494,8 @@ impl SnapshotImport {
             return;
         }
         let SnapshotSource { from, export, manifest } = &pull.source;
-        let (waited, pause) = (round.now.saturating_sub(pull.moved_at), self.failures.pause(manifest, round.config));
+        let waited = round.now.saturating_sub(pull.moved_at);
+        let pause = self.failures.pause(manifest, round.config);
         if pause <= waited {
             if core::mem::take(&mut self.failures.has_shed) {
                 self.failures.unfit_bytes = Some(manifest.bytes);

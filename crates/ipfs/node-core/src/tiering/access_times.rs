@@ -57,7 +57,8 @@ impl AccessTimes {
 
     /// The rank of a block without links, whose last put is the entry `needed`.
     pub(crate) fn rank(&self, name: &Multihash, needed: LogIndex) -> EvictionRank {
-        let (read, put) = (self.recent(name), (needed, 0));
+        let read = self.recent(name);
+        let put = (needed, 0);
         let used = read.map_or(put, |read| put.max((read.applied, read.number)));
         EvictionRank { has_links: false, is_popular: read.is_some_and(|read| read.is_repeated), used }
     }

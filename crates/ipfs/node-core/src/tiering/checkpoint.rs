@@ -216,7 +216,8 @@ fn is_dispensable(round: &TaskRound<'_>, checkpoint: &Checkpoint) -> bool {
 async fn remove(round: &TaskRound<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
     round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
     if round.tier.owns(checkpoint.epoch) {
-        let (prefix, id) = (round.prefix().await?, checkpoint_id(checkpoint));
+        let prefix = round.prefix().await?;
+        let id = checkpoint_id(checkpoint);
         guard.delete(&manifest::key(&id)).await?;
         let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
         // Later states may build on a checkpoint that was ever complete.

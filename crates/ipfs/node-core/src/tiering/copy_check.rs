@@ -33,8 +33,8 @@ impl BucketPrefix {
         let Some(moved) = tier.moved().filter(|moved| moved.address != tier.address) else {
             return self.delete_unmarked(MOVE_NOTICE).await;
         };
-        let (last, bucket) =
-            (manifest::id(tier.checkpoint_time, u32::MAX), moved.address.as_str().trim_end_matches('/'));
+        let last = manifest::id(tier.checkpoint_time, u32::MAX);
+        let bucket = moved.address.as_str().trim_end_matches('/');
         self.put_unmarked(MOVE_NOTICE, format!("{last}\n{bucket}/{}\n", self.name).into()).await
     }
 }
@@ -90,7 +90,8 @@ struct ComparedPrefixes {
 impl ComparedPrefixes {
     async fn check_packs(&self, round: &TaskRound<'_>) -> Result<(), ColdError> {
         let packs = self.copy.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
-        let (indexes, mut after) = (self.copy.list(INDEXES, PackId::parse).await?, CommandPosition::ZERO);
+        let indexes = self.copy.list(INDEXES, PackId::parse).await?;
+        let mut after = CommandPosition::ZERO;
         loop {
             let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             let Some(last) = page.last() else { return Ok(()) };
@@ -99,7 +100,8 @@ impl ComparedPrefixes {
                 if matches!(pack.state, PackState::Condemned { .. }) || pack.is_damaged && pack.live.blocks == 0 {
                     continue;
                 }
-                let (object, length) = (object_of(pack), pack.length.into());
+                let object = object_of(pack);
+                let length = pack.length.into();
                 if packs.get(&object) != Some(&length) {
                     self.excuse(&object.pack_key(), length).await?;
                 }

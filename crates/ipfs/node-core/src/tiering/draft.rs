@@ -35,7 +35,9 @@ impl CheckpointDraft {
         let hold = round.member.hold_log();
         let parts = parent.map_or_else(|| round.member.view(), |it| round.member.view_since(it.position.index));
         let mut parts = parts.fuse().boxed();
-        let (mut open, mut through, mut lost) = (PackBatcher::default(), CommandPosition::ZERO, 0);
+        let mut open = PackBatcher::default();
+        let mut through = CommandPosition::ZERO;
+        let mut lost = 0;
         let first_page = loop {
             match parts.try_next().await?.ok_or(ColdError::Outdated)? {
                 CheckpointPart::Queued(blocks) => {
@@ -57,15 +59,17 @@ impl CheckpointDraft {
         }
 
         let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(ColdError::Outdated)?;
-        let (id, cluster) = (manifest::id(time, tier.epoch.0), round.member.cluster().to_string());
+        let id = manifest::id(time, tier.epoch.0);
+        let cluster = round.member.cluster().to_string();
         let mut backup = BackupManifest::new(id, cluster, time, position, (blocks, bytes));
-        (backup.is_checkpoint, backup.lost_blocks) = (true, lost);
+        backup.is_checkpoint = true;
+        backup.lost_blocks = lost;
         if let Some(parent) = parent {
             backup.build_on(parent);
         }
         let chunk_bytes_max = if parent.is_some() { INCREMENT_CHUNK_BYTES_MAX } else { CHUNK_BYTES_MAX };
-        let (through, pages) =
-            (through.max(CommandPosition::end_of(position.index)), chunk::frame(&first_page.encode()));
+        let through = through.max(CommandPosition::end_of(position.index));
+        let pages = chunk::frame(&first_page.encode());
         Ok(Self { backup, through, parts, pages, chunk_bytes_max })
     }
 

@@ -50,7 +50,8 @@ struct PackPresence {
 impl Evictor {
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let Some((high, low)) = round.policy.eighths(5).zip(round.policy.eighths(4)) else { return Ok(IDLE) };
-        let (tiering_state, begun) = (&round.work.tiering_state, round.host.now());
+        let tiering_state = &round.work.tiering_state;
+        let begun = round.host.now();
         if core::mem::replace(&mut self.packed, round.tier.packed.blocks) < round.tier.packed.blocks {
             tiering_state.moved(begun);
         }
@@ -94,7 +95,9 @@ fn recount(round: &TaskRound<'_>, rest: Duration) -> Duration {
 /// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the gauge.
 async fn measure(round: &TaskRound<'_>, through: LogIndex) -> Result<(u64, EvictableBytes), ColdError> {
     let counted = round.work.tiering_state.local_bytes();
-    let (mut bytes, mut ranks, mut after) = (0, EvictableBytes::default(), None);
+    let mut bytes = 0;
+    let mut ranks = EvictableBytes::default();
+    let mut after = None;
     loop {
         let page = round.member.list_copies(after).await?;
         bytes += page.entries.iter().map(|copy| disk_bytes_for(copy.length)).sum::<u64>();
@@ -124,7 +127,8 @@ async fn compact(round: &TaskRound<'_>, through: LogIndex) -> Result<LogIndex, C
 
 /// Evicts the copies up to the rank `last` that no entry after `through` needs.
 async fn evict(round: &TaskRound<'_>, last: EvictionRank, through: LogIndex) -> Result<(), ColdError> {
-    let (mut after, mut presence) = (None, PackPresence::default());
+    let mut after = None;
+    let mut presence = PackPresence::default();
     loop {
         let page = round.member.list_copies(after).await?;
         let found = ranked(round, page.entries, through).await?.into_iter();
@@ -136,7 +140,8 @@ async fn evict(round: &TaskRound<'_>, last: EvictionRank, through: LogIndex) -> 
             let old = found.filter_map(|(copy, needed)| Some((copy, needed.filter(|needed| *needed <= through)?)));
             let old: BTreeMap<Multihash, _> = old.map(|(copy, needed)| (copy.multihash, (copy, needed))).collect();
             let packed = old.iter().map(|(name, (_, needed))| (*name, *needed)).collect();
-            let (gone, mut left) = (round.member.evict(ticket, packed).await?, old);
+            let gone = round.member.evict(ticket, packed).await?;
+            let mut left = old;
             if gone.is_empty() {
                 break;
             }
@@ -240,7 +245,8 @@ impl EvictableBytes {
         *sum = (sum.0 + bytes, sum.1.max(needed));
         if self.0.len() > RANKS_MAX {
             let share = self.0.values().map(|(bytes, _)| bytes).sum::<u64>().div_ceil(RANKS_MAX as u64 / 2);
-            let (mut carried, mut left) = ((0, LogIndex::ZERO), self.0.len());
+            let mut carried = (0, LogIndex::ZERO);
+            let mut left = self.0.len();
             self.0.retain(|_, sum| {
                 (*sum, left) = ((sum.0 + carried.0, sum.1.max(carried.1)), left - 1);
                 let stays = share <= sum.0 || left == 0;
@@ -253,7 +259,9 @@ impl EvictableBytes {
     /// The first rank through which the copies have `wanted` bytes, or the last rank; and the last entry that needs one of
     /// those copies. `None` without copies.
     fn covering(&self, wanted: u64) -> Option<(EvictionRank, LogIndex)> {
-        let (mut sum, mut through, mut last) = (0, LogIndex::ZERO, None);
+        let mut sum = 0;
+        let mut through = LogIndex::ZERO;
+        let mut last = None;
         for (rank, (bytes, needed)) in &self.0 {
             (sum, through, last) = (sum + bytes, through.max(*needed), Some(*rank));
             if wanted <= sum {
@@ -285,8 +293,9 @@ mod tests {
 
     #[test]
     fn ranks_stay_bounded_and_cover_little_more_than_the_wanted_bytes() {
-        let (mut ranks, access_times, name) =
-            (EvictableBytes::default(), AccessTimes::default(), Multihash::of(HashCode::Blake3, b""));
+        let mut ranks = EvictableBytes::default();
+        let access_times = AccessTimes::default();
+        let name = Multihash::of(HashCode::Blake3, b"");
         assert_eq!(ranks.covering(1), None);
         // A store lists its copies by their hashes.
         for index in (0..100_000).map(|number| LogIndex(number * 61_803 % 100_000 + 1)) {

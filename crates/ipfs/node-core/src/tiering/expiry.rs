@@ -51,7 +51,8 @@ impl PointExpirer {
 /// Gives up the points that no time from `since` on needs. Returns the id of the first later point.
 pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<String>, ColdError> {
     let Some(history) = round.tier.history else { return Ok(None) };
-    let (prefix, id) = (round.prefix().await?, |time| manifest::id(time, round.tier.epoch.0));
+    let prefix = round.prefix().await?;
+    let id = |time| manifest::id(time, round.tier.epoch.0);
     let mut points = prefix.list(POINTS, |name| own_id(&round.tier, name).filter(|id| id == name)).await?;
     let next = points.split_off(&id(since.min(history.newest.time).saturating_add(1))).into_keys().next();
     let mut candidates = points.clone().split_off(&id(history.oldest.time));

@@ -33,7 +33,8 @@ impl BlockFetcher {
             return Ok(1);
         }
         let mut after = if self.done.0 == since { self.done.1 } else { CommandPosition::ZERO };
-        let (mut prefix, mut lacking) = (None, None);
+        let mut prefix = None;
+        let mut lacking = None;
         loop {
             let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             let Some(last) = packs.last() else { break };
@@ -60,7 +61,8 @@ pub(crate) async fn fetch_pack(
     prefix: &mut Option<BucketPrefix>,
     id: CommandPosition,
 ) -> Result<Option<Multihash>, ColdError> {
-    let (mut after, mut lacking) = (None, None);
+    let mut after = None;
+    let mut lacking = None;
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
         let Some(last) = page.last() else { return Ok(lacking) };

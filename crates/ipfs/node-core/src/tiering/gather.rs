@@ -59,7 +59,8 @@ impl TaskRound<'_> {
         prefix: &BucketPrefix,
         blocks: &[TieredBlock],
     ) -> Result<GatheredPack, ColdError> {
-        let (mut pack_buffer, mut lacking) = (PackBuffer::new(blocks.iter().map(|block| block.length)), Vec::new());
+        let mut pack_buffer = PackBuffer::new(blocks.iter().map(|block| block.length));
+        let mut lacking = Vec::new();
         for span in spans(blocks) {
             let copies = self.collect(prefix, span, !lacking.is_empty()).await?;
             lacking.extend(span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| *block));
@@ -85,7 +86,8 @@ impl TaskRound<'_> {
         let packed = self.read_packed(prefix, &blocks).await?;
         fill(&mut copies, indexes, packed);
         // Peers deny a lost block slowly. So the questions end after a miss, and the next attempt begins elsewhere.
-        let (mut asked, random) = (missing(&copies), self.host.random() as usize);
+        let mut asked = missing(&copies);
+        let random = self.host.random() as usize;
         let first = random.checked_rem(asked.len()).unwrap_or(0);
         asked.rotate_left(first);
         for group in asked.chunks(ASKED_MAX).filter(|_| !has_lost || (random >> 16).is_multiple_of(4)) {
@@ -144,7 +146,8 @@ impl TaskRound<'_> {
 /// Divides blocks into runs that one request can read.
 pub(crate) fn spans(mut blocks: &[TieredBlock]) -> impl Iterator<Item = &[TieredBlock]> {
     core::iter::from_fn(move || {
-        let (first, mut bytes) = (blocks.first()?, 0);
+        let first = blocks.first()?;
+        let mut bytes = 0;
         let joins = |block: &&TieredBlock| {
             bytes = match block.pack {
                 Some(_) => block.at.abs_diff(first.at),

@@ -78,7 +78,8 @@ impl TaskRound<'_> {
 
     /// The result of a check that ended at most `age_max` beats ago.
     async fn ownership(&self, age_max: u32) -> Result<PrefixOwnership, ColdError> {
-        let (_turn, known) = (self.work.check_lock.lock().await, &self.work.tiering_state.ownership);
+        let _turn = self.work.check_lock.lock().await;
+        let known = &self.work.tiering_state.ownership;
         if let Some((time, ownership)) = known.get(self.tier.id) {
             let age_max = match ownership {
                 PrefixOwnership::Sole => age_max,
@@ -113,7 +114,8 @@ pub(crate) struct OwnershipWatcher {
 
 impl OwnershipWatcher {
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
-        let (tier, known) = (&round.tier, &round.work.tiering_state.ownership);
+        let tier = &round.tier;
+        let known = &round.work.tiering_state.ownership;
         let failures: Vec<Label> = tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
         // The record is read first: only a check that began later may clear it.
         let record = ReplacementMarker::read(round.host.rows())?.value;

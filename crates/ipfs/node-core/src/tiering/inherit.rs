@@ -47,8 +47,10 @@ pub async fn inherit(
 }
 
 async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut index: Index) -> Result<(), ColdError> {
-    let (rows, (epoch, id)) = (host.rows(), origin_of(object));
-    let (mut written, mut offsets) = (BlockTotals::default(), Vec::new());
+    let rows = host.rows();
+    let (epoch, id) = origin_of(object);
+    let mut written = BlockTotals::default();
+    let mut offsets = Vec::new();
     // In key order, neighbouring lookups and writes share pages of the table.
     index.blocks.sort_by_key(|(name, ..)| *name);
     for blocks in index.blocks.chunks(LIST_LIMIT_MAX) {
@@ -70,7 +72,8 @@ async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut i
     for _ in 0..lead {
         host.change(tier, ColdChange::WantCheckpoint).await?;
     }
-    let (nonce, time) = (object.0 as u32, host.seconds());
+    let nonce = object.0 as u32;
+    let time = host.seconds();
     match host.change(tier, ColdChange::Inherit { id, epoch, nonce, length, written, time }).await {
         // A pack of another epoch has the same id.
         Err(ColdError::Outdated) => return Ok(()),

@@ -70,7 +70,8 @@ impl PackCompactor {
 
 /// Takes the next step in the life of a pack, if one is due.
 async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdError> {
-    let (tier, now) = (&round.tier, round.host.seconds());
+    let tier = &round.tier;
+    let now = round.host.seconds();
     // Failing uploads must not fill the bucket.
     let is_urgent = !pack.is_verified || tier.purges(pack);
     let waits = |since: u64| !is_urgent && now < since.saturating_add(round.policy.removal_delay.as_secs());
@@ -88,7 +89,8 @@ async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdErr
             if !is_urgent && pack.epoch != tier.epoch && round.work.orphans.lock().cleared_epochs < tier.adopted.len() {
                 return Ok(());
             }
-            let (guard, object) = (round.delete_guard().await?, object_of(pack));
+            let guard = round.delete_guard().await?;
+            let object = object_of(pack);
             guard.delete(&object.pack_key()).await?;
             guard.delete(&object.index_key()).await?;
             debug!(key = object.pack_key(), "removed_pack");
@@ -105,7 +107,8 @@ async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdErr
 
 /// Repacks without the packs whose reads are refused, as in an archive.
 async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
-    let (prefix, mut readable) = (round.prefix().await?, Vec::new());
+    let prefix = round.prefix().await?;
+    let mut readable = Vec::new();
     prefix.check_marker().await?;
     for &pack in packs {
         match prefix.has(pack).await {
@@ -123,7 +126,8 @@ async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result
 async fn repack(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
     let mut open = PackBatcher::default();
     for pack in packs {
-        let (id, mut after) = (pack.id, None);
+        let id = pack.id;
+        let mut after = None;
         loop {
             let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
             let Some(last) = page.last() else { break };

@@ -103,8 +103,10 @@ impl ChunkChecker {
         states: &[&BackupManifest],
     ) -> Result<(), ColdError> {
         let distinct: BTreeSet<_> = states.iter().flat_map(|state| state.needed_chunks()).collect();
-        let (prefix, mut all) = (round.prefix().await?, Vec::from_iter(distinct));
-        let (first, mut sampled) = (round.host.random() as usize % all.len().max(1), 0);
+        let prefix = round.prefix().await?;
+        let mut all = Vec::from_iter(distinct);
+        let first = round.host.random() as usize % all.len().max(1);
+        let mut sampled = 0;
         all.rotate_left(first);
         for (key, length, digest) in all {
             let bytes = unless_refused(prefix.read(&key, 0..length).await.map_err(ColdError::from))?;

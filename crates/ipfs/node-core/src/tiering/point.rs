@@ -54,7 +54,8 @@ pub(crate) struct PointTimer(Option<(CommandPosition, Duration)>);
 impl PointTimer {
     pub(crate) fn is_due(&mut self, round: &TaskRound<'_>) -> bool {
         let Some(history) = round.tier.history else { return false };
-        let (newest, now) = (history.newest, round.host.now());
+        let newest = history.newest;
+        let now = round.host.now();
         let known = self.0.filter(|(stamp, _)| *stamp == newest.stamp);
         let time = known.map_or(Duration::from_secs(newest.time), |(_, time)| time).min(now);
         self.0 = Some((newest.stamp, time));

@@ -101,7 +101,8 @@ mod tests {
 
     #[test]
     fn the_rate_of_the_scrub_follows_the_size_unless_it_is_set() {
-        let (policy, large) = (ColdPolicy::default(), 100 << 40);
+        let policy = ColdPolicy::default();
+        let large = 100 << 40;
         assert_eq!(policy.scrub_rate(1 << 40), 4 << 20);
         assert_eq!(large / policy.scrub_rate(large), 15 * 24 * 60 * 60);
         assert_eq!(ColdPolicy { scrub_bytes_per_second: 5, ..policy }.scrub_rate(large), 5);

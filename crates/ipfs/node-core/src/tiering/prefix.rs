@@ -228,7 +228,8 @@ impl BucketPrefix {
 
     /// Tries each kind of request.
     pub(crate) async fn probe(&self, node: NodeId, nonce: u32) -> Result<(), ColdError> {
-        let (name, bytes) = (node.0.to_string(), Bytes::from(format!("{nonce:08x}\n")));
+        let name = node.0.to_string();
+        let bytes = Bytes::from(format!("{nonce:08x}\n"));
         let key = format!("{PROBES}/{name}");
         self.put(&key, bytes.clone()).await?;
         let is_stored = self.read(&key, 0..bytes.len() as u64).await? == Some(bytes);

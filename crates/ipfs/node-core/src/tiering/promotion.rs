@@ -30,8 +30,8 @@ pub(crate) async fn store_promotions(work: &TieringContext) {
 
 /// How many of the blocks fit below 11/16 of the room: enough to cause an eviction, and too little to slow puts.
 fn fitting(work: &TieringContext, blocks: &[Block]) -> usize {
-    let (bytes_max, mut bytes) =
-        (work.member.policy().local_bytes.unwrap_or(0) / 16 * 11, work.tiering_state.local_bytes());
+    let bytes_max = work.member.policy().local_bytes.unwrap_or(0) / 16 * 11;
+    let mut bytes = work.tiering_state.local_bytes();
     let fits = |block: &&Block| {
         bytes += disk_bytes_for(block.bytes().len() as u32);
         bytes <= bytes_max

@@ -18,7 +18,8 @@ pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError
         return Ok(IDLE);
     }
     // The last change of a pack that has to go.
-    let (mut after, mut changed) = (CommandPosition::ZERO, None);
+    let mut after = CommandPosition::ZERO;
+    let mut changed = None;
     while after < tier.purge_wanted {
         let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         after = page.last().map_or(tier.purge_wanted, |last| last.id);

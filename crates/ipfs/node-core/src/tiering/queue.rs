@@ -44,7 +44,8 @@ impl Packer {
         let last = batches.last().and_then(|batch| batch.last()).copied();
         if last.is_some() {
             upload(round, batches).await?;
-            (self.after, self.waiting_since) = (last, Some(if is_overdue { since } else { round.host.now() }));
+            self.after = last;
+            self.waiting_since = Some(if is_overdue { since } else { round.host.now() });
         }
         if is_overdue && is_end {
             *self = Self::default();
@@ -73,7 +74,9 @@ async fn next_batches(
     mut after: Option<TieredBlock>,
     is_overdue: bool,
 ) -> Result<(Vec<Vec<TieredBlock>>, bool), ColdError> {
-    let (mut batches, mut open, mut blocks) = (Vec::new(), PackBatcher::default(), 0);
+    let mut batches = Vec::new();
+    let mut open = PackBatcher::default();
+    let mut blocks = 0;
     while batches.len() < ROUND_PACKS_MAX && (batches.is_empty() || blocks < ROUND_BLOCKS_MAX) {
         let page = round.host.scan(move |rows| rows.contents(None, after.as_ref())).await?.value;
         if page.is_empty() {
@@ -89,8 +92,10 @@ async fn next_batches(
 
 /// Fills a pack while the one before is uploaded. Packs are reserved in order, so that a reader can read ahead.
 async fn upload(round: &TaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result<(), ColdError> {
-    let (prefix, fill_lock) = (&round.prefix().await?, &Mutex::new(()));
-    let (mut batches, mut uploads) = (batches.into_iter(), FuturesUnordered::new());
+    let prefix = &round.prefix().await?;
+    let fill_lock = &Mutex::new(());
+    let mut batches = batches.into_iter();
+    let mut uploads = FuturesUnordered::new();
     loop {
         while uploads.len() < UPLOADS_MAX
             && let Some(batch) = batches.next()

@@ -47,7 +47,8 @@ impl LocalStoreRefiller {
         }
         let after = self.after;
         let Some(pack) = round.host.scan(move |rows| rows.packs(after, 1)).await?.pop() else {
-            (self.after, self.wanted) = (CommandPosition::ZERO, 0);
+            self.after = CommandPosition::ZERO;
+            self.wanted = 0;
             return Ok(IDLE);
         };
         let before = if is_wanted(round, &pack) { lacking(round, pack.id).await? } else { 0 };
@@ -75,7 +76,10 @@ impl LocalStoreRefiller {
             round.member.catch_up().await?;
         }
         let snapshots = round.host.rows().installed_snapshots();
-        let (begun, mut after, mut all, mut wanted) = (round.host.now(), CommandPosition::ZERO, 0, 0);
+        let begun = round.host.now();
+        let mut after = CommandPosition::ZERO;
+        let mut all = 0;
+        let mut wanted = 0;
         loop {
             let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             let Some(last) = packs.last() else { break };
@@ -104,7 +108,8 @@ fn is_wanted(round: &TaskRound<'_>, pack: &PackRecord) -> bool {
 
 /// The bytes of a pack's blocks without a local copy. The empty block counts as one byte.
 async fn lacking(round: &TaskRound<'_>, id: CommandPosition) -> Result<u64, ColdError> {
-    let (mut after, mut bytes) = (None, 0);
+    let mut after = None;
+    let mut bytes = 0;
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
         let Some(last) = page.last() else { return Ok(bytes) };

@@ -24,7 +24,9 @@ pub(crate) struct StatusReporter {
 
 impl StatusReporter {
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
-        let (tier, node, tiering_state) = (&round.tier, round.member.node(), &round.work.tiering_state);
+        let tier = &round.tier;
+        let node = round.member.node();
+        let tiering_state = &round.work.tiering_state;
         if let Some(moved) = tier.moved() {
             return self.report_copy(round, &moved).await;
         }
@@ -63,7 +65,8 @@ impl StatusReporter {
             return Ok(1);
         }
         let failure = copy_check::check(round, moved).await.err().map(|error| format!("{error}; "));
-        let (is_ready, problem) = (failure.is_none(), Some(shortened(failure.unwrap_or_default() + MOVING)));
+        let is_ready = failure.is_none();
+        let problem = Some(shortened(failure.unwrap_or_default() + MOVING));
         round.change(ColdChange::Report(round.tier.since, Report { node, is_ready, trouble: problem })).await.map(|_| 1)
     }
 

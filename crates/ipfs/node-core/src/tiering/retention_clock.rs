@@ -27,10 +27,12 @@ impl RetentionClock {
     /// Takes a reading, and returns a time that is no later.
     pub(crate) fn advance(&mut self, now: u64, period: u64) -> u64 {
         let step = now.saturating_sub(self.read).min(STEP_SECONDS_MAX);
-        (self.read, self.believed) = (now, self.believed.saturating_add(step));
+        self.believed = self.believed.saturating_add(step);
+        self.read = now;
         self.doubted_for += step;
         if now <= self.believed || period <= self.doubted_for {
-            (self.believed, self.doubted_for) = (now, 0);
+            self.believed = now;
+            self.doubted_for = 0;
         }
         self.believed
     }

@@ -58,7 +58,8 @@ impl Scrubber {
 }
 
 async fn is_whole(round: &TaskRound<'_>, id: CommandPosition) -> Result<bool, ColdError> {
-    let (prefix, mut after) = (round.prefix().await?, None);
+    let prefix = round.prefix().await?;
+    let mut after = None;
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
         let Some(last) = page.last() else { return Ok(true) };

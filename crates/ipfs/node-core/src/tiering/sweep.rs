@@ -79,7 +79,8 @@ pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(
     let mut packs = prefix.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
     let mut indexes = prefix.list(INDEXES, PackId::parse).await?;
     // The records are read after the listing, and no earlier than the state of the round.
-    let (mut after, mut unfinished) = (CommandPosition::ZERO, BTreeMap::new());
+    let mut after = CommandPosition::ZERO;
+    let mut unfinished = BTreeMap::new();
     loop {
         let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         let Some(last) = page.last() else { break };
@@ -177,8 +178,8 @@ async fn check_chosen_copies(
     spare: PackId,
     index_bytes: u64,
 ) -> Result<(), ColdError> {
-    let (index, tier) =
-        (prefix.read(&spare.index_key(), 0..index_bytes).await?.unwrap_or_default(), round.tier.clone());
+    let index = prefix.read(&spare.index_key(), 0..index_bytes).await?.unwrap_or_default();
+    let tier = round.tier.clone();
     let chosen = round.host.scan(move |rows| {
         let mut chosen = Vec::new();
         for (name, ..) in Index::decode(&index).unwrap_or_default().blocks {
@@ -234,7 +235,8 @@ async fn rescue(
     for (&object, length) in indexes {
         let index = prefix.read(&object.index_key(), 0..*length).await?.unwrap_or_default();
         let wanted = round.host.scan(move |rows| {
-            let (mut wanted, mut names) = (Vec::new(), BTreeSet::new());
+            let mut wanted = Vec::new();
+            let mut names = BTreeSet::new();
             for (name, offset, length) in Index::decode(&index).unwrap_or_default().blocks {
                 let is_visible = rows.visible(&name)?.value.is_some_and(|row| row.length == length);
                 if is_visible && rows.located(&name)?.is_none_or(|at| at.pack.is_damaged) && names.insert(name) {

@@ -89,7 +89,8 @@ impl BucketPrefix {
         states.extend(self.list(POINTS, manifest::parse_id).await?);
         // A forced recovery of the new cluster keeps its marker, under another epoch.
         let mut forks = origins(self.list(FORKS, parse_fork).await?.into_keys());
-        let (origin, mut epochs) = (forks.remove(&epoch.0), vec![epoch]);
+        let origin = forks.remove(&epoch.0);
+        let mut epochs = vec![epoch];
         let is_of = |epochs: &[Epoch], id: &str| epoch_of(id).is_some_and(|it| epochs.contains(&it));
         while let Some(next) = forks.iter().find(|(_, id)| is_of(&epochs, id)).map(|(next, _)| *next) {
             forks.remove(&next);

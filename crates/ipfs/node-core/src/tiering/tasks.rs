@@ -40,7 +40,8 @@ impl TieringTasks {
     /// The chores of `member`.
     #[must_use]
     pub fn new(member: Arc<dyn TieringMember>, tiering_state: Arc<TieringState>) -> Self {
-        let (uploader, queue_lock) = (PackUploader::default(), tokio::sync::Mutex::new(()));
+        let uploader = PackUploader::default();
+        let queue_lock = tokio::sync::Mutex::new(());
         let (check_lock, orphans) = Default::default();
         Self(TieringContext {
             member,
@@ -83,7 +84,8 @@ impl TieringTasks {
     }
 
     async fn watch_prefix(&self) {
-        let (member, phases) = (&self.0.member, &[TierPhase::Attached, TierPhase::Detaching]);
+        let member = &self.0.member;
+        let phases = &[TierPhase::Attached, TierPhase::Detaching];
         let has_bucket = || matches!(self.0.round(phases), Ok(Some(_)));
         // After a crash, the catalog may not have applied the attachment yet.
         while !has_bucket() && member.catch_up().await.is_err() {
@@ -98,7 +100,8 @@ impl TieringTasks {
 
     /// Tells the member what the cluster has recorded, however long its own checks take or fail.
     async fn follow_replacement(&self) {
-        let (member, known) = (&self.0.member, &self.0.tiering_state.ownership);
+        let member = &self.0.member;
+        let known = &self.0.tiering_state.ownership;
         let _release = InformOnDrop(known);
         loop {
             let is_current = known.is_informed() || self.catch_up_and_check().await.is_ok();
@@ -127,7 +130,8 @@ impl TieringTasks {
 
     /// The chores of the leader. Never ends.
     pub async fn lead(&self) {
-        let (member, attached) = (&self.0.member, &[TierPhase::Attached]);
+        let member = &self.0.member;
+        let attached = &[TierPhase::Attached];
         // A catalog from before a forced recovery would take the objects of the lost members for its own.
         while !matches!(self.0.round(&[TierPhase::Attached, TierPhase::Detaching]), Ok(Some(_)))
             || member.catch_up().await.is_err()
@@ -161,7 +165,9 @@ impl TieringTasks {
     ) -> BoxFuture<'_, ()> {
         let work = &self.0;
         let rounds = async move {
-            let (mut state, mut failures, failure) = (S::default(), 0_u32, TaskFailure(&work.tiering_state, task));
+            let mut state = S::default();
+            let mut failures = 0_u32;
+            let failure = TaskFailure(&work.tiering_state, task);
             loop {
                 let done = match work.round(phases) {
                     Ok(Some(round)) => step(&mut state, &round).await,

@@ -47,8 +47,10 @@ pub(crate) const IDLE: PauseBeats = 10;
 impl TieringContext {
     /// `None` unless the bucket is in one of the phases.
     pub(crate) fn round(&self, phases: &[TierPhase]) -> Result<Option<TaskRound<'_>>, ColdError> {
-        let (member, found) = (&*self.member, self.member.rows().tier()?);
-        let (seen, policy) = (CommandPosition::end_of(found.position.index), member.policy());
+        let member = &*self.member;
+        let found = self.member.rows().tier()?;
+        let seen = CommandPosition::end_of(found.position.index);
+        let policy = member.policy();
         let tier = found.value.filter(|tier| phases.contains(&tier.phase));
         // The tasks that change packs and checkpoints pause during a move, and in a cluster that was replaced.
         let pauses = |tier: &BucketTier| tier.is_moving() || self.tiering_state.replaced_in() == Some(tier.id);

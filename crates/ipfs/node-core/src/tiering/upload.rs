@@ -55,7 +55,8 @@ impl PackUploader {
     /// # Errors
     /// See [`ColdError`].
     pub async fn store(&self, host: &dyn TieringHost, tier: &BucketTier, blocks: Vec<Block>) -> Result<(), ColdError> {
-        let (prefix, seen) = (host.prefix(tier).await?, CommandPosition::end_of(host.rows().state().position.index));
+        let prefix = host.prefix(tier).await?;
+        let seen = CommandPosition::end_of(host.rows().state().position.index);
         let mut pack_buffer = PackBuffer::new(blocks.iter().map(|block| block.bytes().len() as u32));
         pack_buffer.extend(blocks);
         let Some(reserved) = self.reserve(host, tier, pack_buffer, seen).await? else { return Ok(()) };
@@ -71,7 +72,9 @@ impl PackUploader {
         seen: CommandPosition,
     ) -> Result<Option<ReservedPack>, ColdError> {
         let Some((bytes, index)) = pack.map(OpenPack::close) else { return Ok(None) };
-        let (nonce, length, time) = (host.random(), bytes.len() as u32, host.seconds());
+        let nonce = host.random();
+        let length = bytes.len() as u32;
+        let time = host.seconds();
         self.nonces.lock().insert(nonce);
         let _in_flight = InFlightUpload(Arc::clone(&self.nonces), nonce);
         let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen, time }).await?;
@@ -113,7 +116,8 @@ impl ReservedPack {
         prefix: &BucketPrefix,
     ) -> Result<CommandPosition, ColdError> {
         let Self { pack, bytes, index, _in_flight } = self;
-        let (object, digest) = (object_of(&pack), |bytes: Bytes| move || Multihash::of(HashCode::Blake3, &bytes));
+        let object = object_of(&pack);
+        let digest = |bytes: Bytes| move || Multihash::of(HashCode::Blake3, &bytes);
         // With a digest, the pack and the read pack needn't be in memory together.
         let written = host.aside(digest(bytes.clone())).await?;
         prefix.put(&object.pack_key(), bytes).await?;

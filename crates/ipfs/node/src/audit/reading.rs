@@ -47,9 +47,11 @@ impl AuditReadStarter {
     /// Called by the apply, which waits only until the thread has its view: a view can't move between threads.
     pub(super) fn begin(&self) {
         let Some(round) = AuditRecords::read(&self.rows).ok().and_then(|records| records.value.round()) else { return };
-        let (finding, (viewing, viewed)) = (Arc::new(OnceLock::new()), mpsc::sync_channel(0));
-        let (rows, finding_slot, ended) =
-            (self.rows.clone(), Arc::downgrade(&finding), Arc::clone(&self.readings.ended));
+        let finding = Arc::new(OnceLock::new());
+        let (viewing, viewed) = mpsc::sync_channel(0);
+        let rows = self.rows.clone();
+        let finding_slot = Arc::downgrade(&finding);
+        let ended = Arc::clone(&self.readings.ended);
         let work_token = self.work_token.clone();
         let spawned = runtime::spawn_thread("audit", move || async move {
             let read = read(rows, round.scope, viewing, &finding_slot);

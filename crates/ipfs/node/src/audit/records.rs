@@ -53,7 +53,8 @@ impl AuditRecords {
                 Some((round, finding)) if round == index => finding,
                 _ => AuditFinding::Awaited,
             };
-            (audit.index, audit.begun) = (index, begun);
+            audit.index = index;
+            audit.begun = begun;
             audit.members = members.iter().map(|node| (*node, finding(*node))).collect();
             // Equal digests alone don't refute wrong counts.
             let is_refuted = audit.uncompared() == 0 && scope != AuditScope::Digests;

@@ -28,9 +28,11 @@ pub(crate) fn audit(shared: &Arc<NodeState>, work_token: WorkToken) -> impl Futu
         AuditReadStarter { readings: Arc::clone(&shared.readings), rows: shared.reader.rows.clone(), work_token };
     let hook: Arc<dyn Fn() + Send + Sync> = Arc::new(move || starter.begin());
     shared.rows.on_audit(Arc::downgrade(&hook));
-    let (ended, shared) = (Arc::clone(&shared.readings.ended), Arc::downgrade(shared));
+    let ended = Arc::clone(&shared.readings.ended);
+    let shared = Arc::downgrade(shared);
     async move {
-        let (_hook, mut pause) = (hook, IDLE_PAUSE);
+        let _hook = hook;
+        let mut pause = IDLE_PAUSE;
         let mut auditor = Auditor { started: Instant::now(), underflows: 0, wants_recount: false, transferred: None };
         loop {
             let _or_time_is_up = timeout(pause, ended.notified()).await;
@@ -55,12 +57,15 @@ struct Auditor {
 impl Auditor {
     /// Does what is due, and returns the time until the next look.
     async fn look(&mut self, node: &Node) -> Result<Duration, Box<dyn Error + Send + Sync>> {
-        let (shared, own) = (&node.shared, node.shared.identity.node);
+        let shared = &node.shared;
+        let own = node.shared.identity.node;
         if self.underflows < shared.rows.underflows() {
-            (self.underflows, self.wants_recount) = (shared.rows.underflows(), true);
+            self.underflows = shared.rows.underflows();
+            self.wants_recount = true;
             error!(count = self.underflows, "count_underflowed");
         }
-        let (records, members) = (shared.reader.read_aside(AuditRecords::read).await?.value, node.audited_members());
+        let records = shared.reader.read_aside(AuditRecords::read).await?.value;
+        let members = node.audited_members();
         let audit = records.audit(&members);
         if audit.members.contains(&(own, AuditFinding::Awaited))
             // The table shows the entry a moment before the reading begins.
@@ -107,7 +112,8 @@ impl Auditor {
 
 /// An up-to-date voter whose catalog is fit for snapshots and restore points, which only a leader makes.
 fn trusted_successor(node: &Node, records: &AuditRecords) -> Option<NodeId> {
-    let (core, silence_max) = (node.shared.driver.status().core, node.shared.election_ticks_min);
+    let core = node.shared.driver.status().core;
+    let silence_max = node.shared.election_ticks_min;
     let is_fit = |id: &NodeId| core.check_successor(*id, core.commit_index, silence_max).is_ok() && records.trusts(*id);
     core.successors(silence_max).into_iter().find(is_fit)
 }

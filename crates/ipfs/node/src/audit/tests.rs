@@ -29,15 +29,19 @@ async fn put(node: &Node, number: u64) {
 
 /// Three members with one block, and the changes that remove and restore its row.
 async fn trio() -> (Vec<Node>, [MemoryTable; 3], [WriteBatch; 2]) {
-    let (network, incarnation, ids) = (Network::new(), Incarnation::from_bytes([1; 16]), [1, 2, 3].map(NodeId));
-    let (mut nodes, tables) = (Vec::new(), ids.map(|_| MemoryTable::new()));
+    let network = Network::new();
+    let incarnation = Incarnation::from_bytes([1; 16]);
+    let ids = [1, 2, 3].map(NodeId);
+    let mut nodes = Vec::new();
+    let tables = ids.map(|_| MemoryTable::new());
     for (node, table) in ids.into_iter().zip(tables.clone()) {
         let boot = BootNonce(node.0);
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let config = NodeConfig::new(identity, Membership::of_voters(ids.map(|id| (id, incarnation))));
         let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
         ids.into_iter().filter(|peer| *peer != node).for_each(|peer| transport.set_peer(peer, Some(network.address())));
-        let (log, blocks) = (Box::new(MemoryDisk::new().open()), Arc::new(MemoryStore::new()));
+        let log = Box::new(MemoryDisk::new().open());
+        let blocks = Arc::new(MemoryStore::new());
         nodes.push(start(config, Parts { log, transport, blocks, table: Arc::new(table) }).await.unwrap());
     }
     put(&nodes[0], 0).await;
@@ -86,7 +90,8 @@ async fn a_named_member_neither_leads_nor_serves_backups() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_differing_member_stops_the_gc_until_all_members_are_found_equal() {
     let (nodes, tables, [lose, restore]) = trio().await;
-    let (node, differs) = (&nodes[0], Some(CatalogAlarm::Differs(vec![NodeId(3)])));
+    let node = &nodes[0];
+    let differs = Some(CatalogAlarm::Differs(vec![NodeId(3)]));
     let writes = async {
         for number in 1..u64::MAX {
             put(&nodes[1], number).await;

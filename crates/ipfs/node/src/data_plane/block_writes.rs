@@ -93,7 +93,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_stop_stores_more_blocks_than_one_write_takes() {
-        let (store, count) = (MemoryStore::new(), 2 * GROUP_BLOCKS_MAX + 1);
+        let store = MemoryStore::new();
+        let count = 2 * GROUP_BLOCKS_MAX + 1;
         let blocks = (0..count).map(|number| Block::hash(HashCode::Blake3, number.to_string()).into());
         write_at_stop(&store, blocks.collect()).await;
         assert_eq!(store.count().await.unwrap(), count as u64);

@@ -110,7 +110,8 @@ mod tests {
             (long(FULL_BYTES - 2), long(1), DELAY_MAX),
             (long(FULL_BYTES - 1), long(1), Duration::ZERO),
         ] {
-            let (deferred, begun) = (DeferredStores::new(Duration::from_secs(1)), Instant::now());
+            let deferred = DeferredStores::new(Duration::from_secs(1));
+            let begun = Instant::now();
             assert!(deferred.add(first));
             tokio::join!(biased; deferred.due(), async { assert!(!deferred.add(second)) });
             assert_eq!(begun.elapsed(), wait);

@@ -65,7 +65,8 @@ pub(crate) struct EffectReceiver {
 
 /// Both ends of an empty queue.
 pub(crate) fn new() -> (EffectSender, EffectReceiver) {
-    let (waiting, (sender, receiver)) = (Arc::default(), mpsc::channel(1));
+    let waiting = Arc::default();
+    let (sender, receiver) = mpsc::channel(1);
     let sender = EffectSender { waiting: Arc::downgrade(&waiting), added: sender, is_holding: false, has_added: false };
     (sender, EffectReceiver { waiting, added: receiver })
 }

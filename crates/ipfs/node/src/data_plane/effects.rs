@@ -186,7 +186,8 @@ impl EffectExecutor {
     }
 
     async fn store(&self, block: VouchedBlock, space: WriteSpace) {
-        let (name, length) = (*block.multihash(), block.bytes().len());
+        let name = *block.multihash();
+        let length = block.bytes().len();
         let begun = Instant::now();
         let result = write_one(self.blocks.as_ref(), block, space).await.inspect(|()| self.gauge.stored(length as u32));
         self.put_timer.block_write.end(begun);
@@ -357,7 +358,8 @@ impl EffectExecutor {
     async fn serve_by_length(&self, to: NodeId, serves: Vec<ServeJob>) {
         let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
         let mut lengths = self.blocks.stat_many(&names).await.unwrap_or_default().into_iter();
-        let (mut group, mut bytes) = (Vec::new(), 0);
+        let mut group = Vec::new();
+        let mut bytes = 0;
         for serve in serves {
             match lengths.next().flatten().map(|length| length as usize) {
                 Some(length) if length <= SMALL_BYTES_MAX => {
@@ -381,7 +383,8 @@ impl EffectExecutor {
     async fn serve_together(&self, to: NodeId, serves: Vec<ServeJob>) {
         let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
         let mut found = self.blocks.get_many(&names).await.unwrap_or_default().into_iter();
-        let (mut blocks, mut sent) = (Vec::new(), Vec::new());
+        let mut blocks = Vec::new();
+        let mut sent = Vec::new();
         for serve in serves {
             if let Some(Lookup::Present(block)) = found.next() {
                 blocks.push((serve.ticket, VouchedBlock::from(block)));

@@ -17,7 +17,8 @@ pub(crate) struct LogHolds {
 impl LogHolds {
     /// Keeps the entries after `index` until the returned value is dropped.
     pub(crate) fn hold(&self, index: LogIndex) -> Arc<LogIndex> {
-        let (hold, mut all) = (Arc::new(index), self.holds.lock());
+        let hold = Arc::new(index);
+        let mut all = self.holds.lock();
         all.retain(|hold| hold.strong_count() > 0);
         all.push(Arc::downgrade(&hold));
         hold

@@ -63,7 +63,9 @@ impl OpenDumps {
         let (sender, calls) = sync_channel(1);
         // The hold comes before the view, so that no delete after the view can be compacted.
         let hold = Some(self.holds.hold(self.rows.state().position.index));
-        let (rows, status, work_token) = (self.rows.clone(), self.status.clone(), work_token.clone());
+        let rows = self.rows.clone();
+        let status = self.status.clone();
+        let work_token = work_token.clone();
         let server = DumpWorker { calls, hold, since: Instant::now(), rows, status, _work_token: work_token };
         let spawned = runtime::spawn_thread("dump", move || server.run());
         spawned.map_err(|error| ReadError::Storage { what: format!("starting a thread: {error}") })?;

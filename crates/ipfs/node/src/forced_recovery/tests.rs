@@ -41,7 +41,8 @@ impl Disks {
     }
 
     fn stopped(&self) -> StoppedMember<'_> {
-        let (genesis, table) = (&self.genesis, Arc::clone(&self.kept.table) as _);
+        let genesis = &self.genesis;
+        let table = Arc::clone(&self.kept.table) as _;
         StoppedMember { cluster: CLUSTER, node: NODE, incarnation: INCARNATION, group: GROUP, genesis, table }
     }
 }

@@ -128,7 +128,8 @@ impl GarbageCollector {
                 warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
             }
             if policy.mode == GcMode::Off || runtime::task_roles(self.driver.roles()).borrow().role != Role::Leader {
-                (walk, pause) = (GcWalk::default(), GcPause::default());
+                walk = GcWalk::default();
+                pause = GcPause::default();
                 continue;
             }
             if !walk.is_paused {

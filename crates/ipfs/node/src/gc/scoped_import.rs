@@ -28,7 +28,8 @@ pub struct ScopedImport {
 impl ScopedImport {
     /// A task owns the import, so that the import also ends if the caller leaves before the import is open.
     pub(crate) async fn open(node: Node) -> Result<Self, ImportError> {
-        let ((tell, opened), (in_use, unused)) = (oneshot::channel(), oneshot::channel());
+        let (tell, opened) = oneshot::channel();
+        let (in_use, unused) = oneshot::channel();
         let expires = Arc::new(AtomicBool::new(false));
         let must_expire = Arc::clone(&expires);
         let task = runtime::spawn(async move {

@@ -36,13 +36,16 @@ impl CommitPermit {
 
     /// Joins the queue, and waits until this node is first.
     pub(crate) async fn queue(&mut self) -> Result<(), WriteError> {
-        let (node, own) = (&self.node, self.node.shared.identity.node);
+        let node = &self.node;
+        let own = self.node.shared.identity.node;
         self.is_queued = true;
-        let (mut first, mut since) = (None, Instant::now());
+        let mut first = None;
+        let mut since = Instant::now();
         let mut queue = CommitQueue::read(node, Consistency::Linearizable).await?;
         while queue.nodes.first() != Some(&own) {
             if first != queue.nodes.first().copied() {
-                (first, since) = (queue.nodes.first().copied(), Instant::now());
+                first = queue.nodes.first().copied();
+                since = Instant::now();
             }
             let nodes = if !queue.nodes.contains(&own) {
                 [queue.nodes.as_slice(), &[own]].concat()
@@ -69,7 +72,8 @@ impl Drop for CommitPermit {
         if !self.is_queued || !runtime::can_spawn() {
             return;
         }
-        let (node, lock) = (self.node.clone(), self.lock.take());
+        let node = self.node.clone();
+        let lock = self.lock.take();
         runtime::spawn(async move {
             // After a failure, the other nodes lose their patience.
             let _failed = leave(&node).await;

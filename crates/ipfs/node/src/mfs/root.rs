@@ -248,7 +248,8 @@ impl Mfs {
                 RootSource::Root(root) => root.clone(),
             };
             let commit = MfsCommit::new(before.map(ReferenceTarget), ReferenceTarget(root), Vec::new());
-            let ((mut machine, mut step), mut new) = (MfsCommitMachine::begin(commit, RootPinMode::PinFirst), None);
+            let (mut machine, mut step) = MfsCommitMachine::begin(commit, RootPinMode::PinFirst);
+            let mut new = None;
             loop {
                 step = match step {
                     MfsCommitStep::Confirm => {

@@ -50,8 +50,10 @@ impl<'a> StagingAccess<'a> {
 
     /// The new blocks that `root` leads to; `None` if links can't be read.
     pub(crate) fn below(&self, root: &Cid) -> Option<StagedDag> {
-        let (new, mut staged) = (self.new.lock(), StagedDag::default());
-        let (mut ahead, mut met) = (vec![DagNodeId::of(root)?], BTreeSet::new());
+        let new = self.new.lock();
+        let mut staged = StagedDag::default();
+        let mut ahead = vec![DagNodeId::of(root)?];
+        let mut met = BTreeSet::new();
         while let Some(dag_node) = ahead.pop() {
             let Some(block) = new.get(&dag_node.multihash).filter(|_| met.insert(dag_node)) else { continue };
             staged.blocks.push(block.clone());
@@ -67,7 +69,8 @@ impl<'a> StagingAccess<'a> {
     /// The links of stored content, down to the subgraphs that pins hold; `None` if a block is absent, or beyond the budget.
     pub(crate) async fn unheld_links(&self, content: &Cid) -> Option<Vec<(DagNodeId, Vec<DagNodeId>)>> {
         let shared = &self.node.shared;
-        let (mut ahead, mut found) = (vec![DagNodeId::of(content)?], Vec::new());
+        let mut ahead = vec![DagNodeId::of(content)?];
+        let mut found = Vec::new();
         while let Some(dag_node) = ahead.pop() {
             self.spend(0).ok().filter(|()| shared.reader.sees(&dag_node.multihash))?;
             if !dag_node.is_raw() && !shared.rows.is_held_whole(&dag_node).ok()?.value {
@@ -86,7 +89,8 @@ impl<'a> StagingAccess<'a> {
     }
 
     async fn get(&self, name: Multihash) -> Result<Option<Block>, AccessError> {
-        let (reader, new) = (&self.node.shared.reader, self.new.lock().get(&name).cloned());
+        let reader = &self.node.shared.reader;
+        let new = self.new.lock().get(&name).cloned();
         let failed = |source| AccessError::new("getting blocks", source);
         let block = if new.is_some() { new } else { reader.copy(name, reader.deadline()).await.map_err(failed)? };
         self.spend(block.as_ref().map_or(0, |block| block.bytes().len()))?;

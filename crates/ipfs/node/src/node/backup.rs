@@ -21,7 +21,8 @@ impl Node {
     /// See [`ReadError`]. During a [catalog alarm](Self::catalog_audit), a member serves pages only if the alarm names
     /// other members and its own catalog has passed the recount.
     pub async fn dump(&self, operation: DumpOperation) -> Result<DumpResult, ReadError> {
-        let (dumps, reader) = (&self.shared.dumps, &self.shared.reader);
+        let dumps = &self.shared.dumps;
+        let reader = &self.shared.reader;
         match operation {
             DumpOperation::Page { dump, number } => {
                 if number == 0 {

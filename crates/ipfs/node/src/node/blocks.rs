@@ -306,7 +306,8 @@ impl Node {
     /// After a change of leader the node repeats the puts, and each takes effect once. An outcome stays
     /// [unknown](WriteError::Unknown) only if no leader answers within the time of a request.
     pub async fn put_many_once(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
-        let (node, count) = (self.clone(), blocks.len());
+        let node = self.clone();
+        let count = blocks.len();
         let written = driven(async move { node.put_in_own_session(&node.shared.put_session, blocks).await }).await;
         written.unwrap_or_else(|error| vec![Err(error); count])
     }

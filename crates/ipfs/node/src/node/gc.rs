@@ -70,7 +70,9 @@ impl Node {
         after: Option<Multihash>,
         page: AsOf<RowPage>,
     ) -> Result<ReadResponse<(GcSweep, Vec<Multihash>)>, CollectError> {
-        let (unpinned, mut sweep, mut removed) = (page.value.rows.clone(), GcSweep::default(), Vec::new());
+        let unpinned = page.value.rows.clone();
+        let mut sweep = GcSweep::default();
+        let mut removed = Vec::new();
         let collected = self.collect_page(after, page).await?;
         sweep.next = collected.next;
         // A lower count needs a look at the rows: blocks were spared, or a leader change repeated the command.
@@ -294,7 +296,8 @@ impl Node {
     /// Deletes an owner's garbage, except for the newest blocks that fit in its quota. The owner may be about to pin
     /// those, as after a failed pin or between removing a pin and adding its successor.
     pub(crate) async fn collect_garbage_of(&self, owner: &Owner) -> Result<(), CollectError> {
-        let (reader, mut after) = (&self.shared.reader, None);
+        let reader = &self.shared.reader;
+        let mut after = None;
         self.collect_nothing().await?;
         // A lagging replica would overlook incomplete pins.
         reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
@@ -381,7 +384,10 @@ impl Node {
             return Ok(None);
         }
         let budget = quota.min(quota.saturating_mul(WASTE_QUOTAS_MAX).saturating_sub(waste.requested_bytes));
-        let (mut kept, mut kept_bytes, mut through, mut after) = (BTreeMap::<LogIndex, u64>::new(), 0, None, None);
+        let mut kept = BTreeMap::<LogIndex, u64>::new();
+        let mut kept_bytes = 0;
+        let mut through = None;
+        let mut after = None;
         loop {
             let owner = owner.clone();
             let page = self.shared.reader.read_aside(move |rows| rows.garbage(&owner, after)).await?.value;

@@ -86,7 +86,8 @@ impl Node {
     /// Whether a needed copy is under repair. A cold read that asks the peers opens a repair too, but a block in a sound
     /// pack needs no copy.
     async fn awaits_copies(&self) -> bool {
-        let (reader, repairs) = (&self.shared.reader, self.shared.exchange.borrow().repairs);
+        let reader = &self.shared.reader;
+        let repairs = self.shared.exchange.borrow().repairs;
         if repairs == 0 || !reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
             return repairs > 0;
         }
@@ -112,7 +113,8 @@ impl Node {
     /// As [`Status::reserve`](crate::Status::reserve), but a [full](Self::full_members) voter counts as far behind.
     #[must_use]
     pub fn reserve(&self) -> Option<blockraft_node_core::payloads::QuorumReserve> {
-        let (status, full) = (self.status(), self.full_members());
+        let status = self.status();
+        let full = self.full_members();
         let with_space: Vec<_> = status.lags().iter().filter(|lag| !full.contains(&lag.node)).copied().collect();
         (!status.lags().is_empty()).then(|| reserve(&status.driver.core.membership, &with_space))
     }
@@ -288,7 +290,8 @@ impl Node {
     }
 
     async fn observe(&self) -> ClusterObservations {
-        let (own, membership) = (self.shared.identity.node, self.memberships().borrow().membership.clone());
+        let own = self.shared.identity.node;
+        let membership = self.memberships().borrow().membership.clone();
         let others: Vec<NodeId> = membership.members().map(|(node, _)| node).filter(|node| *node != own).collect();
         let mut peers = self.shared.transport.peers();
         peers.retain(|peer| peer.connected.is_some() && others.contains(&peer.node));
@@ -312,7 +315,9 @@ impl Node {
     async fn ask_peers(&self, peers: &[PeerStatus], time_max: Duration) -> BTreeMap<NodeId, NodeObservation> {
         let transport = &self.shared.transport;
         let (round, mut responses) = self.shared.report_router.begin_round(peers.len());
-        let (sent, deadline, mut received) = (since_1970(), Instant::now() + time_max, BTreeMap::new());
+        let sent = since_1970();
+        let deadline = Instant::now() + time_max;
+        let mut received = BTreeMap::new();
         let Ok(request) = reports::encode(round, None) else { return received };
         let nodes = peers.iter().map(|peer| peer.node);
         let mut awaited: Vec<NodeId> = nodes.filter(|node| transport.send(*node, request.clone()).is_ok()).collect();

@@ -390,7 +390,8 @@ impl Node {
     /// See [`ReadError`].
     pub async fn catalog_audit(&self) -> Result<CatalogAudit, ReadError> {
         let mut audit = self.shared.reader.read_aside(AuditRecords::read).await?.value.audit(&self.audited_members());
-        (audit.is_reading, audit.underflows) = (self.shared.readings.is_reading(), self.shared.rows.underflows());
+        audit.is_reading = self.shared.readings.is_reading();
+        audit.underflows = self.shared.rows.underflows();
         Ok(audit)
     }
 

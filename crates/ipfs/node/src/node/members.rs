@@ -197,7 +197,8 @@ impl Node {
     /// # Errors
     /// See [`TransferRefusal`].
     pub async fn change_leader(&self, to: Option<NodeId>) -> Result<LeaderTransfer, TransferRefusal> {
-        let (own, time_max) = (self.shared.identity.node, self.shared.request_timeout);
+        let own = self.shared.identity.node;
+        let time_max = self.shared.request_timeout;
         if self.is_leader() && to == Some(own) {
             return Ok(LeaderTransfer::AlreadySo(own));
         }
@@ -211,8 +212,10 @@ impl Node {
         if !self.is_leader() {
             return Err(TransferRefusal::NotLeader);
         }
-        let (status, full) = (self.status(), self.full_members());
-        let (core, silence_max) = (&status.driver.core, self.shared.election_ticks_min);
+        let status = self.status();
+        let full = self.full_members();
+        let core = &status.driver.core;
+        let silence_max = self.shared.election_ticks_min;
         let is_connected = |node| status.peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
         let check = |node: NodeId| match core.check_successor(node, goal, silence_max) {
             Err(IneligibleReason::NotAVoter) if core.membership.incarnation(node).is_some() => {

@@ -134,7 +134,9 @@ impl Node {
     /// # Errors
     /// [`PinError::Incomplete`] if only blocks are missing.
     async fn record_lacking(&self, pin: PinId, position: Position, time_max: Duration) -> Result<(), PinError> {
-        let (mut missing, mut after, mut has_read) = (Vec::new(), None, false);
+        let mut missing = Vec::new();
+        let mut after = None;
+        let mut has_read = false;
         let deadline = Instant::now() + time_max;
         loop {
             let page = self.shared.reader.lacking(pin, after, position.index).await?;
@@ -261,7 +263,8 @@ impl Node {
         let NewPin { root, mode, name, is_exact, .. } = pins.existing(root, options, id).await?;
         let root = if is_exact { root } else { PinRoot::any(root.dag_node()) };
         let mut update = PinUpdate::new(pins.owner, root, mode, name);
-        (update.id, update.expires) = (id, edit.expires);
+        update.id = id;
+        update.expires = edit.expires;
         update.meta = edit.meta.as_deref().map(notes_of).transpose()?;
         if let Some(owner) = &edit.owner {
             update.new_owner = Some(owner.as_deref().map(Owner::new).transpose().map_err(invalid)?);
@@ -290,7 +293,8 @@ impl Node {
                 let mut goes_on = found.is_some_and(|found| found.phase == PinPhase::Releasing);
                 while goes_on {
                     let (outcome, step) = self.dag_command(DagCommand::AdvancePin { pin }).await?;
-                    (goes_on, position) = (matches!(outcome, DagOutcome::PinGoesOn { .. }), step);
+                    goes_on = matches!(outcome, DagOutcome::PinGoesOn { .. });
+                    position = step;
                 }
             }
             Ok::<(), PinError>(())
@@ -308,7 +312,8 @@ impl Node {
     /// Corrects the counts of a pin that is complete as of `position`, unless that takes longer than `time_max`. Returns
     /// the position of the last change.
     pub(crate) async fn measure_pin(&self, pin: PinId, position: Position, time_max: Duration) -> Position {
-        let (begun, closing) = (Instant::now(), self.shared.writer.closing.clone());
+        let begun = Instant::now();
+        let closing = self.shared.writer.closing.clone();
         let measure = move |rows: &CatalogReader<_>| {
             let value = rows.measure_pin(&pin, || begun.elapsed() < time_max && !closing.is_cancelled())?;
             Ok(AsOf { position, value })
@@ -417,7 +422,9 @@ impl LinkWalk<'_> {
 
     /// Fills `batch`. No read outlasts the call, since it would keep other pins from reading during the commit.
     async fn read(&mut self, batch: &mut Vec<(DagNodeId, DagLinks)>) -> Result<(), PinError> {
-        let (node, mut reading, mut batch_links) = (self.node, FuturesUnordered::new(), 0);
+        let node = self.node;
+        let mut reading = FuturesUnordered::new();
+        let mut batch_links = 0;
         let mut leaves = Vec::new();
         while !self.is_over() {
             let has_capacity =
@@ -473,7 +480,8 @@ impl LinkWalk<'_> {
         let command = |(parent, links)| (parent, Command::Link { parent, links });
         let (dag_nodes, commands): (Vec<_>, Vec<_>) = batch.into_iter().map(command).unzip();
         if !dag_nodes.is_empty() {
-            let (reader, consistency) = (&self.node.shared.reader, Consistency::default());
+            let reader = &self.node.shared.reader;
+            let consistency = Consistency::default();
             let deadline = reader.deadline();
             reader.come_up_to(consistency, deadline).await?;
             if reader.rows.protects_imports() {

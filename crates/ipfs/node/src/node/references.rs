@@ -161,7 +161,9 @@ impl Node {
     /// # Errors
     /// See [`PinError`]. The call may be repeated after any error.
     pub async fn serve_sites(&self, sites: &BTreeSet<Label>) -> Result<(), PinError> {
-        let (own, mut unmarked, mut after) = (self.shared.identity.node, sites.clone(), None);
+        let own = self.shared.identity.node;
+        let mut unmarked = sites.clone();
+        let mut after = None;
         loop {
             let page = self.shared.reader.read_aside(move |rows| rows.retentions(after.as_ref())).await?;
             after = page.last().map(|(name, _)| name.clone());
@@ -224,7 +226,8 @@ impl Node {
     /// The pin of a large target fills for longer than a request works on it, so this obeys the same guard as GC.
     pub(crate) fn prepare_deletion<'a>(&'a self, names: &'a [Multihash]) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(async move {
-            let (reader, within) = (&self.shared.reader, self.shared.request_timeout);
+            let reader = &self.shared.reader;
+            let within = self.shared.request_timeout;
             if matches!(has_user_references(&reader.rows), Ok(false)) {
                 return Ok(());
             }
@@ -245,7 +248,8 @@ impl Node {
     /// Pins the target of each reference that doesn't keep it yet. Call it before collecting blocks.
     pub(crate) fn hold_all_references(&self) -> BoxFuture<'_, Result<(), WriteError>> {
         Box::pin(async move {
-            let (reader, next_search) = (&self.shared.reader, &self.shared.gc.next_reference_search);
+            let reader = &self.shared.reader;
+            let next_search = &self.shared.gc.next_reference_search;
             let is_recent = next_search.lock().is_some_and(|next| Instant::now() < next);
             if is_recent || matches!(has_user_references(&reader.rows), Ok(false)) {
                 return Ok(());
@@ -351,7 +355,8 @@ impl Node {
     }
 
     async fn write_time(&self, made: &ReferenceChange, position: Position) -> Option<()> {
-        let (times_name, now) = (made.name.times_reference()?, self.cluster_time().now() / 1_000);
+        let times_name = made.name.times_reference()?;
+        let now = self.cluster_time().now() / 1_000;
         loop {
             // In this order, a deletion can't remove the time of a later change.
             let times = self.reference(times_name.clone(), Consistency::Linearizable).await.ok()?.value;
@@ -503,7 +508,8 @@ fn list_without_times(
         let after_all_times = Label::new(format!("{}~", Label::TIMES_PREFIX)).ok();
         let rest = rows.references(prefix, page.next.max(after_all_times).as_ref(), hidden)?;
         page.references.extend(rest.value.references);
-        (position, page.next) = (rest.position, rest.value.next);
+        position = rest.position;
+        page.next = rest.value.next;
     }
     Ok(AsOf { position, value: page })
 }

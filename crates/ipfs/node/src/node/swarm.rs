@@ -27,7 +27,8 @@ impl Node {
     /// runtime beside that of the node.
     pub fn attach_swarm(&self, swarm: &Arc<dyn Swarm>, config: &SwarmConfig) -> impl Future<Output = ()> + use<> {
         *self.shared.swarm.swarm.lock() = Some((Arc::downgrade(swarm), config.clone()));
-        let (node, config) = (self.clone(), config.clone());
+        let node = self.clone();
+        let config = config.clone();
         async move {
             tokio::select! {
                 biased;
@@ -129,7 +130,8 @@ impl Node {
         if self.shared.swarm.key_request_router.running_server().is_some() {
             return self.shared.swarm.key_request_router.report();
         }
-        let (mut lacking, mut after) = (Vec::new(), None);
+        let mut lacking = Vec::new();
+        let mut after = None;
         loop {
             let page = self
                 .references(Reserved::IpnsKey.prefix().to_owned(), after, KEY_PAGE, Consistency::Local)

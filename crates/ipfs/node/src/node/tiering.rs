@@ -168,10 +168,12 @@ impl Node {
             if let Some(node) = self.disconnected_member().filter(|_| in_use.is_none()) {
                 return Err(BucketError::Silent { node });
             }
-            let (id, node) = (in_use.as_ref().map_or_else(random, |tier| tier.id), self.shared.identity.node);
+            let id = in_use.as_ref().map_or_else(random, |tier| tier.id);
+            let node = self.shared.identity.node;
             let live = self.shared.reader.read_aside(some_live_packs).await.map_err(unavailable)?;
             let mut marked = in_use.clone().unwrap_or_default();
-            (marked.id, marked.address) = (id, label.clone());
+            marked.id = id;
+            marked.address = label.clone();
             let created = self.shared.reader.bucket.mark_prefix(&marked, &live).await;
             let prefix = created.map_err(|error| BucketError::Unusable { node, failure: error.to_string() })?;
             if let Some(tier) = in_use {
@@ -231,9 +233,10 @@ impl Node {
     ) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             let label = |text: String| Label::new(text).map_err(|_| BucketError::LongAddress);
-            let (address, moving) = (label(address)?, BucketError::Moving { address: tier.address.to_string() });
-            let (accepts_loss, deadline) =
-                (loss == ObjectLossPolicy::Accepted, Instant::now() + 2 * self.shared.request_timeout);
+            let address = label(address)?;
+            let moving = BucketError::Moving { address: tier.address.to_string() };
+            let accepts_loss = loss == ObjectLossPolicy::Accepted;
+            let deadline = Instant::now() + 2 * self.shared.request_timeout;
             if address == tier.address && !accepts_loss {
                 return if tier.is_moving() { Err(moving) } else { Ok(()) };
             }
@@ -244,7 +247,8 @@ impl Node {
                 tier.since
             } else {
                 let id = if accepts_loss { self.prepare_lossy_move(tier, &address).await? } else { random() >> 1 };
-                let (prefix, address) = (label(self.shared.reader.bucket.prefix_name(tier))?, address.clone());
+                let prefix = label(self.shared.reader.bucket.prefix_name(tier))?;
+                let address = address.clone();
                 self.change_bucket(tier.id, ColdChange::BeginMove { folder: prefix, id, address }).await?
             };
             // By the end of the move, the members' credentials may fit only the new server.
@@ -264,7 +268,8 @@ impl Node {
 
     /// Marks the destination, which may be empty, and cancels a detachment. Returns the id for the move.
     async fn prepare_lossy_move(&self, tier: &BucketTier, address: &Label) -> Result<u64, BucketError> {
-        let (mut moved, node) = (tier.clone(), self.shared.identity.node);
+        let mut moved = tier.clone();
+        let node = self.shared.identity.node;
         moved.address.clone_from(address);
         let marked = self.shared.reader.bucket.mark_prefix(&moved, &[]).await;
         marked.map_err(|error| BucketError::Unusable { node, failure: error.to_string() })?;
@@ -322,7 +327,8 @@ impl Node {
         let (bucket, mut status) = (&self.shared.reader.bucket, BucketStatus::default());
         status.local_bytes_max = bucket.policy.lock().local_bytes;
         status.traffic = *bucket.traffic.lock();
-        (status.traffic.reads, status.traffic.evicted_bytes) = (self.gets(), bucket.gauge.evicted_bytes());
+        status.traffic.reads = self.gets();
+        status.traffic.evicted_bytes = bucket.gauge.evicted_bytes();
         let Some(tier) = self.shared.rows.tier().ok().and_then(|tier| tier.value) else { return status };
         status.folder = format!("{}/{}", tier.address.as_str().trim_end_matches('/'), bucket.prefix_name(&tier));
         status.phase = match tier.phase {
@@ -373,10 +379,12 @@ impl Node {
         if self.shared.reader.bucket.traffic.lock().cold_reads == 0 {
             return None;
         }
-        let (reader, names) = (self.shared.reader.clone(), multihashes.to_vec());
+        let reader = self.shared.reader.clone();
+        let names = multihashes.to_vec();
         // The handle holds the task's result, and so the blocks.
         let task = runtime::spawn(async move {
-            let (has_copies, mut cold) = (reader.blocks.has_many(&names).await.ok()?, Vec::new());
+            let has_copies = reader.blocks.has_many(&names).await.ok()?;
+            let mut cold = Vec::new();
             for (name, has_copy) in names.iter().zip(has_copies) {
                 if !has_copy && let Some(at) = reader.rows.located(name).ok()? {
                     cold.push((at.pack, u64::from(at.offset)..u64::from(at.offset) + u64::from(at.length)));
@@ -403,7 +411,8 @@ impl Node {
         if self.shared.reader.bucket.failure().is_none() {
             return false;
         }
-        let (status, membership) = (self.bucket_status(), self.memberships().borrow().membership.clone());
+        let status = self.bucket_status();
+        let membership = self.memberships().borrow().membership.clone();
         let needs_it = status.cold_blocks > 0 && (status.local_bytes_max.is_some() || status.traffic.failed_reads > 0);
         // Without its own report, every member could take itself for the only one.
         let has_reported = status.members.iter().any(|it| it.node == self.shared.identity.node && it.trouble.is_some());
@@ -458,7 +467,8 @@ impl Node {
 
     /// Waits until the bucket has the present state.
     async fn await_point(&self, quorum_timeout: Duration) {
-        let (reader, writer) = (&self.shared.reader, &self.shared.writer);
+        let reader = &self.shared.reader;
+        let writer = &self.shared.writer;
         // The last members of a cluster have no quorum, and go by their own catalogs.
         drop(timeout(quorum_timeout, reader.look_up(Consistency::Linearizable, |rows| rows.tier())).await);
         let Some(BucketTier { id, changed, .. }) = self.attached_tier() else { return };
@@ -513,15 +523,20 @@ fn unavailable(error: impl ToString) -> BucketError {
 }
 
 fn describe_packs(status: &mut BucketStatus, tier: &BucketTier) {
-    (status.cold_blocks, status.cold_bytes) = (tier.packed.blocks, tier.packed.bytes);
-    (status.packs, status.pack_bytes, status.damaged_packs) = (tier.packs, tier.pack_bytes, tier.damaged_packs);
+    status.cold_blocks = tier.packed.blocks;
+    status.cold_bytes = tier.packed.bytes;
+    status.packs = tier.packs;
+    status.pack_bytes = tier.pack_bytes;
+    status.damaged_packs = tier.damaged_packs;
     let newest = tier.published().next_back();
     status.checkpoints = tier.published().count() as u64;
     status.last_checkpoint = newest.map(|checkpoint| checkpoint.time);
     status.last_point = tier.history.map(|history| history.newest.time).filter(|time| *time > 0);
     status.has_changed = newest.is_none_or(|checkpoint| checkpoint.begun < tier.changed);
-    (status.checkpoint_wanted, status.checkpoint_done) = (tier.checkpoint_wanted.0, newest.map_or(0, |it| it.begun.0));
-    (status.purge_wanted, status.purge_done) = (tier.purge_wanted.0, tier.purged.0);
+    status.checkpoint_wanted = tier.checkpoint_wanted.0;
+    status.checkpoint_done = newest.map_or(0, |it| it.begun.0);
+    status.purge_wanted = tier.purge_wanted.0;
+    status.purge_done = tier.purged.0;
     status.awaits_adoption = !tier.former.is_empty();
 }
 

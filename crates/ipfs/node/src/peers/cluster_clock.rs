@@ -60,7 +60,9 @@ impl ClusterClock {
             let membership = &self.memberships.borrow().membership;
             membership.voters.keys().chain(membership.outgoing.keys()).copied().collect()
         };
-        let (own, uptime, peers) = (own_time(), self.uptime(), self.peers.lock());
+        let own = own_time();
+        let uptime = self.uptime();
+        let peers = self.peers.lock();
         let clock = |node: &NodeId| {
             if *node == self.node { Some(own) } else { peers.get(node).map(|start| start.saturating_add(uptime)) }
         };
@@ -111,7 +113,8 @@ fn median(own: u64, mut clocks: Vec<u64>, voters: usize) -> Option<ClusterTime> 
         return None;
     }
     clocks.sort_unstable();
-    let (earliest, latest) = (*clocks.get((clocks.len() - 1) / 2)?, *clocks.get(clocks.len() / 2)?);
+    let earliest = *clocks.get((clocks.len() - 1) / 2)?;
+    let latest = *clocks.get(clocks.len() / 2)?;
     let or_own = |time: u64| if time.abs_diff(own) <= TOLERANCE_MS { own } else { time };
     Some(ClusterTime::new(or_own(own.clamp(earliest, latest)), or_own(latest)))
 }
@@ -129,7 +132,9 @@ mod tests {
 
     #[test]
     fn only_a_majority_overrules_the_own_clock_and_a_tie_shortens_no_lifetime() {
-        let (late, right, ahead) = (10_000, 50_000, 90_000);
+        let late = 10_000;
+        let right = 50_000;
+        let ahead = 90_000;
         for (own, clocks, voters, expected) in [
             (late, vec![late, right, right], 3, Some((right, right))),
             (ahead, vec![ahead, right, right], 3, Some((right, right))),

@@ -48,7 +48,8 @@ fn measure(core: &CoreStatus, state_bytes: u64) -> Option<LagInputs> {
     if core.role != Role::Leader {
         return None;
     }
-    let (last, compacted) = (core.last.index, core.anchor.index);
+    let last = core.last.index;
+    let compacted = core.anchor.index;
     let others = core.progress.iter().map(|(node, progress)| (*node, progress.match_index));
     Some(LagInputs { matched: others.chain([(core.id, last)]).collect(), compacted, last, state_bytes })
 }

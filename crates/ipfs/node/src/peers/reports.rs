@@ -87,8 +87,11 @@ mod tests {
         mail.receive(NodeId(2), request).unwrap();
         assert_eq!(requests.try_recv(), Ok((NodeId(2), 7)));
 
-        let (cluster, incarnation) = (ClusterId::from_bytes([1; 16]), Incarnation::from_bytes([2; 16]));
-        let (node, release, groups) = (NodeId(2), String::new(), Vec::new());
+        let cluster = ClusterId::from_bytes([1; 16]);
+        let incarnation = Incarnation::from_bytes([2; 16]);
+        let node = NodeId(2);
+        let release = String::new();
+        let groups = Vec::new();
         let report = MemberReport::new(NodeStatus { cluster, node, incarnation, release, uptime_ms: 0, groups });
         let ((earlier, _), (latest, mut responses)) = (mail.begin_round(1), mail.begin_round(1));
         mail.receive(node, encode(earlier, Some(&report)).unwrap()).unwrap();

@@ -18,7 +18,8 @@ pub(crate) struct StopGate(Mutex<Option<Instant>>);
 
 impl StopGate {
     pub(crate) fn is_closed(&self, rows: &TieringCatalog, driver: &NodeDriver) -> bool {
-        let (ends, mut since) = (history(rows).is_some_and(|it| ends_quorum(&it, driver)), self.0.lock());
+        let ends = history(rows).is_some_and(|it| ends_quorum(&it, driver));
+        let mut since = self.0.lock();
         *since = ends.then(|| since.unwrap_or_else(Instant::now));
         since.is_some_and(|since| since.elapsed() < CLOSED_MAX)
     }

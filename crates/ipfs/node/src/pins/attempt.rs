@@ -35,7 +35,8 @@ impl PinSet {
                 checked?;
             }
             let (mut machine, mut step) = PinMachine::begin(request);
-            let (mut position, mut failure) = (Position::ZERO, foreign_outcome().into());
+            let mut position = Position::ZERO;
+            let mut failure = foreign_outcome().into();
             let mut filled = None;
             loop {
                 (step, position) = match step {

@@ -65,7 +65,8 @@ pub(crate) struct KeeperHost {
 
 impl KeeperHost {
     pub(crate) fn of(shared: &Arc<NodeState>) -> Self {
-        let (id, reader) = (shared.identity.node, shared.reader.clone());
+        let id = shared.identity.node;
+        let reader = shared.reader.clone();
         Self { shared: Arc::downgrade(shared), id, reader, fetch_cleaner: Mutex::new(FetchCleaner::new()) }
     }
 

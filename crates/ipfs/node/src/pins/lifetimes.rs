@@ -95,7 +95,8 @@ impl PinSet {
             if before.as_ref() == Some(root) {
                 return Ok(before);
             }
-            let (expected, target) = (before.clone().map(ReferenceTarget), Some(ReferenceTarget(root.clone())));
+            let expected = before.clone().map(ReferenceTarget);
+            let target = Some(ReferenceTarget(root.clone()));
             let change = ReferenceChange { name: name.clone(), expected, target };
             let mover = pins.last().map_or(self, |(set, _)| set);
             match mover.request(None, RequestCommand::ChangeReference(change)).await?.0 {

@@ -8,8 +8,8 @@ use crate::pins::dag::PinError;
 
 /// The stored blocks that a block links to, also through identity CIDs.
 pub(crate) fn links_of(dag_node: DagNodeId, bytes: &[u8]) -> Result<DagLinks, PinError> {
-    let (dag_node, limits) =
-        (DagNodeId { codec: IdentityPlaceholder::unmarked(dag_node.codec), ..dag_node }, LinksLimits::WIDE);
+    let dag_node = DagNodeId { codec: IdentityPlaceholder::unmarked(dag_node.codec), ..dag_node };
+    let limits = LinksLimits::WIDE;
     let found = links(dag_node.codec, bytes, limits).and_then(|cids| stored(cids, limits));
     let found = found.map_err(|source| PinError::Links { dag_node, source: Box::new(source) })?;
     DagLinks::wide(found.iter().filter_map(DagNodeId::of)).map_err(|_| PinError::TooLarge)

@@ -12,7 +12,8 @@ use crate::pins::dag::PinError;
 pub(crate) fn new_pin(root: PinRoot, options: &PinOptions) -> Result<NewPin, PinError> {
     let notes = notes_of(&options.meta)?;
     let mut request = NewPin::new(root, mode_of(options.extent), label(&options.name)?, notes);
-    (request.is_exact, request.is_exclusive) = (options.is_exact, options.is_exclusive);
+    request.is_exact = options.is_exact;
+    request.is_exclusive = options.is_exclusive;
     Ok(request)
 }
 

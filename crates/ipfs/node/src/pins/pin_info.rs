@@ -81,7 +81,10 @@ impl PinInfo {
     }
 
     pub(crate) fn immediate(root: DagNodeId, mode: PinMode) -> Self {
-        let (root, extent, name, notes) = (PinRoot::any(root), extent_of(mode), Label::default(), Notes::default());
+        let root = PinRoot::any(root);
+        let extent = extent_of(mode);
+        let name = Label::default();
+        let notes = Notes::default();
         Self {
             root,
             cid: root.cid(),

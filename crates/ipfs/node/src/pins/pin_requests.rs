@@ -100,7 +100,8 @@ impl PinSet {
     #[doc(hidden)]
     pub async fn quota_usage(&self, pin: Option<(&Cid, PinExtent)>) -> Option<String> {
         let record = self.node.owner(self.owner.as_ref()?, Consistency::Linearizable).await.ok()?.value?;
-        let (used, quota) = (record.usage.bytes(), record.quota?);
+        let used = record.usage.bytes();
+        let quota = record.quota?;
         let mut usage = usage_in_words(used, record.usage.uploaded_bytes, quota);
         if let Some((root, extent)) = pin
             && let Some(needed) = self.known_bytes(root, extent).await
@@ -136,7 +137,8 @@ impl PinSet {
         let sizes = self.node.shared.reader.read_aside(move |rows| {
             let Some(pin) = &pin else { return Ok(None) };
             let Some(owner) = &pin.owner else { return Ok(None) };
-            let (needed, record) = (rows.least_pin_bytes(pin)?, rows.owner(owner)?.value);
+            let needed = rows.least_pin_bytes(pin)?;
+            let record = rows.owner(owner)?.value;
             Ok(record.and_then(|record| {
                 Some((human(needed), usage_in_words(record.usage.bytes(), record.usage.uploaded_bytes, record.quota?)))
             }))

@@ -38,7 +38,8 @@ impl PinSet {
             // The catalog would call the new pin complete, and remove the old one.
             self.node.check_none_lost(PinRoot::for_cid(&pin_request.cid), PinMode::Recursive).await?;
         }
-        let (pins, (tell, told)) = (Self { owner: pin.owner.clone(), ..self.clone() }, oneshot::channel());
+        let pins = Self { owner: pin.owner.clone(), ..self.clone() };
+        let (tell, told) = oneshot::channel();
         let is_update =
             is_same_pin(&pin_request, &pin) && !(pin_request.has_meta_of(&pin) && pin.expires == self.expires);
         runtime::spawn(async move {

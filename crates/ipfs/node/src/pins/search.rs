@@ -28,7 +28,8 @@ impl PinSet {
         limit: usize,
         consistency: Consistency,
     ) -> Result<ReadResponse<PinPage<PinInfo, PinListPosition>>, ReadError> {
-        let (owner, query) = (self.owner().cloned(), query.clone());
+        let owner = self.owner().cloned();
+        let query = query.clone();
         let look = move |rows: &CatalogReader<_>| rows.search_pins(owner.as_ref(), &query, after, limit);
         let ReadResponse { value: page, position } = self.node.shared.reader.look_up(consistency, look).await?;
         let mut items: Vec<PinInfo> = page.items.into_iter().filter_map(PinInfo::listed).collect();
@@ -42,7 +43,8 @@ impl PinSet {
     /// # Errors
     /// See [`ReadError`].
     pub async fn count(&self, query: &PinQuery, consistency: Consistency) -> Result<Option<u64>, ReadError> {
-        let (owner, query) = (self.owner().cloned(), query.clone());
+        let owner = self.owner().cloned();
+        let query = query.clone();
         let look = move |rows: &CatalogReader<_>| rows.count_pins(owner.as_ref(), &query);
         Ok(self.node.shared.reader.look_up(consistency, look).await?.value)
     }
@@ -65,7 +67,8 @@ impl PinSet {
         query.is_partial = true;
         query.ignores_case = true;
         query.is_complete = (search.is_stuck && !self.node.has_lost_blocks()).then_some(false);
-        let (mut pins, limit) = (Vec::new(), limit.max(1));
+        let mut pins = Vec::new();
+        let limit = limit.max(1);
         if let Some((cid, listed)) = &by_root {
             let of_root = self.pins_named(PinRoot::any(PinRoot::for_cid(cid).dag_node()), PinNames::All).await?.value;
             let unmatched = of_root.into_iter().rev().filter(|pin| !query.takes_name(pin.ordered_name()));
@@ -73,7 +76,8 @@ impl PinSet {
             self.restore_cids(&mut pins).await?;
         }
         let page = self.search(&query, after.flatten(), limit - pins.len(), Consistency::Linearizable).await?;
-        let (mut rows, deadline) = (PinRows::default(), Instant::now() + DEFECTS_TIME);
+        let mut rows = PinRows::default();
+        let deadline = Instant::now() + DEFECTS_TIME;
         if let Some((_, listed)) = by_root.filter(|_| pins.len() == limit) {
             rows.next = Some(format!("{BY_ROOT}{}", listed + limit));
         } else {

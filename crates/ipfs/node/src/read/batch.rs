@@ -66,7 +66,8 @@ impl ReadBatch {
     /// Reads the blocks from `first` on together. Those without a good copy are then fetched or repaired individually.
     fn read_group(&self, first: usize) -> BoxFuture<'_, Vec<Result<Option<Block>, ReadError>>> {
         Box::pin(async move {
-            let (indexes, deadline) = (first..self.names.len().min(first + GROUP_BLOCKS), self.reader.deadline());
+            let indexes = first..self.names.len().min(first + GROUP_BLOCKS);
+            let deadline = self.reader.deadline();
             let names = indexes.clone().filter_map(|index| self.grouped(index)).collect();
             let copies = &self.reader.copies(names, deadline).await;
             let read = |index: usize| async move {
@@ -82,7 +83,8 @@ impl ReadBatch {
 
     /// The name of the block at `index`, if the catalog lists it and it is faster to read in a group.
     fn grouped(&self, index: usize) -> Option<Multihash> {
-        let (name, row) = (*self.names.get(index)?, (*self.machine.rows().get(index)?)?);
+        let name = *self.names.get(index)?;
+        let row = (*self.machine.rows().get(index)?)?;
         (row.length < ALONE_BYTES_MIN || !name.hash_code().is_in_hardware()).then_some(name)
     }
 

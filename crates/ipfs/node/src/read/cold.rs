@@ -75,7 +75,8 @@ impl BlockReader {
     async fn without_copy(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
         // A waiting read holds room that reads of local blocks need, so a silent bucket gets little patience.
         let read_bytes = self.bucket.traffic.lock().read_bytes;
-        let (is_silent, begun) = (self.cache.is_silent(read_bytes), Instant::now());
+        let is_silent = self.cache.is_silent(read_bytes);
+        let begun = Instant::now();
         let peers_time = if is_silent { SILENT_TIME_MAX } else { PEERS_TIME_MAX }.min(self.limits.request_timeout / 4);
         let end = deadline - peers_time;
         let end = if is_silent { end.min(begun + SILENT_TIME_MAX) } else { end };
@@ -122,7 +123,8 @@ impl BlockReader {
         };
         let (repaired, on_repair) = oneshot::channel();
         runtime::spawn(async move {
-            let (_location, end) = (location, Instant::now() + REPAIR_TIME_MAX);
+            let _location = location;
+            let end = Instant::now() + REPAIR_TIME_MAX;
             if !matches!(timeout_at(end, on_repair).await, Ok(Ok(()))) {
                 sleep_until(end).await;
             }

@@ -27,7 +27,8 @@ impl DiskStall {
 
     /// Watches the block store, the log and the catalog. Never returns.
     pub(crate) async fn watch(self, exchange: watch::Receiver<ExchangeStatus>) {
-        let (mut applied, mut stalled_checks) = (self.driver.applied_index(), 0_u32);
+        let mut applied = self.driver.applied_index();
+        let mut stalled_checks = 0_u32;
         loop {
             sleep(CHECK_INTERVAL).await;
             let status = self.driver.status();

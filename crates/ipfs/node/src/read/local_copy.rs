@@ -39,7 +39,8 @@ impl BlockReader {
     /// The good copies here, from one call of the store, which can then hash them together. For any other block,
     /// [`copy`](Self::copy) finds the cause.
     pub(crate) async fn copies(&self, names: Vec<Multihash>, deadline: Instant) -> Vec<Block> {
-        let (mut copies, mut stored) = (Vec::new(), Vec::new());
+        let mut copies = Vec::new();
+        let mut stored = Vec::new();
         for name in names {
             match self.inline.get(&name) {
                 Some(block) => copies.push(block),

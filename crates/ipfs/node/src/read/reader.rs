@@ -441,7 +441,8 @@ impl BlockReader {
     pub(crate) fn apply_read_index(&self, deadline: Instant) -> BoxFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
             loop {
-                let (asked, begun) = (self.now(), Instant::now());
+                let asked = self.now();
+                let begun = Instant::now();
                 let (requester, response) = oneshot::channel();
                 self.rounds.send(requester).await.map_err(|_| ReadError::Stopping)?;
                 let failure = match timeout_at(deadline, response).await {

@@ -46,7 +46,8 @@ async fn repeat<F: Future<Output = Result<(), ReadError>>>(work: impl Fn() -> F)
 /// run while the next page of the catalog is read.
 async fn search(copies: &CopyChecker) -> Result<(), ReadError> {
     until(copies, |state| !state.has_searched()).await;
-    let (mut after, mut missing) = (None, 0_usize);
+    let mut after = None;
+    let mut missing = 0_usize;
     copies.reader.scrub.send_modify(|state| after = state.begin_search());
     loop {
         let page = copies.reader.read_aside(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
@@ -69,7 +70,8 @@ async fn search(copies: &CopyChecker) -> Result<(), ReadError> {
 /// Takes a step of the pass, or waits a while for a pass.
 async fn walk(copies: &CopyChecker) -> Result<(), ReadError> {
     until(copies, ScrubState::has_searched).await;
-    let (mut changes, mut pass) = (copies.reader.scrub.subscribe(), None);
+    let mut changes = copies.reader.scrub.subscribe();
+    let mut pass = None;
     copies.reader.scrub.send_if_modified(|state| {
         pass = state.pass(now());
         state.is_search_due
@@ -106,7 +108,8 @@ async fn queue(copies: &CopyChecker, bad: Vec<Multihash>) {
 /// Gives each queued block its first repair.
 async fn repair_queued(copies: &CopyChecker) {
     let mut changes = copies.reader.scrub.subscribe();
-    let (mut begun, mut repairs) = (BTreeSet::new(), FuturesUnordered::new());
+    let mut begun = BTreeSet::new();
+    let mut repairs = FuturesUnordered::new();
     loop {
         let budget = FIRST_REPAIRS_MAX - begun.len();
         let next: Vec<Multihash> =

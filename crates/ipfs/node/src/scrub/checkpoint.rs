@@ -93,7 +93,8 @@ impl ScrubCheckpoint {
         if sum != checksum(text) || lines.next() != Some(VERSION) {
             return None;
         }
-        let (mut read, mut was_searching) = (Self::default(), false);
+        let mut read = Self::default();
+        let mut was_searching = false;
         for line in lines {
             match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
                 // Releases up to 0.4.0 saved the search for missing blocks as a pass, which a full pass followed.
@@ -108,7 +109,8 @@ impl ScrubCheckpoint {
                         "periodic" => PassKind::Periodic,
                         _ => return None,
                     };
-                    let (begun, checked) = (begun.parse().ok()?, checked.parse().ok()?);
+                    let begun = begun.parse().ok()?;
+                    let checked = checked.parse().ok()?;
                     read.pass = Some(ScrubPass { kind, begun, checked, after: None });
                 }
                 ["after", name] => read.pass.as_mut()?.after = Some(name.parse().ok()?),

@@ -65,14 +65,18 @@ impl ScrubRun {
         } else if page.entries.is_empty() {
             return Err(copies.packs.failure());
         }
-        let (mut rest, mut checks, mut bytes) = (page.entries.as_slice(), Vec::new(), 0);
+        let mut rest = page.entries.as_slice();
+        let mut checks = Vec::new();
+        let mut bytes = 0;
         while !rest.is_empty() && bytes < STEP_BYTES {
             let (batch, behind) = first_batch(rest);
             checks.push(async move { copies.check(batch, CheckDepth::Hash).await.map(|bad| (batch.len(), bad)) });
             bytes += batch.iter().map(|(_, row)| hash_cost(row)).sum::<u64>();
             rest = behind;
         }
-        let (mut checks, mut checked, mut bad) = (stream::iter(checks).buffered(SIDE_BY_SIDE), 0, Vec::new());
+        let mut checks = stream::iter(checks).buffered(SIDE_BY_SIDE);
+        let mut checked = 0;
+        let mut bad = Vec::new();
         while bad.len() < STEP_REPAIRS
             && let Some((blocks, found)) = checks.try_next().await?
         {

@@ -138,7 +138,8 @@ impl ScrubState {
     /// Fills in the scrub's part of a node's health.
     pub(crate) fn report(&self, health: &mut NodeHealth) {
         let kept = &self.kept;
-        (health.damaged, health.repaired) = (self.damaged, self.repaired);
+        health.damaged = self.damaged;
+        health.repaired = self.repaired;
         health.unrepairable = kept.unrepairable.len() as u64;
         let may_lack_others = self.may_lack_unknown();
         health.lacks_copies =
@@ -187,14 +188,17 @@ impl ScrubState {
     /// Begins the search that is due, or continues the one that an error has interrupted. Returns its position.
     pub(crate) const fn begin_search(&mut self) -> Option<Multihash> {
         if self.is_search_due {
-            (self.is_search_due, self.is_searching, self.search_after) = (false, true, None);
+            self.is_search_due = false;
+            self.is_searching = true;
+            self.search_after = None;
         }
         self.search_after
     }
 
     /// Moves the search to `next`, or ends it.
     pub(crate) const fn advance_search(&mut self, next: Option<Multihash>) {
-        (self.is_searching, self.search_after) = (next.is_some(), next);
+        self.is_searching = next.is_some();
+        self.search_after = next;
     }
 
     /// Adds the state of an earlier process. A pass for damage at this start takes precedence.
@@ -214,7 +218,8 @@ impl ScrubState {
 
     /// The pass to work on, which begins here if one is due.
     pub(crate) fn pass(&mut self, now: u64) -> Option<ScrubPass> {
-        let (kept, period) = (&mut self.kept, self.policy.period);
+        let kept = &mut self.kept;
+        let period = self.policy.period;
         let is_urgent = |pass: &ScrubPass| pass.kind != PassKind::Periodic;
         // A last pass in the future means that the clock was wrong.
         let age = kept.last.and_then(|(begun, _)| now.checked_sub(begun)).unwrap_or(u64::MAX);
@@ -222,7 +227,8 @@ impl ScrubState {
         // postpones the search only until the list is empty.
         let listed_max = if kept.pass.as_ref().is_some_and(is_urgent) { 0 } else { LISTED_MAX - 1 };
         if kept.has_overflowed && kept.unrepairable.len() <= listed_max {
-            (kept.has_overflowed, self.unlisted) = (false, Some(BTreeSet::new()));
+            kept.has_overflowed = false;
+            self.unlisted = Some(BTreeSet::new());
             kept.note_damage();
             self.is_search_due = true;
         } else if kept.pass.is_none() && period.is_some_and(|period| period.as_secs().max(1) <= age) {

@@ -44,9 +44,11 @@ async fn cluster_over(
     blocks: usize,
     wrap: impl Fn(Arc<dyn BlockStore>) -> Arc<dyn BlockStore>,
 ) -> (Vec<Node>, Vec<Arc<MemoryStore>>) {
-    let (network, incarnation) = (Network::new(), Incarnation::from_bytes([1; 16]));
+    let network = Network::new();
+    let incarnation = Incarnation::from_bytes([1; 16]);
     let ids = || (1..=members).map(NodeId);
-    let (mut nodes, mut stores) = (Vec::new(), Vec::new());
+    let mut nodes = Vec::new();
+    let mut stores = Vec::new();
     for node in ids() {
         let boot = BootNonce(node.0);
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
@@ -92,7 +94,8 @@ async fn lost_blocks_delay_no_repair_and_are_listed_until_put_or_deleted() {
 #[tokio::test(crate = "virtual_time")]
 async fn blocks_that_are_deleted_during_their_repair_stay_deleted() {
     let (nodes, stores) = cluster(2, 40).await;
-    let (node, names) = (&nodes[0], (0..40).map(name).collect::<Vec<_>>());
+    let node = &nodes[0];
+    let names = (0..40).map(name).collect::<Vec<_>>();
     assert!(names.iter().all(|name| stores[0].damage(name)));
     assert!(names.iter().step_by(2).all(|name| stores[1].damage(name)));
     node.set_scrub_policy(ScrubPolicy::default());
@@ -141,7 +144,8 @@ async fn short_steps_over_many_bad_copies_skip_no_block() {
     let (nodes, stores) = cluster(1, 100).await;
     assert!(!nodes[0].health().await.lacks_copies);
     assert!((0..100).all(|number| stores[0].damage(&name(number))));
-    let (mut cursor, mut steps) = (nodes[0].scrub_now().cursor(), Vec::new());
+    let mut cursor = nodes[0].scrub_now().cursor();
+    let mut steps = Vec::new();
     while let Some(from) = cursor {
         let mut run = nodes[0].scrub_from(from);
         steps.push(run.step().await.expect("checked").expect("a step").unrepairable.len());
@@ -208,7 +212,8 @@ fn a_pass_is_due_after_the_period_or_when_the_clock_went_back() {
         [(Some(50), 149, false), (Some(50), 150, true), (Some(50), 99, true), (None, 150, false)]
     {
         let mut state = ScrubState::new();
-        (state.policy.period, state.kept.last) = (period.map(Duration::from_secs), Some((100, 120)));
+        state.policy.period = period.map(Duration::from_secs);
+        state.kept.last = Some((100, 120));
         assert_eq!(state.pass(now).is_some(), is_due, "{period:?} {now}");
     }
 }
@@ -218,7 +223,8 @@ fn the_digest_covers_the_lost_blocks_beyond_the_list_in_any_order() {
     let name = |number: usize| Multihash::of(HashCode::Blake3, &number.to_le_bytes());
     let losing = |numbers: &mut dyn Iterator<Item = usize>| {
         let mut state = ScrubState::new();
-        (state.is_search_due, state.is_repairing_log) = (false, false);
+        state.is_search_due = false;
+        state.is_repairing_log = false;
         for name in numbers.map(name) {
             state.found(name);
             state.settle(name, CopyVerdict::Bad);
@@ -245,8 +251,10 @@ fn the_digest_covers_the_lost_blocks_beyond_the_list_in_any_order() {
 #[test]
 fn the_digest_of_the_list_is_reported_only_if_no_other_block_may_be_missing() {
     let digest = |lost: &[usize], change: fn(&mut ScrubState)| {
-        let (mut state, mut health) = (ScrubState::new(), NodeHealth::default());
-        (state.is_search_due, state.is_repairing_log) = (false, false);
+        let mut state = ScrubState::new();
+        let mut health = NodeHealth::default();
+        state.is_search_due = false;
+        state.is_repairing_log = false;
         state.kept.unrepairable = lost.iter().copied().map(name).collect();
         change(&mut state);
         state.report(&mut health);
@@ -261,7 +269,10 @@ fn the_digest_of_the_list_is_reported_only_if_no_other_block_may_be_missing() {
         |it| it.kept.has_overflowed = true,
         |it| it.found(name(3)),
         |it| it.is_repairing_log = true,
-        |it| (it.is_repairing_log, it.log_lacks) = (true, Some(vec![name(3)])),
+        |it| {
+            it.is_repairing_log = true;
+            it.log_lacks = Some(vec![name(3)]);
+        },
     ];
     for doubt in doubts {
         assert_eq!(digest(&[1, 2], doubt), None);

@@ -18,7 +18,9 @@ const SECOND: Duration = Duration::from_secs(1);
 #[tokio::test(start_paused = true)]
 async fn a_crash_drops_the_tasks_of_one_process_at_once() {
     run(0, async {
-        let (process, held, other) = (SimulatedProcess::new(0), Rc::new(()), spawn(sleep(2 * SECOND)));
+        let process = SimulatedProcess::new(0);
+        let held = Rc::new(());
+        let other = spawn(sleep(2 * SECOND));
         let observer = Rc::downgrade(&held);
         let parent = process.spawn(async { spawn(async move { (held, pending::<()>().await).1 }).await });
         sleep(SECOND).await;
@@ -80,7 +82,8 @@ async fn a_panic_ends_the_run() {
 
 #[tokio::test]
 async fn outside_of_a_simulation_work_waits_on_its_own_thread() {
-    let ((ask, asked), (respond, response)) = (oneshot::channel(), oneshot::channel());
+    let (ask, asked) = oneshot::channel();
+    let (respond, response) = oneshot::channel();
     let work = || async {
         let (wake, woken) = oneshot::channel();
         ask.send(wake).unwrap();

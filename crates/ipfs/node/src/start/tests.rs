@@ -81,7 +81,8 @@ impl Kept {
 
 /// The configuration of node 1 under `incarnation`, in a cluster of its own.
 pub(crate) fn single_node_config(cluster: u8, incarnation: u8) -> NodeConfig {
-    let (node, incarnation) = (NodeId(1), Incarnation::from_bytes([incarnation; 16]));
+    let node = NodeId(1);
+    let incarnation = Incarnation::from_bytes([incarnation; 16]);
     let identity = Identity { cluster: ClusterId::from_bytes([cluster; 16]), node, incarnation, boot: BootNonce(1) };
     NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]))
 }
@@ -180,7 +181,8 @@ async fn bounds_that_contradict_each_other_are_refused() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_anything_else() {
     let network = Network::new();
-    let (two, incarnation) = (NodeId(2), Incarnation::from_bytes([2; 16]));
+    let two = NodeId(2);
+    let incarnation = Incarnation::from_bytes([2; 16]);
     let mut config = single_node_config(1, 1);
     config.genesis = Membership::of_voters([(NodeId(1), config.identity.incarnation), (two, incarnation)]);
     let started = Kept::nothing().start_on(&network, config).await;
@@ -218,7 +220,8 @@ async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_
 #[tokio::test(crate = "virtual_time")]
 async fn a_change_of_members_beyond_the_limit_is_not_begun() {
     let network = Network::new();
-    let (two, incarnation) = (NodeId(2), Incarnation::from_bytes([2; 16]));
+    let two = NodeId(2);
+    let incarnation = Incarnation::from_bytes([2; 16]);
     let mut config = single_node_config(1, 1);
     config.genesis = Membership::of_voters([(NodeId(1), config.identity.incarnation), (two, incarnation)]);
     let node = Kept::nothing().start_on(&network, config).await.expect("it starts from nothing");

@@ -38,9 +38,15 @@ impl RunningFetch<'_> {
 
     /// Fetches blocks and the absent blocks below them, depth first. Blocks that arrive during a write share the next one.
     async fn descend(&self, mut frontier: Vec<DagNodeId>) -> Result<(), FetchOutcome> {
-        let (mut getting, mut arrived, mut storing) = (FuturesUnordered::new(), Vec::new(), FuturesUnordered::new());
-        let (mut linking, mut under_way, mut length) = (FuturesUnordered::new(), HashSet::new(), FIRST_LENGTH);
-        let (mut lacking, mut next_look, mut has_news) = (0, Instant::now() + MISSING_POLL_PERIOD, false);
+        let mut getting = FuturesUnordered::new();
+        let mut arrived = Vec::new();
+        let mut storing = FuturesUnordered::new();
+        let mut linking = FuturesUnordered::new();
+        let mut under_way = HashSet::new();
+        let mut length = FIRST_LENGTH;
+        let mut lacking = 0;
+        let mut next_look = Instant::now() + MISSING_POLL_PERIOD;
+        let mut has_news = false;
         loop {
             // Blocks that nobody has take no place from the others.
             while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX) + lacking
@@ -79,7 +85,8 @@ impl RunningFetch<'_> {
                     arrived.push(ReceivedBlock { dag_node, fetched, links });
                 }
                 () = sleep_until(next_look), if !getting.is_empty() => {
-                    (lacking, next_look) = (self.source.lacking().min(LACKING_MAX), Instant::now() + MISSING_POLL_PERIOD);
+                    lacking = self.source.lacking().min(LACKING_MAX);
+                    next_look = Instant::now() + MISSING_POLL_PERIOD;
                     // Only the pin knows the links that were forgotten, or are below blocks that were present.
                     if under_way.len() <= lacking && frontier.is_empty() && linking.is_empty() {
                         // The watch and the leader take steps too, and may have found further blocks.

@@ -133,7 +133,8 @@ impl<'a> RunningFetch<'a> {
 
     pub(super) fn moved(&self) {
         let mut progress = self.progress.lock();
-        (progress.at, progress.obstacle) = (Instant::now(), None);
+        progress.at = Instant::now();
+        progress.obstacle = None;
     }
 
     /// Notes a failure of the cluster, and waits a moment.

@@ -89,7 +89,9 @@ impl UnfinishedFetch {
         expected: Option<&Self>,
         job: Option<&Self>,
     ) -> Result<(), ReferenceError> {
-        let (name, expected, target) = (label(format!("{JOBS}{pin}")), expected.map(record), job.map(record));
+        let name = label(format!("{JOBS}{pin}"));
+        let expected = expected.map(record);
+        let target = job.map(record);
         node.change_reference(ReferenceChange { name, expected, target }).await.map(drop)
     }
 }
@@ -149,7 +151,8 @@ impl FetchNotes {
     ) -> Result<(), ReferenceError> {
         let gone = self.records.keys().filter(|name| name.starts_with(prefix) && !new.contains_key(*name));
         let changes = gone.chain(new.keys()).filter_map(|name| {
-            let (expected, target) = (self.records.get(name).cloned(), new.get(name).cloned());
+            let expected = self.records.get(name).cloned();
+            let target = new.get(name).cloned();
             let name = Label::new(format!("{NOTES}{}/{name}", self.pin)).ok()?;
             (expected != target).then(|| node.change_reference(ReferenceChange { name, expected, target }))
         });

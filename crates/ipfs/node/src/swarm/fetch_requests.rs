@@ -131,7 +131,9 @@ impl PinSet {
         if !self.node.fetches() {
             return Err(FetchError::Off);
         }
-        let (pins, root, options) = (self.clone(), root.clone(), options.clone());
+        let pins = self.clone();
+        let root = root.clone();
+        let options = options.clone();
         let ordering = runtime::spawn(async move {
             let root = pins.prepare_root(&root).await.map_err(PinError::from)?;
             let new = new_pin(root, &options)?;
@@ -222,7 +224,8 @@ impl PinSet {
 }
 
 async fn take_job(node: &Node, pin: PinId, payer: Option<(String, TokenUsage)>) -> Result<(), PinError> {
-    let (me, mut known) = (node.shared.identity.node, None::<UnfinishedFetch>);
+    let me = node.shared.identity.node;
+    let mut known = None::<UnfinishedFetch>;
     for _ in 0..ATTEMPTS_MAX {
         let job = match known.clone() {
             Some(job) => UnfinishedFetch { node: me, repeats: job.repeats.wrapping_add(1), ..job },

@@ -22,8 +22,11 @@ use crate::task_handle::TaskHandle;
 
 /// Keeps a task for each job of this node, as far as there are places.
 pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
-    let (attachment, me) = (&node.shared.swarm, node.shared.identity.node);
-    let (mut tasks, mut running, mut after) = (FuturesUnordered::<TaskHandle<_>>::new(), BTreeSet::new(), None);
+    let attachment = &node.shared.swarm;
+    let me = node.shared.identity.node;
+    let mut tasks = FuturesUnordered::<TaskHandle<_>>::new();
+    let mut running = BTreeSet::new();
+    let mut after = None;
     let mut looks = interval(POLL_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -43,7 +46,8 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
         }
         for pin in found {
             if running.len() < RUNNING_MAX && running.insert(pin) {
-                let (node, config) = (node.clone(), config.clone());
+                let node = node.clone();
+                let config = config.clone();
                 let task = runtime::spawn(async move {
                     fetch(&node, &config, pin).await;
                     pin
@@ -111,7 +115,8 @@ pub(crate) async fn beat(node: &Node) {
 
 /// Takes the jobs of silent members. The earlier member ends its task when it sees the change.
 pub(crate) async fn take_over(node: &Node) {
-    let (me, mut silence) = (node.shared.identity.node, StalledFetchDetector::of(SILENCE));
+    let me = node.shared.identity.node;
+    let mut silence = StalledFetchDetector::of(SILENCE);
     loop {
         sleep(POLL_PERIOD).await;
         let take = async |(pin, job): (PinId, UnfinishedFetch)| {

@@ -80,7 +80,8 @@ impl KeyRequestRouter {
 
     /// Registers a request. Requests whose callers have given up are forgotten.
     pub(crate) fn expect(&self, peer: NodeId, number: u64) -> oneshot::Receiver<KeyResponse> {
-        let ((sender, response), mut waiting) = (oneshot::channel(), self.waiting.lock());
+        let (sender, response) = oneshot::channel();
+        let mut waiting = self.waiting.lock();
         waiting.retain(|_, sender| !sender.is_closed());
         waiting.insert((peer, number), sender);
         response

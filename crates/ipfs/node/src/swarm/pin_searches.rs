@@ -33,7 +33,8 @@ impl PinSearches {
         multihash: Multihash,
     ) -> Result<bool, ReadError> {
         for (permits, reads_max) in self.lanes.clone() {
-            let (permit, blocks) = (permits.acquire_owned().await, Arc::clone(blocks));
+            let permit = permits.acquire_owned().await;
+            let blocks = Arc::clone(blocks);
             let search = reader.look_up(Consistency::Local, move |rows| {
                 // The search outlives a caller that leaves.
                 let _index = permit;

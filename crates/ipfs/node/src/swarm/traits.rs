@@ -158,7 +158,8 @@ impl Publishing {
         if self.sequence.is_some_and(|sequence| sequence > 1 << 62) {
             return Err(SwarmErrorKind::Invalid.because("the sequence number of a record is 2^62 at most"));
         }
-        let (least, most) = (Duration::from_secs(60), Duration::from_secs(10 * 366 * 86_400));
+        let least = Duration::from_secs(60);
+        let most = Duration::from_secs(10 * 366 * 86_400);
         if (least..=most).contains(&self.lifetime) && self.ttl <= most {
             return Ok(());
         }
@@ -169,7 +170,8 @@ impl Publishing {
 
 impl Default for Publishing {
     fn default() -> Self {
-        let (lifetime, ttl) = (Duration::from_secs(48 * 3_600), Duration::from_secs(300));
+        let lifetime = Duration::from_secs(48 * 3_600);
+        let ttl = Duration::from_secs(300);
         Self { lifetime, ttl, sequence: None, allows_offline: false }
     }
 }

@@ -14,7 +14,8 @@ use crate::swarm::fetch_records::{FetchNotes, TextNoteKind, UnfinishedFetch};
 impl RunningFetch<'_> {
     /// Lets the pin follow a long descent, reports a standstill, and ends the fetch at the timeout or a denied root.
     pub(super) async fn watch(&self) -> FetchOutcome {
-        let (mut held, mut reported) = (None, None);
+        let mut held = None;
+        let mut reported = None;
         loop {
             sleep(WATCH_PERIOD).await;
             match self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
@@ -61,7 +62,8 @@ impl RunningFetch<'_> {
 
     /// Takes steps if the pin can go on. `held` is the number of the pin's blocks at the last call.
     async fn move_pin(&self, held: &mut Option<u64>) -> Result<(), FetchOutcome> {
-        let (pins, has_stored) = (self.node.pin_set(), core::mem::take(&mut self.progress.lock().has_stored));
+        let pins = self.node.pin_set();
+        let has_stored = core::mem::take(&mut self.progress.lock().has_stored);
         match pins.state(self.pin).await {
             Ok(PinState::Complete) => return Err(FetchOutcome::Complete),
             Ok(PinState::Gone) => return Err(FetchOutcome::Gone),

@@ -36,8 +36,10 @@ async fn a_task_that_panics_or_ends_stops_the_node_with_its_name() {
 
 #[tokio::test]
 async fn the_stop_waits_until_an_aborted_task_has_dropped_its_values() {
-    let (node, value) = (started().await, Arc::new(()));
-    let (tasks, held) = (NodeTasks::new(node.shared.driver.clone(), &node.shared.writer.closing), Arc::clone(&value));
+    let node = started().await;
+    let value = Arc::new(());
+    let tasks = NodeTasks::new(node.shared.driver.clone(), &node.shared.writer.closing);
+    let held = Arc::clone(&value);
     tasks.spawn("holder", pending().map(move |()| drop(held)));
     tasks.abort();
     tasks.tracker.end(async {}).await;

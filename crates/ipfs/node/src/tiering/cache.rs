@@ -65,7 +65,8 @@ struct RangeRequest {
 
 impl Default for BucketReadCache {
     fn default() -> Self {
-        let (capacity, ahead) = (Semaphore::new(UNDER_WAY_KIB_MAX as usize), Arc::new(Semaphore::new(AHEAD_KIB_MAX)));
+        let capacity = Semaphore::new(UNDER_WAY_KIB_MAX as usize);
+        let ahead = Arc::new(Semaphore::new(AHEAD_KIB_MAX));
         Self { state: Mutex::default(), budget: capacity, ahead }
     }
 }
@@ -138,7 +139,8 @@ impl BucketReadCache {
         stall_timeout: Duration,
         work: impl Future<Output = T>,
     ) -> Option<T> {
-        let (mut work, begun) = (pin!(work), Instant::now());
+        let mut work = pin!(work);
+        let begun = Instant::now();
         loop {
             if let Ok(done) = timeout_at(end, &mut work).await {
                 return Some(done);
@@ -156,7 +158,8 @@ impl BucketReadCache {
     pub(crate) fn is_silent(&self, read_bytes: u64) -> bool {
         let mut state = self.state.lock();
         if state.silent_at != Some(read_bytes) {
-            (state.silent_at, state.probe) = (None, None);
+            state.silent_at = None;
+            state.probe = None;
         }
         state.silent_at.is_some()
     }
@@ -180,7 +183,9 @@ impl BucketReadCache {
         let allowance = |block: &RangeRequest| (block.range.end - block.range.start) * 9 / 8 + HEAD_BYTES_MAX;
         let mut wanted = wanted.into_iter().peekable();
         while let Some(first) = wanted.next() {
-            let (pack, start, mut allowed) = (first.pack.id, first.range.start, allowance(&first));
+            let pack = first.pack.id;
+            let start = first.range.start;
+            let mut allowed = allowance(&first);
             let mut run = vec![first];
             while let Some(next) = wanted.next_if(|next| {
                 next.pack.id == pack && next.range.end - start <= (allowed + allowance(next)).min(REQUEST_BYTES_MAX)
@@ -194,7 +199,10 @@ impl BucketReadCache {
 
     async fn fetch(self: Arc<Self>, mut run: Vec<RangeRequest>) {
         let Some((first, last)) = run.first().zip(run.last()) else { return };
-        let (prefix, pack, start, end) = (first.prefix.clone(), first.pack, first.range.start, last.range.end);
+        let prefix = first.prefix.clone();
+        let pack = first.pack;
+        let start = first.range.start;
+        let end = last.range.end;
         let read = tokio::select! {
             biased;
             _ = join_all(run.iter_mut().map(|block| block.reply.closed())) => return,
@@ -214,11 +222,12 @@ impl BucketReadCache {
         pack: &PackRecord,
         range: Range<u64>,
     ) -> Result<Option<Bytes>, ColdError> {
-        let (begun, kib) =
-            (Instant::now(), ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, UNDER_WAY_KIB_MAX));
+        let begun = Instant::now();
+        let kib = ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, UNDER_WAY_KIB_MAX);
         let _capacity = self.budget.acquire_many(kib as u32).await;
         let progress = |_: usize| {
-            let (mut state, now) = (self.state.lock(), Instant::now());
+            let mut state = self.state.lock();
+            let now = Instant::now();
             state.moved_at = Some(now);
             if begun + BRISK_TIME_MAX < now {
                 state.slow_at = Some(now);

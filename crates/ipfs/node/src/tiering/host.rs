@@ -45,9 +45,11 @@ pub(crate) struct ColdHost {
 impl ColdHost {
     /// Runs until the node stops.
     pub(crate) async fn run_tiering_tasks(self) {
-        let (mut roles, bucket) = (runtime::task_roles(self.reader.driver.roles()), Arc::clone(&self.reader.bucket));
+        let mut roles = runtime::task_roles(self.reader.driver.roles());
+        let bucket = Arc::clone(&self.reader.bucket);
         let fence = Arc::clone(&self.reader.removal_fence);
-        let (writer, tasks) = (self.writer.clone(), TieringTasks::new(Arc::new(self), Arc::clone(&bucket.gauge)));
+        let writer = self.writer.clone();
+        let tasks = TieringTasks::new(Arc::new(self), Arc::clone(&bucket.gauge));
         let lead = async {
             while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
                 tokio::select! {
@@ -68,7 +70,8 @@ impl ColdHost {
     }
 
     fn parts(&self, since: Option<LogIndex>) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
-        let ((sender, mut parts), held) = (mpsc::channel(1), (self.reader.rows.clone(), self.work_token.clone()));
+        let (sender, mut parts) = mpsc::channel(1);
+        let held = (self.reader.rows.clone(), self.work_token.clone());
         // The thread ends with the stream.
         runtime::spawn_blocking_async(move || async move {
             let held = held;

@@ -21,8 +21,10 @@ impl BlockReader {
 
     /// Waits while uploads go on, and then a while for the eviction. The store decides whether the put fits.
     pub(crate) async fn wait_for_space(&self) {
-        let (gauge, begun) = (&self.bucket.gauge, Instant::now());
-        let (enough, mut paced_at) = (gauge.local_bytes().saturating_sub(RELIEF_BYTES), begun);
+        let gauge = &self.bucket.gauge;
+        let begun = Instant::now();
+        let enough = gauge.local_bytes().saturating_sub(RELIEF_BYTES);
+        let mut paced_at = begun;
         while enough < gauge.local_bytes() && begun.elapsed() < WAIT_MAX {
             let policy = *self.bucket.policy.lock();
             if self.paces_puts() {

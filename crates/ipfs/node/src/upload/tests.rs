@@ -88,7 +88,8 @@ async fn delayed_garbage_is_over_the_limit_only_beyond_sixteen_quotas_and_the_sh
     let (node, mut update) = (node().await, OwnerUpdate::default());
     update.quota = Some(Some(1_200));
     node.set_owner(None, alice(), update).await.unwrap();
-    let (_foreign, owner) = (node.open_import().await.unwrap(), alice());
+    let _foreign = node.open_import().await.unwrap();
+    let owner = alice();
     for quotas in 0..17 {
         assert_ne!(node.waste_level(&owner, 0).await.unwrap(), WasteLevel::GarbageOverLimit);
         let failed = upload(&node, UploadKind::Unpinned, (4 * quotas..4 * quotas + 4).map(block).collect()).await;

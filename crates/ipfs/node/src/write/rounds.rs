@@ -127,7 +127,8 @@ impl WriteRounds {
     pub(crate) fn start(peer_round_trip: PeerRoundTrip) -> Self {
         let (callers, mut queue) = mpsc::channel::<(usize, oneshot::Sender<Arc<RoundGuard>>)>(ITEMS_MAX);
         runtime::spawn(async move {
-            let (mut pacer, mut gathered) = (RoundPacer::new(peer_round_trip), Vec::new());
+            let mut pacer = RoundPacer::new(peer_round_trip);
+            let mut gathered = Vec::new();
             while pacer.gather(&mut queue, &mut gathered, |(writes, _)| *writes).await.is_some() {
                 let round = Arc::new(pacer.begin(gathered.iter().map(|(writes, _)| writes).sum()));
                 round.unstarted.store(gathered.len(), Ordering::Release);

@@ -285,7 +285,8 @@ impl CommandWriter {
         let puts = puts + self.limits.puts_max.saturating_sub(self.puts.available_permits());
         let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
         let factor = runtime::load_factor();
-        let (puts, bytes) = (puts * factor, bytes * factor * factor);
+        let puts = puts * factor;
+        let bytes = bytes * factor * factor;
         let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes);
         (bytes_max / factor as u32).min(self.limits.inline_bytes_max)
     }
@@ -298,7 +299,9 @@ impl CommandWriter {
     ) -> BoxFuture<'a, Result<CompletedWrite, WriteError>> {
         Box::pin(async move {
             // Held until the write is over.
-            let (mut _permit, mut _round, mut _hold) = (None, None, None);
+            let mut _permit = None;
+            let mut _round = None;
+            let mut _hold = None;
             let timer = &self.put_timer;
             loop {
                 let begun = Instant::now();
@@ -418,7 +421,8 @@ impl CommandWriter {
         name: &Multihash,
         begun: Instant,
     ) -> (Option<Result<(), PutFailure>>, NodeView) {
-        let (op, usual_time) = (open.op, self.limits.request_timeout.saturating_sub(begun.elapsed()));
+        let op = open.op;
+        let usual_time = self.limits.request_timeout.saturating_sub(begun.elapsed());
         let responded = tokio::select! {
             biased;
             responded = open.outcome() => responded,
@@ -583,8 +587,8 @@ async fn propose_batches(
         if callers.is_empty() {
             continue;
         }
-        let (proposer, round) =
-            (Arc::clone(&proposer), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
+        let proposer = Arc::clone(&proposer);
+        let round = pacer.begin(before - gathered.iter().map(writes).sum::<usize>());
         runtime::spawn(async move {
             let inlined: Vec<Block> = callers.iter_mut().filter_map(|caller| caller.inlined.take()).collect();
             runtime::report(|| TaskEvent::Proposes {

@@ -188,8 +188,10 @@ mod tests {
     use crate::client::status::NodeStatus;
 
     fn sample() -> MemberReport {
-        let (cluster, incarnation) = (ClusterId::from_bytes([1; 16]), Incarnation::from_bytes([2; 16]));
-        let (node, release) = (NodeId(3), "r".to_owned());
+        let cluster = ClusterId::from_bytes([1; 16]);
+        let incarnation = Incarnation::from_bytes([2; 16]);
+        let node = NodeId(3);
+        let release = "r".to_owned();
         let status = NodeStatus { cluster, node, incarnation, release, uptime_ms: 4, groups: Vec::new() };
         MemberReport {
             clock: Some(5),

@@ -61,13 +61,15 @@ pub fn can_stop_named(seen: &ClusterObservations, node: NodeId, committed: LogIn
         );
         return StopVerdict::NotNow(vec![reason]);
     }
-    let (accepts_full, accepts_lost) = (!is_needed_for_space(seen, leader, node), all_lack_the_same(seen, leader));
+    let accepts_full = !is_needed_for_space(seen, leader, node);
+    let accepts_lost = all_lack_the_same(seen, leader);
     let counts = |problem: &&HealthProblem| {
         let is_accepted = (accepts_full && matches!(problem.kind, ProblemKind::DiskFull(_)))
             || (accepts_lost && matches!(problem.kind, ProblemKind::Unrepairable(_)));
         !is_accepted
     };
-    let (mut fit, mut reasons) = (Vec::new(), Vec::new());
+    let mut fit = Vec::new();
+    let mut reasons = Vec::new();
     for other in voters(leader).filter(|other| *other != node) {
         let label = names.label(other);
         let mut own: Vec<String> =

@@ -98,7 +98,8 @@ pub(crate) const fn store_problem(store: StoreHealth, free_bytes: Option<u64>) -
 /// The number of blocks that a member far behind has, and that of the cluster; `None` if the member is close.
 #[must_use]
 pub fn catch_up(seen: &ClusterObservations, node: NodeId) -> Option<(u64, u64)> {
-    let (report, ahead) = (seen.report(node)?, seen.newest()?.group()?);
+    let report = seen.report(node)?;
+    let ahead = seen.newest()?.group()?;
     let own = report.group()?;
     let entries = ahead.last_applied.index.0.saturating_sub(own.last_applied.index.0);
     let bytes = ahead.block_bytes.saturating_sub(own.block_bytes);
@@ -118,7 +119,8 @@ fn cut_off(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem>
     };
     let mut lists: Vec<_> = settled.clone().map(|report| (report, unreached(report))).collect();
     lists.sort_by_key(|(_, peers)| Reverse(peers.len()));
-    let (mut found, mut pairs) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut pairs = Vec::new();
     for (report, mut peers) in lists {
         let node = report.status.node;
         peers.retain(|peer| !pairs.contains(&(*peer, node)));
@@ -154,8 +156,10 @@ pub fn catalog_fault(seen: &ClusterObservations) -> Option<String> {
     }
     let mut firsts = BTreeMap::new();
     members(seen, seen.view()?).find_map(|report| {
-        let (node, group) = (report.status.node, report.group()?);
-        let (index, totals) = (group.last_applied.index, [group.blocks, group.block_bytes]);
+        let node = report.status.node;
+        let group = report.group()?;
+        let index = group.last_applied.index;
+        let totals = [group.blocks, group.block_bytes];
         let (first, expected) = *firsts.entry(index).or_insert((node, totals));
         (expected != totals).then(|| {
             format!(

@@ -204,7 +204,8 @@ impl NextStep {
 
     /// Commands get ids, which are never ambiguous.
     fn write(&self, f: &mut impl fmt::Write, names: &NodeNames) -> fmt::Result {
-        let (label, listed) = (|node: &NodeId| names.label(*node), |nodes: &[NodeId]| names.list(nodes));
+        let label = |node: &NodeId| names.label(*node);
+        let listed = |nodes: &[NodeId]| names.list(nodes);
         match self {
             Self::StartCluster => f.write_str("Start the nodes, or check the network"),
             Self::StartVoters(nodes) => write!(f, "Start or reconnect {}. {RECOVER}", listed(nodes)),

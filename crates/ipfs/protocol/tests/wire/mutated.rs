@@ -50,9 +50,12 @@ fn mutated_dag_requests_and_responses_round_trip() {
     let requests = operations.map(|operation| DagRequest { position: AT, operation });
     round_trips(requests, |request| request.encode(), DagRequest::decode_parts);
 
-    let (mut row, mut rows) = (PinRow::new(root(), PinExtent::Recursive), PinRows::default());
-    (row.owner, row.expires) = (Some("o".into()), Some(7));
-    (rows.pins, rows.next) = (vec![row], Some("a".into()));
+    let mut row = PinRow::new(root(), PinExtent::Recursive);
+    let mut rows = PinRows::default();
+    row.owner = Some("o".into());
+    row.expires = Some(7);
+    rows.pins = vec![row];
+    rows.next = Some("a".into());
     let results = [DagResult::PinRows(rows), DagResult::PinRefused { reason: "r".into() }];
     let responses = results.map(|result| DagResponse::Success { position: AT, result });
     round_trips(responses, |response| response.encode(), DagResponse::decode_parts);

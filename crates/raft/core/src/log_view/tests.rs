@@ -57,7 +57,8 @@ proptest! {
     ) {
         let genesis = ChainDigest::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &Membership::default());
         let mut model = Model { genesis, heads: Vec::new(), anchor: 0 };
-        let (mut committed, mut held_from) = (0, 1);
+        let mut committed = 0;
+        let mut held_from = 1;
         let mut view = LogView::new(model.point(0), model.point(0), Vec::new(), &[], tail_entries_max);
         for change in changes {
             match change {

@@ -13,7 +13,8 @@ fn matched(term: u64, match_index: u64) -> Message {
 }
 
 fn heartbeat_reply(term: u64) -> Message {
-    let (round, last_durable) = (ReadRound(1), LogIndex(0));
+    let round = ReadRound(1);
+    let last_durable = LogIndex(0);
     Message::HeartbeatReply(HeartbeatReply { term: Term(term), round, waiting_for: None, last_durable })
 }
 

@@ -40,7 +40,8 @@ impl Raft {
         let committed = self.member.take_committed();
         let state = self.state();
         let membership = self.take_membership();
-        let (outbox, issued) = (&mut self.member.outbox, self.member.durability.issued());
+        let outbox = &mut self.member.outbox;
+        let issued = self.member.durability.issued();
         let has_changed = self.told_state != state;
         let is_idle = persist.is_none() && committed.is_none() && membership.is_none() && !has_changed;
         if is_idle && outbox.has_nothing_due(issued) {

@@ -10,7 +10,8 @@ use super::solo::{OTHER, PEER, SELF, Solo, append};
 use crate::{Config, Input, LogPoint, Raft};
 
 const fn heartbeat(term: u64, commit: u64) -> Message {
-    let (commit, held_by_all) = (LogIndex(commit), LogIndex::ZERO);
+    let commit = LogIndex(commit);
+    let held_by_all = LogIndex::ZERO;
     Message::Heartbeat(Heartbeat { term: Term(term), round: ReadRound(1), commit, held_by_all })
 }
 

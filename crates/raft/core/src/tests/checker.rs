@@ -28,7 +28,9 @@ impl Cluster {
     pub(super) fn check_member(&mut self, id: NodeId) {
         let node = &self.nodes[&id];
         let raft = node.raft.as_ref().expect("the node is up");
-        let (term, role, commit) = (raft.term(), raft.role(), raft.commit_index());
+        let term = raft.term();
+        let role = raft.role();
+        let commit = raft.commit_index();
         assert!(node.commit_seen <= commit, "the commit index of {id:?} fell");
         // An installed snapshot comes into view with its batch.
         let in_view = raft.status().anchor.index <= node.view.anchor.position.index;
@@ -126,7 +128,8 @@ impl Cluster {
 
     /// The configuration in force is the newest in the log, committed or not.
     pub(super) fn check_active_membership(&self, id: NodeId) {
-        let (view, status) = (&self.node(id).view, self.raft(id).status());
+        let view = &self.node(id).view;
+        let status = self.raft(id).status();
         if status.last != view.last().position {
             return;
         }

@@ -512,7 +512,8 @@ impl Cluster {
     /// Reads the entries of a range, as many as fit, and sends them.
     fn fill(&mut self, id: NodeId, range: &AppendRange) {
         let view = &self.node(id).view;
-        let (mut heads, mut bytes) = (Vec::new(), 0);
+        let mut heads = Vec::new();
+        let mut bytes = 0;
         for index in range.prev.index.0 + 1..=range.last.0 {
             let head = view.head(LogIndex(index)).expect("a range names entries that were handed out");
             bytes += u64::from(head.body_bytes);

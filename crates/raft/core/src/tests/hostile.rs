@@ -50,7 +50,8 @@ impl UnknownPeer {
             _ => LogPoint { position: self.position(), chain: self.chain(solo) },
         };
         let mut heads: Vec<EntryHead> = Vec::new();
-        let (mut chain, mut position) = (prev.chain, prev.position);
+        let mut chain = prev.chain;
+        let mut position = prev.position;
         for _ in 0..self.0.below(4) {
             let term = if is_valid { Term(position.term.0 + self.0.below(2)) } else { self.term() };
             let index = if self.0.permille(950) { position.index.next() } else { self.index() };
@@ -105,22 +106,26 @@ impl UnknownPeer {
                 Message::AppendEntriesReply(AppendEntriesReply { term, stream, verdict })
             }
             4 => {
-                let (commit, held_by_all) = (self.index(), self.index());
+                let commit = self.index();
+                let held_by_all = self.index();
                 Message::Heartbeat(Heartbeat { term, round: ReadRound(self.number()), commit, held_by_all })
             }
             5 => {
                 let waiting = self.index();
                 let waiting_for = self.0.pick(&[None, None, Some(waiting)]);
-                let (round, last_durable) = (ReadRound(self.number()), self.index());
+                let round = ReadRound(self.number());
+                let last_durable = self.index();
                 Message::HeartbeatReply(HeartbeatReply { term, round, waiting_for, last_durable })
             }
             6 => {
-                let (stream, least) = (StreamEpoch(self.0.below(4)), self.position());
+                let stream = StreamEpoch(self.0.below(4));
+                let least = self.position();
                 let least_chain = solo.log.last().chain;
                 Message::InstallSnapshot(InstallSnapshot { term, stream, least, least_chain })
             }
             7 => {
-                let (stream, last) = (StreamEpoch(self.0.below(4)), self.position());
+                let stream = StreamEpoch(self.0.below(4));
+                let last = self.position();
                 Message::InstallSnapshotReply(InstallSnapshotReply { term, stream, last })
             }
             _ => Message::TimeoutNow(TimeoutNow { term, last: self.position() }),
@@ -151,7 +156,8 @@ impl UnknownPeer {
                 Input::InstallSnapshot(Snapshot { point, membership, membership_index: LogIndex::ZERO })
             }
             _ => {
-                let (group, number) = (GroupId(self.0.below(2) as u32), PersistNumber(u64::MAX));
+                let group = GroupId(self.0.below(2) as u32);
+                let number = PersistNumber(u64::MAX);
                 Input::Persisted(PersistTicket::new(group, number).redeem())
             }
         }

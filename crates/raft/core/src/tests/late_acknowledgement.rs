@@ -20,7 +20,8 @@ pub(super) fn a_leader_hears_of_what_it_lost(seed: u64) {
     }
     let leader = cluster.leader().expect("three elect one");
     let mut followers = all.into_iter().filter(|node| *node != leader);
-    let (far, near) = (followers.next().expect("two follow"), followers.next().expect("two follow"));
+    let far = followers.next().expect("two follow");
+    let near = followers.next().expect("two follow");
     cluster.propose(leader, &[10]);
     // Only the far follower gets the entry, and the entry becomes durable only there.
     take(&mut cluster, |envelope| envelope.to == far).into_iter().for_each(|envelope| cluster.deliver(envelope));

@@ -34,7 +34,9 @@ pub(super) fn a_candidate_gives_its_disk_the_time_that_a_vote_takes() {
     }
     let granted = |member: &Solo| {
         let request = member.last_vote_request().expect("it asks");
-        let (term, ballot, campaign) = (request.term, request.ballot, request.campaign);
+        let term = request.term;
+        let ballot = request.ballot;
+        let campaign = request.campaign;
         let verdict = VoteVerdict::Granted;
         (ballot, Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict }))
     };

@@ -171,7 +171,8 @@ fn t4_2_1_a_learner_is_promoted_only_when_it_has_caught_up() {
     let mut leader = leader();
     leader.change(add(NEW)).expect("nothing speaks against it");
     leader.acknowledge(PEER, 1, 2);
-    let (match_index, needed) = (LogIndex(0), LogIndex(1));
+    let match_index = LogIndex(0);
+    let needed = LogIndex(1);
     let refusal = ChangeRefusal::NotCaughtUp { node: NEW, match_index, needed };
     assert_eq!(leader.change(reconfigure(&[NEW], &[])), Err(refusal));
     leader.acknowledge(NEW, 1, 2);
@@ -433,7 +434,8 @@ fn a_removed_member_that_missed_its_removal_disturbs_nobody() {
     cluster.change(leader, reconfigure(&[], &[NEW]));
     run(&mut cluster, 20, &rest);
     assert_eq!(ids(&cluster.configuration().1.voters), [1, 2, 3]);
-    let (term, commit) = (cluster.raft(leader).term(), cluster.committed());
+    let term = cluster.raft(leader).term();
+    let commit = cluster.committed();
     for _ in 0..50 {
         let leader = cluster.leader().expect("somebody leads");
         cluster.propose(leader, &[10]);

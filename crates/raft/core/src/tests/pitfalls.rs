@@ -218,7 +218,9 @@ fn a_refused_pre_vote_spreads_the_higher_term() {
     let mut candidate = Solo::new(2, &[]);
     candidate.tick(30);
     let campaign = candidate.last_vote_request().expect("it asks").campaign;
-    let (term, ballot, verdict) = (Term(7), Ballot::PreVote, VoteVerdict::Refused);
+    let term = Term(7);
+    let ballot = Ballot::PreVote;
+    let verdict = VoteVerdict::Refused;
     candidate.hear(PEER, Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict }));
     assert_eq!((candidate.raft.role(), candidate.raft.term()), (Role::Follower, Term(7)));
 }
@@ -242,7 +244,8 @@ fn late_responses_to_a_campaign_that_is_over_do_not_count() {
     let old = member.last_vote_request().expect("it asks").campaign;
     member.tick(30);
     assert_eq!(member.raft.role(), Role::PreCandidate);
-    let (term, verdict) = (Term(1), VoteVerdict::Granted);
+    let term = Term(1);
+    let verdict = VoteVerdict::Granted;
     for campaign in [old, CampaignId(99)] {
         let reply = RequestVoteReply { term, ballot: Ballot::PreVote, campaign, verdict };
         member.hear(PEER, Message::RequestVoteReply(reply));

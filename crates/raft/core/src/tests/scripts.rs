@@ -145,7 +145,8 @@ impl Stage {
             }
             "deliver" => self.deliver(words.get(1).copied().unwrap_or("*"), words.get(2).copied().unwrap_or("*")),
             "lose" => {
-                let (from, to) = (words.get(1).copied().unwrap_or("*"), words.get(2).copied().unwrap_or("*"));
+                let from = words.get(1).copied().unwrap_or("*");
+                let to = words.get(2).copied().unwrap_or("*");
                 self.collect();
                 self.network.retain(|envelope| !runs(envelope, from, to));
             }

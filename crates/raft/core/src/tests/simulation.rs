@@ -198,10 +198,12 @@ impl Simulation {
         if append.heads.len() < 2 || !self.rng.permille(self.parameters.splitting) {
             return None;
         }
-        let (mut first, mut rest) = (append.clone(), append.clone());
+        let mut first = append.clone();
+        let mut rest = append.clone();
         rest.heads = first.heads.split_off(1 + self.rng.below(append.heads.len() as u64 - 1) as usize);
         let last = first.heads.last()?;
-        (rest.prev, rest.prev_chain) = (last.position, last.chain);
+        rest.prev = last.position;
+        rest.prev_chain = last.chain;
         let part = |append| Envelope { message: Message::AppendEntries(append), ..envelope.clone() };
         Some((part(first), part(rest)))
     }
@@ -256,7 +258,8 @@ impl Simulation {
 
     fn draw_load(&mut self) {
         let ids = self.cluster.ids();
-        let (id, parameters) = (self.rng.pick(&ids), self.parameters);
+        let id = self.rng.pick(&ids);
+        let parameters = self.parameters;
         if !self.is_awake(id) {
             return;
         }
@@ -341,7 +344,8 @@ impl Simulation {
     /// proposal reaches every running member, and a read is confirmed. Members may be farther apart, and disks slower,
     /// than the configured timeouts allow for.
     fn heal(&mut self) {
-        let (distance, persist) = (self.rng.pick(&[0, 0, 2, 6, 15]), self.rng.pick(&[1000, 1000, 100, 40]));
+        let distance = self.rng.pick(&[0, 0, 2, 6, 15]);
+        let persist = self.rng.pick(&[1000, 1000, 100, 40]);
         self.parameters = RunParameters { distance, persist, ..CALM };
         self.cut.clear();
         self.paused_until.clear();
@@ -519,7 +523,10 @@ fn the_same_seed_tells_the_same_story() {
 #[cfg(not(mutations))]
 #[test]
 fn a_cluster_under_random_faults_keeps_every_invariant_and_recovers() {
-    let (mut committed, mut installed, mut unneeded, mut demotions) = (0, 0, 0, 0);
+    let mut committed = 0;
+    let mut installed = 0;
+    let mut unneeded = 0;
+    let mut demotions = 0;
     let seeds = blockraft_test_inputs::rounds(15, 300);
     for seed in 1..=seeds {
         std::println!("seed {seed}");

@@ -161,7 +161,8 @@ impl Solo {
     /// Grants all vote requests to node 2, with the votes of all `peers`, until no request is left.
     fn grant_all(&mut self, peers: &[NodeId]) {
         while let Some(request) = self.last_vote_request() {
-            let (term, verdict) = (request.term, VoteVerdict::Granted);
+            let term = request.term;
+            let verdict = VoteVerdict::Granted;
             let reply = RequestVoteReply { term, ballot: request.ballot, campaign: request.campaign, verdict };
             self.said.clear();
             for peer in peers {
@@ -263,11 +264,15 @@ pub(super) fn request_vote(ballot: Ballot, term: u64, last: (u64, u64)) -> Messa
 }
 
 pub(super) fn heartbeat(term: u64, round: u64, commit: u64) -> Message {
-    let (term, round, commit) = (Term(term), ReadRound(round), LogIndex(commit));
+    let term = Term(term);
+    let round = ReadRound(round);
+    let commit = LogIndex(commit);
     Message::Heartbeat(Heartbeat { term, round, commit, held_by_all: LogIndex::ZERO })
 }
 
 pub(super) fn heartbeat_reply(term: u64, round: u64, last_durable: u64) -> Message {
-    let (term, round, last_durable) = (Term(term), ReadRound(round), LogIndex(last_durable));
+    let term = Term(term);
+    let round = ReadRound(round);
+    let last_durable = LogIndex(last_durable);
     Message::HeartbeatReply(HeartbeatReply { term, round, waiting_for: None, last_durable })
 }

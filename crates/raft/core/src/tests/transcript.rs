@@ -74,7 +74,8 @@ pub(super) fn batch(
 }
 
 pub(super) fn message(from: NodeId, to: NodeId, message: &Message) -> String {
-    let (name, term) = (message.name(), message.term());
+    let name = message.name();
+    let term = message.term();
     let rest = match message {
         Message::RequestVote(request) => {
             let transfer = if request.reason == CampaignReason::Transfer { ", asked to" } else { "" };

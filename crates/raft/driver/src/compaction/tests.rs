@@ -87,7 +87,8 @@ fn default_log(entries: u64, bytes: u64) -> Compaction {
 #[test]
 fn a_long_log_is_compacted_early_as_far_as_all_members_and_the_gate_allow() {
     for (last, bytes) in [(20_000, 1), (100, 1 << 20)] {
-        let (mut log, half) = (default_log(last, bytes), last / 2);
+        let mut log = default_log(last, bytes);
+        let half = last / 2;
         assert_eq!(log.early(1_000, reach(last, 1)), None, "a member is down");
         assert_eq!(log.early(1_000, reach(1, last)), None, "the log has the only copy of a payload");
         let early = log.early(1_000, reach(last, half));
@@ -102,7 +103,8 @@ fn a_long_log_is_compacted_early_as_far_as_all_members_and_the_gate_allow() {
 
 #[test]
 fn a_suggested_compaction_waits_for_a_lagging_member_but_not_for_ever() {
-    let (mut log, overdue) = (default_log(100, 10), 1_000 + CompactionPolicy::default().ticks_max);
+    let mut log = default_log(100, 10);
+    let overdue = 1_000 + CompactionPolicy::default().ticks_max;
     assert_eq!(log.suggested(1_000, reach(100, 5), Some(LogIndex(10))), None);
     assert_eq!(log.suggested(overdue - 1, reach(100, 5), Some(LogIndex(60))), None);
     assert_eq!(log.suggested(overdue, reach(9, 5), Some(LogIndex(60))), None, "the gate needs the entries");
@@ -151,7 +153,9 @@ fn a_full_log_can_always_be_compacted_below_its_limit() {
 #[test]
 fn a_step_is_as_small_as_the_load_allows() {
     for appended in [0, 1, 16] {
-        let (mut log, mut last, mut anchor) = (default_log(300, 1 << 20), 300, 0);
+        let mut log = default_log(300, 1 << 20);
+        let mut last = 300;
+        let mut anchor = 0;
         assert!(log.wants_flush(1, reach(300, 300), None) && log.flushed(reach(300, 300)).is_some());
         while let Some(through) = log.next_step(LogIndex(300)) {
             assert!(through.0 - anchor <= 4 + 2 * appended);

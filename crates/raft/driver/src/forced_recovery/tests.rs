@@ -62,11 +62,14 @@ fn a_lost_member_that_comes_back_gets_no_vote_and_is_not_listened_to() {
     log.recover([2, 3]);
     let mut raft = log.start();
     log.run_until_it_leads(&mut raft);
-    let (term, committed) = (raft.status().hard_state.term, raft.commit_index());
+    let term = raft.status().hard_state.term;
+    let committed = raft.commit_index();
     let last = Position { term: Term(700), index: LogIndex(800) };
-    let (campaign, reason) = (CampaignId(1), CampaignReason::Timeout);
+    let campaign = CampaignId(1);
+    let reason = CampaignReason::Timeout;
     let ask = |ballot| Message::RequestVote(RequestVote { term: last.term, ballot, campaign, reason, last });
-    let (round, commit) = (ReadRound(1), LogIndex(1));
+    let round = ReadRound(1);
+    let commit = LogIndex(1);
     let lead = Message::Heartbeat(Heartbeat { term: last.term, round, commit, held_by_all: LogIndex::ZERO });
     for message in [ask(Ballot::PreVote), ask(Ballot::Vote), lead] {
         raft.step(Input::Message { from: NodeId(2), message });
@@ -179,7 +182,8 @@ fn ids_that_cannot_be_lost_are_refused_by_name() {
     let node = NodeId(3);
     let lacking = Membership { removed_through: Some(node), ..voters([1, 2, 4]) };
     assert_eq!(refused(lacking, &[2, 3, 4]), Err(RecoveryRefusal::UnknownLost { node }));
-    let (node, known) = (NodeId(u64::MAX), NodeId(3));
+    let node = NodeId(u64::MAX);
+    let known = NodeId(3);
     assert_eq!(refused(voters([1, 2, 3]), &[2, 3, u64::MAX]), Err(RecoveryRefusal::ImplausibleLost { node, known }));
 }
 
@@ -303,8 +307,11 @@ impl Log {
 
     fn try_start(&self) -> Result<Raft, RestoreError> {
         let log = self.store.load(GROUP).unwrap().unwrap();
-        let (membership, membership_index, reader) = (self.born.clone(), LogIndex::ZERO, self.store.reader());
-        let (applied, node) = (log.anchor, SURVIVOR);
+        let membership = self.born.clone();
+        let membership_index = LogIndex::ZERO;
+        let reader = self.store.reader();
+        let applied = log.anchor;
+        let node = SURVIVOR;
         let persisted =
             PersistedState { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader };
         Raft::new(Config::default(), 1, restore(persisted).unwrap())

@@ -9,7 +9,8 @@ const fn role(role: Role, leader: Option<NodeId>) -> RoleStatus {
 
 #[test]
 fn a_batch_goes_to_who_leads_in_the_term_that_is_known() {
-    let (one, two) = (NodeId(1), NodeId(2));
+    let one = NodeId(1);
+    let two = NodeId(2);
     assert_eq!(ForwardRoute::of(one, role(Role::Leader, Some(one))), ForwardRoute::Here { term: Term(4) });
     assert_eq!(ForwardRoute::of(one, role(Role::Follower, Some(two))), ForwardRoute::To { leader: two, term: Term(4) });
     assert_eq!(ForwardRoute::of(one, role(Role::Candidate, None)), ForwardRoute::Nowhere);

@@ -16,22 +16,27 @@ fn members(nodes: &[u64]) -> Membership {
 }
 
 fn named(term: u64) -> Message {
-    let (term, round) = (Term(term), ReadRound(1));
+    let term = Term(term);
+    let round = ReadRound(1);
     Message::HeartbeatReply(HeartbeatReply { term, round, waiting_for: None, last_durable: LogIndex(900) })
 }
 
 fn acknowledged(term: u64, index: u64) -> Message {
-    let (term, verdict) = (Term(term), AppendVerdict::Matched { match_index: LogIndex(index) });
+    let term = Term(term);
+    let verdict = AppendVerdict::Matched { match_index: LogIndex(index) };
     Message::AppendEntriesReply(AppendEntriesReply { term, stream: StreamEpoch(1), verdict })
 }
 
 fn asks(ballot: Ballot) -> Message {
-    let (term, campaign, last) = (Term(9), CampaignId(1), Position::ZERO);
+    let term = Term(9);
+    let campaign = CampaignId(1);
+    let last = Position::ZERO;
     Message::RequestVote(RequestVote { term, ballot, campaign, reason: CampaignReason::Timeout, last })
 }
 
 fn grants(ballot: Ballot) -> Message {
-    let (term, campaign) = (Term(9), CampaignId(1));
+    let term = Term(9);
+    let campaign = CampaignId(1);
     Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict: VoteVerdict::Granted })
 }
 
@@ -77,7 +82,8 @@ fn a_vote_is_remembered_by_who_got_it() {
 
 #[test]
 fn unknown_peers_other_directories_and_those_who_left_are_not_remembered() {
-    let (mut witness, before) = (HighWaterMarks::default(), members(&[1, 2, 3]));
+    let mut witness = HighWaterMarks::default();
+    let before = members(&[1, 2, 3]);
     witness.heard(NodeId(1), peer(4, 1), &named(7), &before);
     witness.heard(NodeId(1), peer(3, 1), &named(7), &before);
     let wiped = Peer { incarnation: Incarnation::from_bytes([0xee; 16]), ..peer(3, 2) };
@@ -103,7 +109,8 @@ fn a_member_lacks_something_if_its_term_its_vote_or_in_that_term_its_log_is_behi
 #[test]
 fn a_leader_is_remembered_with_the_entries_that_all_hold_and_not_with_its_commit_index() {
     let beat = |commit, held_by_all| {
-        let (commit, held_by_all) = (LogIndex(commit), LogIndex(held_by_all));
+        let commit = LogIndex(commit);
+        let held_by_all = LogIndex(held_by_all);
         Message::Heartbeat(Heartbeat { term: Term(7), round: ReadRound(1), commit, held_by_all })
     };
     // A new member holds nothing, so the index in the heartbeats falls.

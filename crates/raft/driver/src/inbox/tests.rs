@@ -39,7 +39,8 @@ fn a_flood_of_peers_is_dropped_and_what_the_node_sends_itself_never_is() {
 fn a_quiet_item_keeps_its_place_and_wakes_no_thread() {
     let queue = queue();
     let ends_early = |wait: Duration| {
-        let (mut items, deadline) = (VecDeque::new(), Instant::now() + wait);
+        let mut items = VecDeque::new();
+        let deadline = Instant::now() + wait;
         queue.take(&mut items, deadline);
         assert!(matches!(items.front(), Some(InboxItem::Gate(1))));
         Instant::now() < deadline

@@ -21,7 +21,8 @@ async fn of_an_append_that_no_frame_may_hold_the_first_entries_are_sent() {
     assert_eq!(receiver.receive().await, Some(Incoming::Connected(peer(1))));
 
     let append = configurations(200);
-    let (heads, bodies) = (append.heads.clone(), vec![Bytes::new(); 200]);
+    let heads = append.heads.clone();
+    let bodies = vec![Bytes::new(); 200];
     let outbox = TransportOutbox::new(sender);
     let sent = outbox.send(NodeId(2), GroupId(0), Message::AppendEntries(append), bodies);
     assert_eq!(sent, SendOutcome::Queued);
@@ -43,8 +44,12 @@ fn an_append_that_never_leaves_is_noticed() {
 
 #[test]
 fn the_longest_header_of_one_command_fits_its_budget() {
-    let (term, index, prev_chain) = (Term(u64::MAX), LogIndex(u64::MAX), ChainDigest::from_bytes([255; 16]));
-    let (prev, stream, bytes) = (Position { term, index }, StreamEpoch(u64::MAX), 4 << 20);
+    let term = Term(u64::MAX);
+    let index = LogIndex(u64::MAX);
+    let prev_chain = ChainDigest::from_bytes([255; 16]);
+    let prev = Position { term, index };
+    let stream = StreamEpoch(u64::MAX);
+    let bytes = 4 << 20;
     let heads = vec![EntryHead::chained(prev_chain, prev, EntryKind::Command, bytes, BodyDigest::of(&[]))];
     let message = Message::AppendEntries(AppendEntries { term, stream, prev, prev_chain, heads, leader_commit: index });
     let bodies = vec![vec![0; bytes as usize].into()];
@@ -67,6 +72,7 @@ fn configurations(count: u64) -> AppendEntries {
         head
     });
     let heads = heads.collect();
-    let (prev, stream) = (Position::ZERO, StreamEpoch(1));
+    let prev = Position::ZERO;
+    let stream = StreamEpoch(1);
     AppendEntries { term: Term(1), stream, prev, prev_chain, heads, leader_commit: LogIndex::ZERO }
 }

@@ -32,7 +32,8 @@ fn times_are_exact_and_the_other_waits_fit_them() {
         ([1, 150, 86_400_000], 1, [864_000_000, 576_000_000, 172_800_000, 30]),
     ] {
         let config = timed(times).driver_config().unwrap();
-        let (core, time) = (config.replica.core.options(), |ticks: u32| u64::from(ticks) * tick);
+        let core = config.replica.core.options();
+        let time = |ticks: u32| u64::from(ticks) * tick;
         assert_eq!(config.tick, Duration::from_millis(tick));
         assert_eq!([core.heartbeat_ticks, core.election_ticks_min, core.election_ticks_max].map(time), times);
         let found = [

@@ -43,7 +43,8 @@ impl<G: AppendGate> Replica<G> {
         self.backpressure.full_since = self.is_log_nearly_full().then_some(since);
         let overdue = self.ticks_past_tolerance();
         if overdue.is_some_and(|ticks| ticks.is_multiple_of(REMINDER_TOLERANCES * self.reports.tolerance)) {
-            let (bytes, applied) = (self.compaction.bytes(), self.backlog.applied());
+            let bytes = self.compaction.bytes();
+            let applied = self.backlog.applied();
             self.effects.push(Effect::Alarm(Alarm::LogFull { bytes, applied }));
         }
         self.release_if_there_is_space();

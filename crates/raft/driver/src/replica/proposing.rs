@@ -19,7 +19,8 @@ impl<G: AppendGate> Replica<G> {
         }
         // The digest comes before the gate's check: a follower that finds the same digest has the checked bytes.
         let Some(head) = BodyHead::of(&body) else {
-            let (bytes, bytes_max) = (body.len() as u64, u64::from(u32::MAX));
+            let bytes = body.len() as u64;
+            let bytes_max = u64::from(u32::MAX);
             return self.refuse(ticket, NotProposed::TooLarge { bytes, bytes_max });
         };
         let proposal = Proposal { term, head, body };

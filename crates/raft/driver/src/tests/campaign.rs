@@ -167,7 +167,11 @@ impl Campaign {
 #[test]
 fn whatever_is_late_lost_or_repeated_members_apply_the_same_and_leases_end() {
     let seeds = rounds(20, 60);
-    let (mut applied, mut held, mut compactions, mut installed, mut unneeded) = (0, 0, 0, 0, 0);
+    let mut applied = 0;
+    let mut held = 0;
+    let mut compactions = 0;
+    let mut installed = 0;
+    let mut unneeded = 0;
     for seed in 1..=seeds {
         let mut campaign = Campaign::new(seed);
         let failed = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {

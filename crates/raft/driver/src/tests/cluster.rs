@@ -261,7 +261,8 @@ impl Node {
         gate: PayloadGate,
     ) -> Replica<PayloadGate> {
         let state = log.load(GROUP).unwrap().unwrap();
-        let (membership, membership_index) = (members.clone(), LogIndex::ZERO);
+        let membership = members.clone();
+        let membership_index = LogIndex::ZERO;
         let reader = log.reader();
         let persisted =
             PersistedState { node, group: GROUP, log: state, applied, membership, membership_index, reader: &*reader };
@@ -448,7 +449,9 @@ impl Node {
 
 impl Reading {
     fn read(&mut self, reader: &dyn LogReader) {
-        let (first, last, bytes_max) = (self.first, self.last, self.bytes_max);
+        let first = self.first;
+        let last = self.last;
+        let bytes_max = self.bytes_max;
         self.result.get_or_insert_with(|| reader.entries(GROUP, first, last, bytes_max));
     }
 

@@ -27,7 +27,8 @@ const LEADER: NodeId = NodeId(2);
 
 /// The entry after `before`, in term 1.
 fn next(before: Anchor, body: &'static str) -> Entry {
-    let (body, position) = (Bytes::from_static(body.as_bytes()), Position { term: Term(1), ..before.position });
+    let body = Bytes::from_static(body.as_bytes());
+    let position = Position { term: Term(1), ..before.position };
     let position = Position { index: position.index.next(), ..position };
     let head = EntryHead::chained(before.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
     Entry { head, body }
@@ -105,7 +106,8 @@ async fn two_logs_that_both_hold_together_stop_the_member_which_names_the_entry_
     // Intact bytes, but different from those that the group agreed on.
     let member = member(log_of(&["one", "changed"]), LogFaults::none());
     let first = anchor_of(&next(birth(&membership(3)), "one"));
-    let (ours, theirs) = (next(first, "changed"), next(first, "two"));
+    let ours = next(first, "changed");
+    let theirs = next(first, "two");
     let found = contradict(&member, first, core::slice::from_ref(&theirs)).await;
     assert_eq!((found.position, found.finding), (ours.head.position, LogCheckResult::Intact));
     assert_eq!((found.ours, found.theirs), (ours.head.chain, theirs.head.chain));
@@ -133,7 +135,8 @@ fn entries() -> [Entry; 2] {
 
 #[test]
 fn an_intact_log_is_believed_only_when_the_leader_contradicts_it_again() {
-    let (mut verification, entries) = (LogVerification::default(), entries());
+    let mut verification = LogVerification::default();
+    let entries = entries();
     let ours = entries[1].head.chain;
     assert!(look(&mut verification, ours, entries.to_vec()).is_none(), "the leader's own log may refuse it meanwhile");
     let found = look(&mut verification, ours, Vec::new());

@@ -105,7 +105,8 @@ pub(super) fn a_compaction_drops_a_few_megabytes_at_a_time() {
     group.boot(1, 1);
     group.run(100);
     (0..24).for_each(|_| group.write(1 << 20));
-    let (_response, mut log_bytes) = (group.leader().unwrap().try_propose(vec![0; 1].into()).unwrap(), vec![24 << 20]);
+    let _response = group.leader().unwrap().try_propose(vec![0; 1].into()).unwrap();
+    let mut log_bytes = vec![24 << 20];
     for _ in 0..30 {
         group.run(1);
         log_bytes.push(group.leader().unwrap().status().log_bytes);
@@ -142,8 +143,10 @@ struct Member {
 impl Group {
     fn of(voters: u8, stores: Stores) -> Self {
         let mut config = DriverConfig::default();
-        (config.replica.compaction.entries_max, config.replica.compaction.entries_kept) = (8, 4);
-        let (network, first) = (Network::new(), membership(voters.into()));
+        config.replica.compaction.entries_max = 8;
+        config.replica.compaction.entries_kept = 4;
+        let network = Network::new();
+        let first = membership(voters.into());
         let mut group = Self { network, first, config, stores, pump: deliver, disks: [].into(), members: [].into() };
         (1..=voters).for_each(|id| group.boot(id, id));
         group.run(200);

@@ -16,7 +16,8 @@ async fn proposals_are_applied_and_a_late_member_catches_up_from_the_log() {
     config.replica.recent_entries_max = 4;
     let trio = Trio::start_on(Threads::None, config);
     let leader = trio.leader().await;
-    let (handle, late) = (trio.handle(leader), trio.others(leader)[0]);
+    let handle = trio.handle(leader);
+    let late = trio.others(leader)[0];
     trio.isolate(late);
     let waiting: JoinSet<_> = (0..500).map(|_| handle.propose(body("many"))).collect();
     assert!(within(waiting.join_all()).await.iter().all(Result::is_ok));

@@ -20,7 +20,8 @@ fn commands_after(mut previous: Anchor, term: u64, bodies: &[&'static str]) -> V
     for body in bodies {
         let body = Bytes::from_static(body.as_bytes());
         let position = Position { term: Term(term), index: previous.position.index.next() };
-        let (bytes, digest) = (body.len() as u32, BodyDigest::of(&body));
+        let bytes = body.len() as u32;
+        let digest = BodyDigest::of(&body);
         let head = EntryHead::chained(previous.chain, position, EntryKind::Command, bytes, digest);
         let entry = Entry { head, body };
         previous = anchor_of(&entry);
@@ -121,7 +122,8 @@ fn an_append_is_cut_to_what_may_enter() {
 
 #[test]
 fn a_newer_term_voids_what_is_held() {
-    let (old, new) = (commands(1, &["a", "b"]), commands(2, &["x", "y", "z"]));
+    let old = commands(1, &["a", "b"]);
+    let new = commands(2, &["x", "y", "z"]);
     let mut node = Node::new(2, &membership(3), tight());
     ["a", "x", "y", "z"].into_iter().for_each(|body| node.step(payload(body)));
     node.step(append(&old, 0..2, 1, 1));

@@ -74,7 +74,8 @@ fn another_entry_applied_in_its_position_means_not_proposed_whatever_its_term() 
 #[test]
 fn an_entry_of_a_later_term_applied_before_its_position_means_not_proposed() {
     let mut table = Table::new();
-    let (mut lost, mut open) = (table.accept(3, 10), table.accept(4, 10));
+    let mut lost = table.accept(3, 10);
+    let mut open = table.accept(4, 10);
     table.apply(4, 9);
     assert_eq!(lost.try_recv().unwrap(), OVERWRITTEN);
     assert!(open.try_recv().is_err(), "an entry of the applied term may still follow");
@@ -83,7 +84,8 @@ fn an_entry_of_a_later_term_applied_before_its_position_means_not_proposed() {
 #[test]
 fn what_a_snapshot_covers_is_unknown_though_entries_of_later_terms_are_applied_behind_it() {
     let mut table = Table::new();
-    let (mut covered, mut behind) = (table.accept(1, 4), table.accept(1, 9));
+    let mut covered = table.accept(1, 4);
+    let mut behind = table.accept(1, 9);
     for (responder, error) in table.proposals.skip(LogIndex(6)) {
         responder.respond(Err(error));
     }
@@ -98,7 +100,8 @@ fn what_a_snapshot_covers_is_unknown_though_entries_of_later_terms_are_applied_b
 #[test]
 fn only_what_is_open_at_its_deadline_is_unknown() {
     let mut table = Table::new();
-    let (mut early, mut late) = (table.accept(3, 10), table.accept(3, 11));
+    let mut early = table.accept(3, 10);
+    let mut late = table.accept(3, 11);
     table.proposals.set_deadline(50);
     table.apply(3, 10);
     table.expire(49);

@@ -33,7 +33,8 @@ async fn a_quick_entry_waits_behind_a_slow_one_while_the_loop_goes_on() {
     let handle = trio.handle(leader);
     let first = within(handle.propose(body("first"))).await.unwrap().position.index;
     let applying = trio.members[&leader].applying.lock().await;
-    let (mut waiting, mut last) = (JoinSet::new(), first);
+    let mut waiting = JoinSet::new();
+    let mut last = first;
     for body in [Bytes::from_static(SLOW), body("quick")] {
         waiting.spawn(handle.propose(body));
         last = last.next();

@@ -109,8 +109,11 @@ fn bodies_of_another_term_never_leave_in_an_append() {
 
 #[test]
 fn an_entry_that_stays_damaged_is_read_ever_more_rarely_and_reported_once_a_minute() {
-    let (mut damage, index, last) = (Damage::default(), LogIndex(7), LogIndex(20));
-    let (mut reads, mut alarms) = (0, 0);
+    let mut damage = Damage::default();
+    let index = LogIndex(7);
+    let last = LogIndex(20);
+    let mut reads = 0;
+    let mut alarms = 0;
     for now in 0..60_000 {
         if damage.limit_read(now, NodeId(2), index, last).is_some() {
             reads += 1;
@@ -150,7 +153,8 @@ fn a_large_entry_before_the_range_doesnt_keep_the_range_from_being_read() {
         bytes_max: 12_000,
         leader_commit: LogIndex(3),
     };
-    let (mut ranges, nothing) = (PendingRanges::new(birth), BodyCache::new(0, 0));
+    let mut ranges = PendingRanges::new(birth);
+    let nothing = BodyCache::new(0, 0);
     let mut plan = ranges.plan(range, &nothing, LogIndex(3));
     for _ in 0..3 {
         plan = match plan {

@@ -9,7 +9,9 @@ use crate::tests::cluster::{GROUP, birth, membership};
 fn restored(log: LogState, applied: Anchor) -> Result<HardState, RestoreFailure> {
     let mut store = MemoryDisk::new().open();
     store.create_group(GROUP, birth(&membership(3))).unwrap();
-    let (membership, membership_index, reader) = (membership(3), LogIndex::ZERO, store.reader());
+    let membership = membership(3);
+    let membership_index = LogIndex::ZERO;
+    let reader = store.reader();
     restore(PersistedState {
         node: NodeId(1),
         group: GROUP,

@@ -16,7 +16,8 @@ use crate::tests::cluster::{GROUP, membership};
 fn repeated_offers_of_a_snapshot_raise_one_alarm() {
     let born = RestoredState::born(NodeId(1), ClusterId::from_bytes([9; 16]), GROUP, membership(3));
     let mut replica = Replica::new(ReplicaOptions::default(), 1, born, OpenGate).unwrap();
-    let (least, least_chain) = (Position { term: Term(1), index: LogIndex(9) }, ChainDigest::from_bytes([0; 16]));
+    let least = Position { term: Term(1), index: LogIndex(9) };
+    let least_chain = ChainDigest::from_bytes([0; 16]);
     let offer = InstallSnapshot { term: Term(1), stream: StreamEpoch(1), least, least_chain };
     for is_first in [true, false] {
         replica.step(Event::Received { from: NodeId(2), message: Message::InstallSnapshot(offer), bodies: Vec::new() });

@@ -233,7 +233,8 @@ async fn beyond_the_queue_callers_wait_or_are_refused_and_a_dropped_call_gives_i
 
 /// Repeats the request until `to` leads, since `to` may not be ready at first.
 async fn hand_over(trio: &Trio, from: NodeId, to: NodeId) -> Term {
-    let (mut roles, term) = (trio.handle(to).roles(), trio.handle(from).roles().borrow().term);
+    let mut roles = trio.handle(to).roles();
+    let term = trio.handle(from).roles().borrow().term;
     // A former leader may not have heard of its successor yet.
     let has_succeeded = |status: RoleStatus| status.role == Role::Leader && term < status.term;
     within(async {
@@ -252,7 +253,8 @@ async fn hand_over(trio: &Trio, from: NodeId, to: NodeId) -> Term {
 async fn what_waited_for_capacity_in_one_term_never_enters_the_log_in_another() {
     let trio = Trio::start(DriverConfig { proposals_max: 1, ..config_with_long_timeouts() });
     let leader = trio.leader().await;
-    let (handle, other) = (trio.handle(leader), trio.others(leader)[0]);
+    let handle = trio.handle(leader);
+    let other = trio.others(leader)[0];
     within(handle.propose(body("shared"))).await.unwrap();
     let term = handle.roles().borrow().term;
     let applying = trio.members[&leader].applying.lock().await;
@@ -290,8 +292,10 @@ async fn a_leader_that_shuts_down_passes_over_a_dead_voter_with_the_whole_log() 
         DriverConfig { handover_ticks_max: 1_000, ..with_election_ticks(ELECTION_TICKS) },
     );
     let old = trio.leader().await;
-    let (handle, others) = (trio.handle(old), trio.others(old));
-    let (live, dead) = (others[0], others[1]);
+    let handle = trio.handle(old);
+    let others = trio.others(old);
+    let live = others[0];
+    let dead = others[1];
     let index = within(handle.propose(body("shared"))).await.unwrap().position.index;
     let mut status = handle.watch_status();
     let holds_all =

@@ -23,7 +23,8 @@ fn alone() -> Node {
 #[test]
 fn a_proposal_waits_for_its_payload_and_enters_once_it_is_here() {
     let mut node = alone();
-    let (early, late) = (Bytes::from_static(b"early"), Bytes::from_static(b"late"));
+    let early = Bytes::from_static(b"early");
+    let late = Bytes::from_static(b"late");
     node.step(Event::Propose { ticket: ProposalTicket(1), term: None, body: late.clone() });
     node.announce(early.clone());
     node.step(Event::Propose { ticket: ProposalTicket(2), term: None, body: early });

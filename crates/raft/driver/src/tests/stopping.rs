@@ -90,7 +90,8 @@ fn a_reader_of_the_log_that_panics_tells_whoever_asked() {
     let inbox = Arc::new(Inbox::<(), ()>::new(1, 1));
     let (jobs, waiting) = mpsc::channel();
     let request = RangeRead(1);
-    let (first, last) = (LogIndex(1), LogIndex(2));
+    let first = LogIndex(1);
+    let last = LogIndex(2);
     let client = Arc::<Inbox<(), ()>>::clone(&inbox);
     jobs.send(ReadJob { group: GROUP, request, first, last, bytes_max: 1, client }).unwrap();
     assert!(thread::spawn(move || log_thread::read(&PanickingReader, &waiting)).join().is_err());

@@ -137,7 +137,8 @@ impl Trio {
     }
 
     pub(super) fn start_on(threads: Threads, config: DriverConfig) -> Self {
-        let (network, membership) = (Network::new(), membership(3));
+        let network = Network::new();
+        let membership = membership(3);
         let disks = (1..=3).map(|id| (NodeId(id), new_disk(GROUP, &membership))).collect();
         let mut trio = Self { network, members: BTreeMap::new(), disks, membership, config, threads, boots: 0 };
         // Member 1 campaigns on its first tick, so the others must be there by then.
@@ -172,7 +173,8 @@ impl Trio {
             }
         };
         let state_machine = Echo::at(birth(&self.membership));
-        let (applying, on_thread) = (Arc::clone(&state_machine.applying), Arc::clone(&state_machine.on_thread));
+        let applying = Arc::clone(&state_machine.applying);
+        let on_thread = Arc::clone(&state_machine.on_thread);
         let next_flush = Arc::clone(&state_machine.next_flush);
         let parts = DriverParts {
             node,

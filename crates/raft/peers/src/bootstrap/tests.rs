@@ -21,7 +21,8 @@ fn last_verdict(own: u8, rounds: &[&[(u8, BootstrapResponse)]]) -> BootstrapDeci
 #[test]
 fn only_the_first_member_founds_and_only_after_two_equal_rounds_of_all() {
     let all: &[_] = &[(1, empty(1)), (2, empty(2)), (3, empty(3))];
-    let (some, wiped): (_, &[_]) = (&all[..2], &[(2, empty(2)), (3, empty(9))]);
+    let some = &all[..2];
+    let wiped: &[_] = &[(2, empty(2)), (3, empty(9))];
     assert_eq!(last_verdict(1, &[all, all]), BootstrapDecision::Found([1, 2, 3].map(|id| (id, volume(id))).into()));
     let waits = BootstrapDecision::AwaitMembers { copies: Vec::new() };
     assert_eq!(last_verdict(2, &[all, all]), waits);

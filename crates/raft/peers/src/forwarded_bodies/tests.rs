@@ -15,7 +15,8 @@ use super::{ForwardedBodies, OMITTED_BYTES_MIN};
 #[test]
 fn the_sender_restores_the_append_from_its_own_memory() {
     let [leader, sender] = pair();
-    let (own, arrived) = (large(1), large(1));
+    let own = large(1);
+    let arrived = large(1);
     let _sent = [sender.sent(1, &large(3)), sender.sent(2, &own)];
     let _received = leader.received(SENDER, &arrived);
     let whole = append(&[large(2), arrived, Bytes::new()]);
@@ -29,7 +30,8 @@ fn the_sender_restores_the_append_from_its_own_memory() {
 #[test]
 fn a_body_is_omitted_once_and_only_for_the_sender_of_an_open_forward() {
     let [leader, _] = pair();
-    let (body, small) = (large(1), large(1).slice(1..));
+    let body = large(1);
+    let small = large(1).slice(1..);
     let omits = |to, body: &Bytes| {
         let whole = append(core::slice::from_ref(body));
         frame_for(to, &leader, &whole) != raft::encode(&[whole]).unwrap()
@@ -92,7 +94,8 @@ fn large(byte: u8) -> Bytes {
 }
 
 fn append(bodies: &[Bytes]) -> RaftMessage {
-    let (term, prev_chain) = (Term(5), ChainDigest::from_bytes([9; 16]));
+    let term = Term(5);
+    let prev_chain = ChainDigest::from_bytes([9; 16]);
     let mut chain = prev_chain;
     let heads = bodies.iter().zip(11..).map(|(body, index)| {
         let position = Position { term, index: LogIndex(index) };

@@ -210,7 +210,8 @@ async fn notices_for(process: Peer, network: &Network, ours: &GuardedTransport) 
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_meets_a_clone_first_lets_the_original_wait_until_the_clone_has_exited() {
     let network = Network::new();
-    let (original, clone) = (Peer { boot: BootNonce(2), ..peer(2) }, peer(2));
+    let original = Peer { boot: BootNonce(2), ..peer(2) };
+    let clone = peer(2);
     let [ours, _first] = pair(&network, 1);
     let ours = guarded(ours, None);
     let mut connected = notices_for(clone, &network, &ours).await.0;

@@ -13,7 +13,8 @@ use super::{LOOK_INTERVAL, keep_marks, marks_of, read};
 /// The marks of a node after node 2 refused to vote for it in `term`.
 fn witness(term: u64) -> HighWaterMarks {
     let peer = Peer { node: NodeId(2), incarnation: Incarnation::from_bytes([2; 16]), boot: BootNonce(1) };
-    let (term, campaign) = (Term(term), CampaignId(1));
+    let term = Term(term);
+    let campaign = CampaignId(1);
     let refusal = RequestVoteReply { term, ballot: Ballot::Vote, campaign, verdict: VoteVerdict::Refused };
     let mut witness = HighWaterMarks::default();
     let members = Membership::of_voters([(peer.node, peer.incarnation)]);

@@ -83,7 +83,8 @@ async fn a_node_that_hears_a_leader_does_not_end_as_removed() {
 #[tokio::test(start_paused = true)]
 async fn a_node_without_a_leader_believes_a_majority_at_once_and_doubts_one_peer() {
     let (known, roles) = third(None);
-    let (removed, by) = (IdentityRefusal::Removed, NodeId(1));
+    let removed = IdentityRefusal::Removed;
+    let by = NodeId(1);
     let perhaps = Some((ExitReason::PerhapsRemoved { by }, 15));
     assert_eq!(ended_by(&known, &roles, &[(1, removed)]).await, perhaps);
     assert_eq!(
@@ -105,7 +106,8 @@ async fn a_later_start_ends_this_one_and_a_peer_that_knows_another_directory_doe
 
 #[tokio::test(start_paused = true)]
 async fn a_node_without_members_admits_all_and_takes_no_peer_for_a_majority() {
-    let (known, roles) = (KnownMembers::new(Membership::of_voters([])), watch::Sender::new(led_by(None)));
+    let known = KnownMembers::new(Membership::of_voters([]));
+    let roles = watch::Sender::new(led_by(None));
     assert_eq!(known.admit(peer(1, 1)), Ok(()));
     assert_eq!(ended_by(&known, &roles, &[]).await, None);
     let ended = ended_by(&known, &roles, &[(1, IdentityRefusal::Removed)]).await;
@@ -125,7 +127,8 @@ async fn a_node_learns_which_peer_takes_it_for_another() {
 #[test]
 fn of_two_processes_of_one_member_the_earlier_is_refused_once_the_later_takes_part() {
     let members = Membership::of_voters([peer(1, 1), peer(2, 2)].map(|peer| (peer.node, peer.incarnation)));
-    let (known, starts) = (KnownMembers::new(members), Arc::new(CloneDetector::default()));
+    let known = KnownMembers::new(members);
+    let starts = Arc::new(CloneDetector::default());
     let [earlier, later] = [1, 2].map(|boot| Peer { boot: BootNonce(boot), ..peer(2, 2) });
     assert_eq!(known.admit(earlier), Ok(()), "nothing was heard yet");
     known.set_clone_detector(Arc::clone(&starts));
@@ -156,7 +159,8 @@ fn a_removed_member_is_refused_once_its_removal_is_committed_and_not_before() {
 
 #[tokio::test(start_paused = true)]
 async fn a_fenced_node_keeps_running_only_while_it_reaches_a_quorum() {
-    let ((known, roles), network) = (third(None), Network::new());
+    let (known, roles) = third(None);
+    let network = Network::new();
     let second = network.endpoint(peer(2, 2));
     let transport: Arc<dyn Transport> = Arc::new(network.endpoint(peer(3, 3)));
     transport.set_peer(NodeId(2), Some(network.address()));

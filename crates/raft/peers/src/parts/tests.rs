@@ -59,7 +59,8 @@ fn parts_keep_their_golden_bytes() {
 fn parts_do_not_depend_on_where_the_bodies_of_their_frame_end() {
     let bodies = ["", "d", "", "", "efghijk", "lm", ""].map(Bytes::from).into();
     let frame = Frame { head: "abc".into(), bodies };
-    let (header, bytes) = (PartHeader { length: 13, ..HEADER }, frame.clone().into_contiguous());
+    let header = PartHeader { length: 13, ..HEADER };
+    let bytes = frame.clone().into_contiguous();
     for size in 1..=14 {
         let chunks = (0..).step_by(size).zip(bytes.chunks(size));
         let expected = chunks.map(|(offset, chunk)| (offset, PartHeader { offset, ..header }.encode(chunk)));
@@ -90,7 +91,8 @@ async fn only_a_frame_that_arrives_slowly_is_reported_at_both_ends() {
 #[tokio::test(start_paused = true)]
 async fn parts_that_do_not_continue_the_frame_are_ignored() {
     let [_sender, receiver] = pair();
-    let (first, rest) = (HEADER.encode(b"a"), PartHeader { offset: 1, ..HEADER });
+    let first = HEADER.encode(b"a");
+    let rest = PartHeader { offset: 1, ..HEADER };
     take(&receiver, SENDER, &first).unwrap();
     let wrong = [
         PartHeader { offset: 2, ..HEADER }.encode(b"c"),

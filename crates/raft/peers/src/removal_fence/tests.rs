@@ -72,7 +72,8 @@ async fn neither_time_nor_a_configuration_lifts_the_fence() {
 
 #[tokio::test(start_paused = true)]
 async fn reports_write_the_fence_until_it_is_stored_and_a_restart_restores_it() {
-    let ((fence, _driver), attempts) = (fence_of(3), Arc::new(Mutex::new(Vec::new())));
+    let (fence, _driver) = fence_of(3);
+    let attempts = Arc::new(Mutex::new(Vec::new()));
     let written = Arc::clone(&attempts);
     fence.restore(None, move |bytes| {
         let mut written = written.lock();
@@ -93,7 +94,8 @@ async fn reports_write_the_fence_until_it_is_stored_and_a_restart_restores_it() 
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_write_is_repeated_without_another_report_until_it_succeeds() {
-    let ((fence, _driver), attempts) = (fence_of(3), Arc::new(Mutex::new(0)));
+    let (fence, _driver) = fence_of(3);
+    let attempts = Arc::new(Mutex::new(0));
     let counted = Arc::clone(&attempts);
     fence.restore(None, move |_| {
         *counted.lock() += 1;

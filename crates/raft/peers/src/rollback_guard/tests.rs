@@ -101,10 +101,12 @@ async fn members_that_are_away_are_waited_for_so_long_and_no_longer() {
 #[tokio::test(start_paused = true)]
 async fn members_that_start_together_do_not_wait_for_each_other() {
     let network = Network::new();
-    let (one, two) = (Arc::new(network.endpoint(peer(1))), Arc::new(network.endpoint(peer(2))));
+    let one = Arc::new(network.endpoint(peer(1)));
+    let two = Arc::new(network.endpoint(peer(2)));
     one.set_peer(NodeId(2), Some(network.address()));
     let begun = Instant::now();
-    let (one, two) = (starting(one, 1, [2]), starting(two, 2, [1]));
+    let one = starting(one, 1, [2]);
+    let two = starting(two, 2, [1]);
     let (first, second) = tokio::join!(one.ask_all(TEST_TIMEOUT), two.ask_all(TEST_TIMEOUT));
     assert_eq!((first.unwrap(), second.unwrap()), ([NodeId(2)].into(), [NodeId(1)].into()));
     assert!(begun.elapsed() < Duration::from_millis(200), "{:?}", begun.elapsed());
@@ -151,11 +153,14 @@ async fn messages_without_end_do_not_hold_up_a_start() {
 
 #[test]
 fn a_pre_vote_supersedes_nobody_and_a_vote_does() {
-    let (term, campaign, reason) = (Term(6), CampaignId(1), CampaignReason::Timeout);
+    let term = Term(6);
+    let campaign = CampaignId(1);
+    let reason = CampaignReason::Timeout;
     let asks = |ballot| Message::RequestVote(RequestVote { term, ballot, campaign, reason, last: Position::ZERO });
     let responses = |ballot, verdict| Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict });
     let members = Membership::of_voters([1, 2, 3].map(|node| (NodeId(node), peer(node).incarnation)));
-    let (live, copy) = (peer(2), Peer { boot: BootNonce(99), ..peer(2) });
+    let live = peer(2);
+    let copy = Peer { boot: BootNonce(99), ..peer(2) };
     for (message, supersedes) in [
         (asks(Ballot::PreVote), false),
         (responses(Ballot::PreVote, VoteVerdict::Granted), false),
@@ -172,11 +177,14 @@ fn a_pre_vote_supersedes_nobody_and_a_vote_does() {
 
 #[test]
 fn a_copy_that_falls_behind_after_its_question_is_superseded_and_a_restart_is_not() {
-    let (ballot, campaign, reason) = (Ballot::Vote, CampaignId(1), CampaignReason::Timeout);
+    let ballot = Ballot::Vote;
+    let campaign = CampaignId(1);
+    let reason = CampaignReason::Timeout;
     let asks =
         |term| Message::RequestVote(RequestVote { term: Term(term), ballot, campaign, reason, last: Position::ZERO });
     let members = Membership::of_voters([1, 2, 3].map(|node| (NodeId(node), peer(node).incarnation)));
-    let (first, second) = (peer(2), Peer { boot: BootNonce(99), ..peer(2) });
+    let first = peer(2);
+    let second = Peer { boot: BootNonce(99), ..peer(2) };
     for (sender, term, superseded) in [
         (first, 7, [false, true]),
         (first, 6, [false, false]),

@@ -15,7 +15,8 @@ use crate::suite::probe::{Block, CheckResult, Presence, StoreUnderTest, small};
 
 /// One task overlaps the calls of a store that awaits, and threads overlap those of a store that blocks.
 pub(super) async fn check(factory: &mut impl StoreFactory) -> CheckResult {
-    let (store, kept) = (Arc::new(StoreUnderTest::create(factory).await?), [0, 1].map(small));
+    let store = Arc::new(StoreUnderTest::create(factory).await?);
+    let kept = [0, 1].map(small);
     store.put(&kept).await?;
     let (written, read, flushed) = join3(write(&store), read(&store, &kept), flush(&store)).await;
     written.and(read).and(flushed)?;
@@ -33,7 +34,8 @@ async fn on_threads<S: CidStore>(store: Arc<StoreUnderTest<S>>, kept: [Block; 2]
         Ok(())
     })?;
     let flusher = spawn(&store, |store| block_on(flush(store)))?;
-    let (written, flushed) = (write(&store).await, flusher.await);
+    let written = write(&store).await;
+    let flushed = flusher.await;
     drop(stop);
     let [read, flushed] =
         [reader.await, flushed].map(|sent| sent.unwrap_or_else(|_| Err("a call panicked".to_owned())));
@@ -65,7 +67,9 @@ fn spawn<S: CidStore>(
     store: &Arc<StoreUnderTest<S>>,
     work: impl FnOnce(&StoreUnderTest<S>) -> CheckResult + Send + 'static,
 ) -> CheckResult<oneshot::Receiver<CheckResult>> {
-    let (store, runtime, (sender, receiver)) = (Arc::clone(store), Handle::try_current().ok(), oneshot::channel());
+    let store = Arc::clone(store);
+    let runtime = Handle::try_current().ok();
+    let (sender, receiver) = oneshot::channel();
     let thread = thread::Builder::new().spawn(move || {
         let _entered = runtime.as_ref().map(Handle::enter);
         let result = work(&store);

@@ -120,7 +120,8 @@ fn raw_cid(code: u64, digest: &[u8]) -> Cid {
 
 /// Bytes that a store can't compress.
 pub(super) fn noise(seed: u64, length: usize) -> Bytes {
-    let (mut state, mut bytes) = ((seed * 2 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15), Vec::with_capacity(length + 8));
+    let mut state = (seed * 2 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let mut bytes = Vec::with_capacity(length + 8);
     while bytes.len() < length {
         state ^= state << 13;
         state ^= state >> 7;

@@ -24,14 +24,16 @@ pub(super) async fn round_trip(factory: &mut impl StoreFactory) -> CheckResult {
 
 pub(super) async fn batches(factory: &mut impl StoreFactory) -> CheckResult {
     let store = StoreUnderTest::create(factory).await?;
-    let (kept, batch) = ([small(0)], Vec::from_iter((1..=150).map(small)));
+    let kept = [small(0)];
+    let batch = Vec::from_iter((1..=150).map(small));
     store.put(&kept).await?;
     store.cycle(&batch).await?;
     store.expect(Present, &kept).await
 }
 
 pub(super) async fn empty_batches(factory: &mut impl StoreFactory) -> CheckResult {
-    let (store, kept) = (StoreUnderTest::create(factory).await?, [small(0)]);
+    let store = StoreUnderTest::create(factory).await?;
+    let kept = [small(0)];
     store.flush().await?;
     store.put(&kept).await?;
     store.cycle(&[]).await?;
@@ -39,7 +41,8 @@ pub(super) async fn empty_batches(factory: &mut impl StoreFactory) -> CheckResul
 }
 
 pub(super) async fn present_puts(factory: &mut impl StoreFactory) -> CheckResult {
-    let (store, blocks) = (StoreUnderTest::create(factory).await?, [0, 1, 2].map(small));
+    let store = StoreUnderTest::create(factory).await?;
+    let blocks = [0, 1, 2].map(small);
     store.put(&[small(1)]).await?;
     store.put(&blocks).await?;
     store.expect(Present, &blocks).await?;
@@ -49,7 +52,8 @@ pub(super) async fn present_puts(factory: &mut impl StoreFactory) -> CheckResult
 }
 
 pub(super) async fn absent_deletes(factory: &mut impl StoreFactory) -> CheckResult {
-    let (store, blocks) = (StoreUnderTest::create(factory).await?, [0, 1, 2].map(small));
+    let store = StoreUnderTest::create(factory).await?;
+    let blocks = [0, 1, 2].map(small);
     store.delete(&blocks).await?;
     store.put(&[small(1)]).await?;
     store.delete(&blocks).await?;
@@ -57,7 +61,8 @@ pub(super) async fn absent_deletes(factory: &mut impl StoreFactory) -> CheckResu
 }
 
 pub(super) async fn duplicates(factory: &mut impl StoreFactory) -> CheckResult {
-    let (store, blocks) = (StoreUnderTest::create(factory).await?, [0, 0, 1, 0, 2].map(small));
+    let store = StoreUnderTest::create(factory).await?;
+    let blocks = [0, 0, 1, 0, 2].map(small);
     store.cycle(&blocks).await?;
     store.put(&blocks).await?;
     store.delete(&[small(0)]).await?;
@@ -98,7 +103,8 @@ pub(super) async fn cid_kinds(factory: &mut impl StoreFactory) -> CheckResult {
 }
 
 pub(super) async fn any_codec(factory: &mut impl StoreFactory) -> CheckResult {
-    let (store, block) = (StoreUnderTest::create(factory).await?, small(0));
+    let store = StoreUnderTest::create(factory).await?;
+    let block = small(0);
     store.put(from_ref(&block)).await?;
     for codec in UNUSED_CODECS {
         store.has(&with_codec(codec, &block).0).await?;
@@ -107,7 +113,8 @@ pub(super) async fn any_codec(factory: &mut impl StoreFactory) -> CheckResult {
 }
 
 pub(super) async fn keys(factory: &mut impl StoreFactory) -> CheckResult {
-    let (store, block) = (StoreUnderTest::create(factory).await?, small(0));
+    let store = StoreUnderTest::create(factory).await?;
+    let block = small(0);
     store.put(from_ref(&block)).await?;
     let by_multihash = store.has(&with_codec(PRIVATE_CODEC, &block).0).await?;
     store.delete(from_ref(&block)).await?;
@@ -167,7 +174,8 @@ pub(super) async fn damage(factory: &mut impl StoreFactory) -> CheckResult {
 
 pub(super) async fn durability(factory: &mut impl StoreFactory) -> CheckResult {
     let mut store = StoreUnderTest::create(factory).await?;
-    let (kept, deleted) = ([small(0), raw(HashCode::Sha2_256, Bytes::new())], [small(1)]);
+    let kept = [small(0), raw(HashCode::Sha2_256, Bytes::new())];
+    let deleted = [small(1)];
     store.put(&kept).await?;
     // The second flush follows nothing but a delete.
     for (expected, unflushed) in [(Present, small(2)), (Absent, small(3)), (Present, small(4))] {

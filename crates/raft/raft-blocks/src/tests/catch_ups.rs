@@ -31,7 +31,8 @@ pub(super) async fn a_member_that_missed_one_percent_receives_those_blocks_and_t
         group.store(3).take_calls();
         group.start(3).await;
         group.until_missing(3, 0).await;
-        let (received, list) = (received_bytes(&group), 1_000 * 41);
+        let received = received_bytes(&group);
+        let list = 1_000 * 41;
         assert!((list + 10 * BYTES..=list + 12 * BYTES).contains(&received), "{received}");
         let calls = group.store(3).take_calls();
         assert_eq!((calls.put_blocks, calls.gets), (10, 0));
@@ -56,7 +57,8 @@ async fn a_new_member_fetches_from_all_members() {
 pub(super) async fn a_seeded_member_verifies_its_copy_and_fetches_the_rest() {
     for group in Group::of_both_kinds(3) {
         let mut group = group.started(50).await;
-        let (copy, store) = (group.store(1).blocks(), group.store(4));
+        let copy = group.store(1).blocks();
+        let store = group.store(4);
         store.replace(copy);
         store.damage(&cid(7));
         group.put(1, 50..53).await;

@@ -36,7 +36,8 @@ pub(super) fn encode(command: Change) -> Vec<u8> {
 
 /// The decoded put can't enter a log. If it is in one, the member stops before it stores any block of the batch.
 fn assert_refused(command: &[u8], refusal: InvalidBlock) {
-    let (wrong, (mut blocks, store)) = (decode(command).unwrap(), with([]));
+    let wrong = decode(command).unwrap();
+    let (mut blocks, store) = with([]);
     assert!(Snapshot::of_items([wrong.clone()]).write_to(&mut Vec::new()).is_err());
     let mut batch =
         (0..20).map(put).filter(|put| put.cid() != wrong.cid()).chain([wrong.clone()]).map(|put| (LogIndex(1), put));
@@ -83,7 +84,8 @@ pub(super) fn wrong_bytes_are_never_proposed_or_stored() {
         *command.last_mut().unwrap() ^= 1;
         assert_refused(&command, InvalidBlock::Mismatch);
     }
-    let (mut snapshot, (mut blocks, store)) = (bytes(with([12]).0.snapshot()), with([]));
+    let mut snapshot = bytes(with([12]).0.snapshot());
+    let (mut blocks, store) = with([]);
     *snapshot.last_mut().unwrap() ^= 1;
     assert!(restore(&mut blocks, &snapshot).is_err());
     store.assert_holds([]);
@@ -111,7 +113,8 @@ fn a_batch_has_the_effect_and_the_replies_of_its_commands_one_by_one() {
     for sequence in 0..256 {
         let commands =
             [0, 2, 4, 6].map(|shift| [put, delete][(sequence >> shift) & 1](((sequence >> shift) & 2) as u32));
-        let ((mut single, expected), (mut batched, store)) = (with([0]), with([0]));
+        let (mut single, expected) = with([0]);
+        let (mut batched, store) = with([0]);
         store.take_calls();
         let replies = batched.apply_batch(&mut commands.iter().map(|command| (LogIndex(1), command.clone()))).unwrap();
         assert_eq!(replies, commands.map(|command| single.apply(command)));
@@ -123,7 +126,8 @@ fn a_batch_has_the_effect_and_the_replies_of_its_commands_one_by_one() {
 #[test]
 pub(super) fn a_snapshot_holds_deleted_blocks_until_it_is_written() {
     let (mut blocks, store) = with([1, 2]);
-    let (expected, snapshot) = (bytes(blocks.snapshot()), blocks.snapshot());
+    let expected = bytes(blocks.snapshot());
+    let snapshot = blocks.snapshot();
     assert_eq!([delete(1), delete(2), put(2)].map(|command| blocks.apply(command)), [true; 3]);
     blocks.give_up_untracked().unwrap();
     blocks.delete_untracked([1, 2].map(cid)).unwrap();

@@ -41,7 +41,8 @@ async fn each_member_hashes_a_block_once() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_large_block_reaches_the_store_in_the_buffer_of_its_caller() {
-    let (mut group, buffer) = (Group::of(3, 0).await, Bytes::from(vec![7; 1 << 20]));
+    let mut group = Group::of(3, 0).await;
+    let buffer = Bytes::from(vec![7; 1 << 20]);
     for (length, is_shared) in [(256 << 10, true), (100, false)] {
         let cid = group[2].put(buffer.slice(..length)).await.unwrap();
         group.until_missing(2, 0).await;

@@ -13,9 +13,11 @@ use crate::tests::group::{Group, TEST_TIMEOUT, soon, until};
 use crate::tests::store::{Change, Cids, RAW, cid, cid_with};
 
 fn on_disk(size: u64) -> (Group, PathBuf) {
-    let (mut group, directory) = (Group::planned(size), tempfile::tempdir().unwrap());
+    let mut group = Group::planned(size);
+    let directory = tempfile::tempdir().unwrap();
     let backup = directory.path().join("backup");
-    (group.config.request_timeout, group.directory) = (TEST_TIMEOUT, Some(directory));
+    group.config.request_timeout = TEST_TIMEOUT;
+    group.directory = Some(directory);
     (group, backup)
 }
 
@@ -45,7 +47,8 @@ async fn directories_hold_no_blocks_and_damage_fails_no_transfer_or_backup() {
     });
     source[1].append_entries(puts.map(Result::unwrap)).await.unwrap();
     source[1].backup(&backup).await.unwrap();
-    let (blocks, stores) = (source.store(1).blocks(), [1, 2, 3].map(|id| group.store(id)));
+    let blocks = source.store(1).blocks();
+    let stores = [1, 2, 3].map(|id| group.store(id));
     let cids: Vec<&Cid> = blocks.keys().collect();
 
     group.start_with(1, Cids::durable(stores[0].clone()), |builder| builder.bootstrap_from(&backup)).await.unwrap();
@@ -76,7 +79,8 @@ async fn directories_hold_no_blocks_and_damage_fails_no_transfer_or_backup() {
 async fn a_shutdown_ends_a_snapshot_that_waits_for_a_repair_and_releases_the_store() {
     let (group, backup) = on_disk(2);
     let mut group = soon(group.started(3)).await;
-    let (store, node) = (group.store(1), group[1].clone());
+    let store = group.store(1);
+    let node = group[1].clone();
     store.damage(&cid(1));
     group.traffic.lock().loses_transfers = true;
     let backup = tokio::spawn(async move { node.backup(backup).await });

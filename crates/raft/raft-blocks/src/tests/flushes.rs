@@ -49,7 +49,8 @@ pub(super) fn a_block_is_not_stored_before_the_check_after_a_start_has_ended() {
 
 #[test]
 pub(super) fn the_table_is_not_written_if_the_flush_of_the_store_fails() {
-    let (store, table) = (Store::default(), MemoryTable::new());
+    let store = Store::default();
+    let table = MemoryTable::new();
     let mut blocks = Cids::on_disk(store.clone(), table.clone()).unwrap();
     assert!(blocks.apply(put(1)));
     store.fail(Some("flush"));

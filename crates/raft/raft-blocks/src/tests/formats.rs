@@ -85,7 +85,8 @@ fn a_list_on_disk_keeps_its_bytes() {
     database.request_table().unwrap().store(9, Some(b"r")).unwrap();
     database.commit(b"p").and_then(|()| database.sync()).unwrap();
     let row = |tag: u8| ([&[tag], &key(7)[1..]].concat(), Vec::new());
-    let (header, request) = ((vec![0], vec![1, 3, 1, 1, 0, 1, 1, b'p']), (vec![4, 0, 0, 0, 0, 0, 0, 0, 9], vec![b'r']));
+    let header = (vec![0], vec![1, 3, 1, 1, 0, 1, 1, b'p']);
+    let request = (vec![4, 0, 0, 0, 0, 0, 0, 0, 9], vec![b'r']);
     assert_eq!(table.view().scan(KeyRange { first: &[], end: &[255] }, 9).unwrap(), [header, row(1), row(2), request]);
 }
 
@@ -197,7 +198,8 @@ async fn repair_requests_and_responses_keep_their_bytes() {
     group.traffic.lock().frames = Some(Vec::new());
     let reads = group[1].read(|blocks| [7, 8].map(|number| blocks.get(&cid(number)))).await.unwrap();
     futures::future::join_all(reads).await;
-    let (traffic, request) = (group.traffic.lock(), [&[2][..], &key(8), &key(7)].concat());
+    let traffic = group.traffic.lock();
+    let request = [&[2][..], &key(8), &key(7)].concat();
     assert!(traffic.frames.iter().flatten().any(|frame| frame.ends_with(&request)));
     assert_eq!(traffic.transfers[0], [2, 0, 1, 1, b'7', 1, 0][..], "two blocks, and one denial");
 }

@@ -182,11 +182,13 @@ async fn puts_and_reads_continue_during_a_flush_and_during_a_compaction() {
     let check = async |by_size: bool| {
         let store = SlowStore(Store::default(), Arc::new((false.into(), Notify::new(), Semaphore::new(0))));
         let mut group = Group::planned(2);
-        (group.config.request_timeout, group.directory) = (TEST_TIMEOUT, Some(tempfile::tempdir().unwrap()));
+        group.config.request_timeout = TEST_TIMEOUT;
+        group.directory = Some(tempfile::tempdir().unwrap());
         for (id, store) in [(1, store.clone()), (2, SlowStore(Store::default(), Arc::clone(&store.1)))] {
             group.start_app(id, CidBlocks::on_disk(store, MemoryTable::new()).unwrap()).await.unwrap();
         }
-        let (node, (is_slow, begun, permits)) = (group[1].clone(), &*store.1);
+        let node = group[1].clone();
+        let (is_slow, begun, permits) = &*store.1;
         node.put("first").await.unwrap();
         is_slow.store(true, Ordering::Relaxed);
         let cause = tokio::spawn(async move {

@@ -68,7 +68,8 @@ impl<A: App> Group<A> {
     /// A group whose members haven't started yet.
     pub(super) fn planned(size: u64) -> Self {
         let (network, traffic, directory, storages, nodes, seed, stores, tasks) = Default::default();
-        let (config, listed) = (RaftConfig::default(), (1..=size).collect());
+        let config = RaftConfig::default();
+        let listed = (1..=size).collect();
         Self {
             network,
             traffic,
@@ -99,7 +100,8 @@ impl<A: App> Group<A> {
         app: A,
         options: impl FnOnce(Builder<A>) -> Builder<A>,
     ) -> Result<(), Error> {
-        let (network, traffic) = (self.network.clone(), Arc::clone(&self.traffic));
+        let network = self.network.clone();
+        let traffic = Arc::clone(&self.traffic);
         let open = move |binding: Binding| async move { Ok(Link::new(id, network.open(binding).await?, traffic)) };
         let builder = options(RaftNode::builder(NodeId(id), app).config(self.config).transport(open));
         let builder = self.listed.iter().fold(builder, |builder, id| builder.members(format!("{id}=host:{id}")));
@@ -257,7 +259,8 @@ struct Link {
 
 impl Link {
     fn new(id: u64, inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<Hooked<Self>> {
-        let ((under_way, mut frames), sender) = (mpsc::unbounded_channel(), Arc::clone(&inner));
+        let (under_way, mut frames) = mpsc::unbounded_channel();
+        let sender = Arc::clone(&inner);
         tokio::spawn(async move {
             while let Some((arrival, to, frame)) = frames.recv().await {
                 sleep_until(arrival).await;
@@ -285,7 +288,8 @@ impl Hooks for Link {
 
     /// Delivers the transfer itself, so that it can delay the sender afterwards.
     async fn passes_bulk(&self, to: NodeId, transfer: &mut Bulk) -> bool {
-        let (header, mut body) = (transfer.header.clone(), transfer.body.to_vec());
+        let header = transfer.header.clone();
+        let mut body = transfer.body.to_vec();
         let (is_lost, before, after) = {
             let mut traffic = self.traffic.lock();
             traffic.transfers.push(transfer.body.clone());

@@ -41,8 +41,10 @@ pub(super) async fn the_table_is_never_ahead_of_the_store() {
 
 #[test]
 fn lists_and_snapshots_are_those_of_a_plain_set_whatever_the_layers() {
-    let (mut rng, mut blocks) = (StdRng::seed_from_u64(1), on_disk(1).app(1));
-    let (mut plain, mut frozen) = (BTreeSet::from_iter(0..2_500), Vec::new());
+    let mut rng = StdRng::seed_from_u64(1);
+    let mut blocks = on_disk(1).app(1);
+    let mut plain = BTreeSet::from_iter(0..2_500);
+    let mut frozen = Vec::new();
     plain.iter().for_each(|number| assert!(blocks.apply(put(*number))));
     for round in 0..6 {
         let expected = with(plain.iter().copied()).0;
@@ -52,7 +54,8 @@ fn lists_and_snapshots_are_those_of_a_plain_set_whatever_the_layers() {
         };
         frozen.push((take(&blocks), bytes(take(&expected))));
         for step in 0..1_500 {
-            let (number, is_put) = (rng.random_range(0..3_000), rng.random());
+            let number = rng.random_range(0..3_000);
+            let is_put = rng.random();
             let is_change = if is_put { plain.insert(number) } else { plain.remove(&number) };
             assert_eq!(blocks.apply(if is_put { put(number) } else { delete(number) }), is_change);
             let database = blocks.database().unwrap();
@@ -106,7 +109,8 @@ impl View for CountingTable {
 #[test]
 fn a_start_a_put_and_a_sync_touch_the_same_rows_at_any_size() {
     let rows = |count: u32| {
-        let (store, table) = (Store::default(), CountingTable::default());
+        let store = Store::default();
+        let table = CountingTable::default();
         let run = |numbers: core::ops::Range<u32>| {
             let mut blocks = Cids::on_disk(store.clone(), table.clone()).unwrap();
             numbers.for_each(|number| assert!(blocks.apply(put(number))));

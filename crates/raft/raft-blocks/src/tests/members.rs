@@ -27,7 +27,8 @@ async fn readable(node: &RaftNode<Blocks>) -> Vec<u32> {
 
 #[tokio::test]
 async fn a_restart_gives_the_same_blocks_with_a_durable_or_a_volatile_store() {
-    let (directory, durable) = (tempfile::tempdir().unwrap(), Arc::new(HookedStore(NeedsTokio::default())));
+    let directory = tempfile::tempdir().unwrap();
+    let durable = Arc::new(HookedStore(NeedsTokio::default()));
     let node = on_disk(single(durable.clone()).bootstrap(), directory.path()).await;
     node.append_entries([1, 2, 3].map(block).map(Put)).await.unwrap();
     node.snapshot().await.unwrap();
@@ -63,8 +64,9 @@ async fn a_full_store_refuses_puts_and_the_log_keeps_the_last_one_for_the_next_s
 
 #[tokio::test]
 async fn a_new_member_gets_the_groups_blocks_and_keeps_its_own() {
-    let (directory, network, store) =
-        (tempfile::tempdir().unwrap(), Network::new(), Arc::new(HookedStore(NeedsTokio::default())));
+    let directory = tempfile::tempdir().unwrap();
+    let network = Network::new();
+    let store = Arc::new(HookedStore(NeedsTokio::default()));
     let config = RaftConfig::default().with_max_log_entries(2).with_request_timeout(TEST_TIMEOUT);
     let first =
         single(Arc::new(HookedStore(NeedsTokio::default()))).bootstrap().transport(network.clone()).config(config);

@@ -26,7 +26,8 @@ fn version_0(number: u32) -> Cid {
 
 #[test]
 pub(super) fn the_copy_stays_until_its_last_cid_is_deleted_also_after_a_restart() {
-    let (store, table) = (by_multihash([]).1, MemoryTable::new());
+    let store = by_multihash([]).1;
+    let table = MemoryTable::new();
     let run = |command: Change| {
         let mut blocks = Cids::on_disk(store.clone(), table.clone()).unwrap();
         assert!(blocks.apply(command));
@@ -54,7 +55,8 @@ pub(super) fn the_stores_own_listing_deletes_only_untracked_blocks() {
 #[test]
 fn a_snapshot_holds_the_copy_against_the_delete_of_another_cid() {
     let (mut blocks, store) = by_multihash([1]);
-    let (expected, snapshot) = (bytes(blocks.snapshot()), blocks.snapshot());
+    let expected = bytes(blocks.snapshot());
+    let snapshot = blocks.snapshot();
     assert!([put_as(version_0(1), 1), delete(1), Change::delete(version_0(1))].into_iter().all(|it| blocks.apply(it)));
     assert_eq!(bytes(snapshot), expected);
     store.assert_holds([]);
@@ -62,7 +64,8 @@ fn a_snapshot_holds_the_copy_against_the_delete_of_another_cid() {
 
 #[test]
 fn a_list_that_changes_the_cid_of_a_block_keeps_its_copy() {
-    let ((mut blocks, store), mut source) = (by_multihash([1, 2]), with([]).0);
+    let (mut blocks, store) = by_multihash([1, 2]);
+    let mut source = with([]).0;
     source.apply(put_as(version_0(1), 1));
     restore(&mut blocks, &bytes(source.0.snapshot_for(SnapshotPurpose::CatchUp).unwrap())).unwrap();
     store.assert_holds([1]);

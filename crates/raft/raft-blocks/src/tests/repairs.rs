@@ -163,7 +163,8 @@ async fn blocks_of_the_maximum_size_are_repaired() {
 
 #[tokio::test(start_paused = true)]
 async fn a_durable_store_by_multihash_is_refilled_and_repaired() {
-    let (mut group, store) = (Group::planned(2), Arc::new(MemoryStore::new()));
+    let mut group = Group::planned(2);
+    let store = Arc::new(MemoryStore::new());
     for id in 1..=2 {
         group.start_app(id, Blocks::durable(Arc::new(MemoryStore::new()))).await.unwrap();
     }

@@ -51,7 +51,8 @@ pub(super) async fn a_failed_flush_is_never_retried_and_the_log_is_kept() {
     let mut group = Group::of(1, 20).await;
     // The statistics lag behind the reply.
     pass(100).await;
-    let (store, entries) = (group.store(1), group[1].stats().log_size);
+    let store = group.store(1);
+    let entries = group[1].stats().log_size;
     store.take_calls();
     store.fail(Some("flush"));
     assert_says(&group[1].snapshot().await.unwrap_err(), "flush is out of order");
@@ -160,7 +161,8 @@ async fn neither_state_machine_opens_the_storage_of_the_other() {
             Err(error) => error.to_string(),
         }
     }
-    let (mut by_cid, mut by_multihash) = (Group::of(1, 1).await, Group::planned(1));
+    let mut by_cid = Group::of(1, 1).await;
+    let mut by_multihash = Group::planned(1);
     by_multihash.start_app(1, Blocks::new(MemoryStore::new())).await.unwrap();
     by_multihash[1].append_entry(Put(block(1))).await.unwrap();
     // First with only a log, then with a snapshot. `formats.rs` checks the advice for data without recorded types.

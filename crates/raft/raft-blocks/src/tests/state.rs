@@ -40,7 +40,9 @@ fn stored(store: &MemoryStore) -> Vec<u32> {
 #[test]
 fn snapshots_stay_frozen_during_puts_deletes_and_restores() {
     let (mut blocks, store) = with([1, 2, 3]);
-    let (expected, first, second) = (bytes(blocks.snapshot()), blocks.snapshot(), blocks.snapshot());
+    let expected = bytes(blocks.snapshot());
+    let first = blocks.snapshot();
+    let second = blocks.snapshot();
     for command in [Delete(hash(1)), Delete(hash(2)), Put(block(2)), Put(block(4)), Delete(hash(4))] {
         assert!(blocks.apply(command));
     }

@@ -146,7 +146,8 @@ impl Store {
     /// Rolls the store back to a result of [`blocks`](Self::blocks), or empties it.
     pub(super) fn replace(&self, blocks: BTreeMap<Cid, Bytes>) {
         let mut content = self.0.lock();
-        (content.blocks, content.unflushed) = (blocks, BTreeMap::new());
+        content.blocks = blocks;
+        content.unflushed = BTreeMap::new();
     }
 
     pub(super) fn damage(&self, cid: &Cid) {
@@ -166,14 +167,16 @@ impl Store {
 
     /// The present bytes of a block, and whether they are flushed.
     pub(super) fn copy(&self, cid: &Cid) -> Option<(Bytes, bool)> {
-        let (key, content) = (self.key(cid), self.0.lock());
+        let key = self.key(cid);
+        let content = self.0.lock();
         let is_flushed = !content.unflushed.contains_key(&key) && !content.only_cached.contains_key(&key);
         Some((content.blocks.get(&key)?.clone(), is_flushed))
     }
 
     /// Durably writes or deletes a block, without the member's knowledge.
     pub(super) fn overwrite(&self, cid: &Cid, bytes: Option<Bytes>) {
-        let (key, mut content) = (self.key(cid), self.0.lock());
+        let key = self.key(cid);
+        let mut content = self.0.lock();
         content.unflushed.remove(&key);
         content.only_cached.remove(&key);
         content.blocks.remove(&key);

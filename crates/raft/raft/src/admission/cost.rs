@@ -145,7 +145,8 @@ pub(crate) mod tests {
 
     /// Records applies that follow each other, each with its commands and milliseconds.
     fn estimator(applies: &[(usize, u64)]) -> (ApplyCostEstimator, Instant) {
-        let (mut estimator, mut now) = (ApplyCostEstimator::new(Duration::from_secs(5)), Instant::now());
+        let mut estimator = ApplyCostEstimator::new(Duration::from_secs(5));
+        let mut now = Instant::now();
         for &(commands, milliseconds) in applies {
             let time = Duration::from_millis(milliseconds);
             now += time;
@@ -172,7 +173,8 @@ pub(crate) mod tests {
     #[test]
     pub(crate) fn measurements_expire() {
         let (estimator, now) = estimator(&[(100, 1_000); 9]);
-        let (cost, later) = (Duration::from_millis(10), now + Duration::from_secs(60));
+        let cost = Duration::from_millis(10);
+        let later = now + Duration::from_secs(60);
         assert!(estimator.own_share(0.2, cost, now) > 0.9 && estimator.recent_commands(now) > 100.0);
         assert!(estimator.own_share(0.2, cost, later) < 0.21 && estimator.recent_commands(later) < 1.0);
     }

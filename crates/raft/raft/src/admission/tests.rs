@@ -12,8 +12,10 @@ use crate::admission::{Admission, PendingCommands};
 #[test]
 pub(crate) fn batches_grow_whatever_the_fixed_cost_of_an_apply() {
     for milliseconds in [1, 30, 45, 60, 80, 200, 400, 600] {
-        let (mut admission, mut now) = (Admission::new(TIMEOUT), Instant::now());
-        let (time, mut commands) = (Duration::from_millis(milliseconds), 1);
+        let mut admission = Admission::new(TIMEOUT);
+        let mut now = Instant::now();
+        let time = Duration::from_millis(milliseconds);
+        let mut commands = 1;
         for _ in 0..100 {
             now += time;
             admission.applied(ApplySample { time, commands, own_commands: commands, last: LogIndex(1) }, now);
@@ -145,7 +147,8 @@ pub(crate) fn a_long_batch_delays_the_next_until_a_sample() {
 
 /// Member 1 of three, whose peers report that they have applied nothing.
 fn with_stuck_majority() -> (Admission, Instant) {
-    let (mut admission, now) = (Admission::new(TIMEOUT), Instant::now());
+    let mut admission = Admission::new(TIMEOUT);
+    let now = Instant::now();
     admission.sample(BacklogSample { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
     (2..=3).for_each(|id| admission.take_report(NodeId(id), stuck(), now));
     (admission, now)

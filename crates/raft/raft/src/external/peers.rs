@@ -48,7 +48,8 @@ impl PendingResponses {
     }
 
     fn expect(&self, peer: NodeId, token: u64) -> mpsc::Receiver<Option<Bytes>> {
-        let ((sender, receiver), mut open) = (mpsc::channel(NOTICES_MAX), self.0.lock());
+        let (sender, receiver) = mpsc::channel(NOTICES_MAX);
+        let mut open = self.0.lock();
         open.retain(|_, (_, sender)| !sender.is_closed());
         open.insert(peer, (token, sender));
         receiver
@@ -121,7 +122,8 @@ impl Peers {
         let _peer_guard = peer_lock.lock().await;
         let token = self.next_token.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
         let mut responses = self.responses.expect(peer, token);
-        let (message, mut heard) = (Message::Repair { token, request }, Instant::now());
+        let message = Message::Repair { token, request };
+        let mut heard = Instant::now();
         while heard.elapsed() < self.group.request_timeout() && self.connected().contains(&peer) {
             message.send(peer, self.group.transport());
             let receive = async {

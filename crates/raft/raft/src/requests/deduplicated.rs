@@ -71,7 +71,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
         &mut self,
         requests: &mut Peekable<impl Iterator<Item = (LogIndex, Request<A::Command>)>>,
     ) -> io::Result<Vec<A::Reply>> {
-        let (mut keys, mut ids) = (Vec::new(), BTreeSet::new());
+        let mut keys = Vec::new();
+        let mut ids = BTreeSet::new();
         let next = || {
             let is_new = |key: &Key| self.history.stays_new(key, ids.len()) && ids.insert(key.id.clone());
             let (index, request) = requests.next_if(|(_, request)| request.key.as_ref().is_none_or(is_new))?;
@@ -92,7 +93,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
     }
 
     fn with_history(&self, inner: Snapshot) -> Snapshot {
-        let (first, records) = (self.history.first, self.history.records.clone());
+        let first = self.history.first;
+        let records = self.history.records.clone();
         let format = format_of(&self.history);
         let is_of_block_list = inner.is_of_block_list;
         let mut snapshot = Snapshot::of_bytes(move |out| {
@@ -150,7 +152,9 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
 
     /// Omits the replies, and whether they are still stored: both depend on their encoding, which may differ.
     fn fingerprint(&self) -> Snapshot {
-        let (first, records, inner) = (self.history.first, self.history.records.clone(), self.app.fingerprint());
+        let first = self.history.first;
+        let records = self.history.records.clone();
+        let inner = self.app.fingerprint();
         Snapshot::of_bytes(move |out| {
             write_item(out, &(first, records.len()))?;
             records.iter().enumerate().try_for_each(|(index, record)| write_item(out, &(index, record.request())))?;
@@ -215,7 +219,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
 impl<A: App> Database for Deduplicated<A> {
     /// Also loads the request table.
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
-        let (mut rows, stored) = (table(&mut self.app)?.load()?, database(&mut self.app)?.position()?);
+        let mut rows = table(&mut self.app)?.load()?;
+        let stored = database(&mut self.app)?.position()?;
         let header = stored.as_deref().and_then(|bytes| bytes.strip_prefix(MAGIC)).map(decode).transpose()?;
         let (format, first, next, position) = header.unwrap_or((UNTIMED, 0, 0, stored));
         let is_timed = is_timed(format)?;

@@ -88,7 +88,8 @@ impl Shape {
         let is_reused =
             |(new, old): &(&Self, &Self)| old.is_retired && !new.names.iter().any(|n| old.names.contains(n));
         if let Some((new, old)) = self.parts.iter().zip(&old.parts).find(is_reused) {
-            let (new, old) = (new.names.join("/"), old.names.join("/"));
+            let new = new.names.join("/");
+            let old = old.names.join("/");
             return Err(format!("the variant `{new}` has the position of the removed variant `{old}`{}", at(path)));
         }
         self.succeed_parts(old, path)?;
@@ -99,10 +100,13 @@ impl Shape {
 
     /// The encoding doesn't show how fields are nested, so this compares the innermost fields.
     fn succeed_regrouped(&mut self, old: &Self, path: &str) -> Result<(), String> {
-        let (mut old, mut before, mut now) = (old.clone(), FlatFields::default(), FlatFields::default());
+        let mut old = old.clone();
+        let mut before = FlatFields::default();
+        let mut now = FlatFields::default();
         before.add(&mut old, path.to_owned());
         now.add(self, path.to_owned());
-        let (had, has) = (before.values.len(), now.values.len());
+        let had = before.values.len();
+        let has = now.values.len();
         if had != has {
             let only_in = |one: &FlatFields<'_>, other: &FlatFields<'_>, verb| {
                 let name = one.positions.keys().find(|name| !other.positions.contains_key(*name))?;
@@ -239,7 +243,8 @@ type ShapeNode = (ShapeKind, Vec<String>, bool, usize);
 
 impl From<Shape> for Vec<ShapeNode> {
     fn from(shape: Shape) -> Self {
-        let (mut nodes, mut stack) = (Self::new(), vec![shape]);
+        let mut nodes = Self::new();
+        let mut stack = vec![shape];
         while let Some(Shape { kind, mut names, is_retired, ancestor, parts }) = stack.pop() {
             names.extend(ancestor.map(|ancestor| format!("^{ancestor}")));
             nodes.push((kind, names, is_retired, parts.len()));
@@ -254,7 +259,8 @@ impl TryFrom<Vec<ShapeNode>> for Shape {
 
     fn try_from(nodes: Vec<ShapeNode>) -> Result<Self, Self::Error> {
         fn take(nodes: &mut impl Iterator<Item = ShapeNode>, depth_left: u8) -> Option<Shape> {
-            let ((kind, mut names, is_retired, count), depth_left) = (nodes.next()?, depth_left.checked_sub(1)?);
+            let (kind, mut names, is_retired, count) = nodes.next()?;
+            let depth_left = depth_left.checked_sub(1)?;
             let parts = (0..count).map(|_| take(nodes, depth_left)).collect::<Option<_>>()?;
             let mark = names.pop_if(|name| kind == ShapeKind::Unknown && name.starts_with('^'));
             let ancestor = mark.and_then(|mark| mark.strip_prefix('^')?.parse().ok());

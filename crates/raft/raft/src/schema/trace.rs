@@ -175,7 +175,8 @@ impl<'a> ProbeDeserializer<'a> {
 
     /// Derived code turns a name into a small enum, whose discriminant is the same for all aliases.
     fn identify<'de, S: DeserializeSeed<'de>, T>(self, seed: S, name: &'static str) -> Result<T, Error> {
-        let (identifier, mut hasher) = (seed.deserialize(BorrowedStrDeserializer::<Error>::new(name))?, Xxh3::new());
+        let identifier = seed.deserialize(BorrowedStrDeserializer::<Error>::new(name))?;
+        let mut hasher = Xxh3::new();
         core::mem::discriminant(&identifier).hash(&mut hasher);
         if size_of::<S::Value>() <= 2 { self.report(TraceResult::Identity(hasher.finish())) } else { Err(stop()) }
     }

@@ -55,7 +55,9 @@ pub(crate) type AppendFn<'a> = &'a dyn Fn(&[u8]) -> io::Result<()>;
 
 /// Reads the whole file, and compares its checksum.
 pub(crate) fn verify(files: &dyn FileStore, name: &str) -> io::Result<()> {
-    let (mut source, mut hash, mut stored) = (ChecksumReader::open(files, name)?, Xxh3::new(), [0; CHECKSUM_BYTES]);
+    let mut source = ChecksumReader::open(files, name)?;
+    let mut hash = Xxh3::new();
+    let mut stored = [0; CHECKSUM_BYTES];
     while let bytes @ [_, ..] = source.fill_buf()? {
         hash.update(bytes);
         source.consume(source.buffer().len());
@@ -77,7 +79,8 @@ pub(crate) fn open_up_to<'a, H: DeserializeOwned>(
 ) -> io::Result<(u8, H, Take<impl BufRead>)> {
     let source = ChecksumReader::open(files, name)?;
     let length = source.get_ref().end;
-    let (mut source, mut start) = (source.take(length), [0; MAGIC.len() + 1]);
+    let mut source = source.take(length);
+    let mut start = [0; MAGIC.len() + 1];
     source.read_exact(&mut start)?;
     let [magic @ .., format] = start;
     if magic != MAGIC || !(FIRST_FORMAT..=newest).contains(&format) {

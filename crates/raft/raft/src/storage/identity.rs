@@ -25,7 +25,8 @@ pub(crate) struct Identity {
 impl Identity {
     /// Reads the identity, or stores `new` in an empty storage. Refuses a storage that has lost a part.
     pub(crate) fn open(files: &dyn FileStore, log: &dyn LogStore, new: Self) -> Result<Self, Error> {
-        let (unreadable, lost) = (|error| checked_file::unreadable(files, error), |what: &str| lost(files, what));
+        let unreadable = |error| checked_file::unreadable(files, error);
+        let lost = |what: &str| lost(files, what);
         if let Some(report) = if_found(files.read(ROLLED_BACK)).map_err(unreadable)? {
             return Err(lost(&String::from_utf8_lossy(&report)));
         }

@@ -45,7 +45,8 @@ async fn group(size: u64) -> (Group, Hangs) {
 }
 
 fn planned(size: u64) -> (Group, Hangs) {
-    let (mut group, hangs) = (Group::planned(size), Hangs::default());
+    let mut group = Group::planned(size);
+    let hangs = Hangs::default();
     group.config = RaftConfig::default().with_max_log_bytes(LIMIT);
     for id in 1..=4 {
         let hangs = hangs.clone();
@@ -79,7 +80,8 @@ pub(super) async fn a_leader_that_applies_nothing_hands_over_to_a_voter_that_doe
     hangs.begin(leader, APPLY);
     hangs.begin(stuck, APPLY);
     group.write(healthy, 1).await;
-    let (began, term) = (Instant::now(), group[healthy].current_term());
+    let began = Instant::now();
+    let term = group[healthy].current_term();
     until(|| group[healthy].is_leader()).await;
     assert!(began.elapsed() < Duration::from_secs(12));
     assert_eq!(group[healthy].current_term(), term.next());
@@ -206,7 +208,8 @@ pub(super) async fn the_log_of_a_stuck_member_keeps_its_limit_while_the_others_s
 #[tokio::test(start_paused = true)]
 pub(super) async fn when_all_logs_are_full_writes_are_refused_and_leadership_stays() {
     let (mut group, _) = group(3).await;
-    let ([leader, follower, other], term) = (group.roles(), group[1].current_term());
+    let [leader, follower, other] = group.roles();
+    let term = group[1].current_term();
     (1..=3).for_each(|id| group.host(id).lock().has_broken_snapshots = true);
     assert_error(&fill(&group, follower, 64).await.unwrap_err(), ErrorKind::Unavailable, "raise `max_log_bytes`");
     assert_error(&fill(&group, leader, 1).await.unwrap_err(), ErrorKind::Unavailable, "raise `max_log_bytes`");

@@ -18,7 +18,8 @@ const PLANS: [fn() -> Group; 2] = [|| Group::planned(3), || Group::planned(3).wi
 
 /// A group of which only a backup is left. A lagging follower was asked for it.
 async fn lost(planned: Group, directory: &TempDir) -> (Group, PathBuf) {
-    let (mut group, path) = (planned.started().await, directory.path().join("backup"));
+    let mut group = planned.started().await;
+    let path = directory.path().join("backup");
     let [leader, follower, _] = group.roles();
     group.isolate(follower);
     group.write(leader, 3).await;
@@ -70,7 +71,8 @@ async fn a_restore_survives_a_power_cut_at_every_change() {
 #[tokio::test(start_paused = true)]
 async fn a_restored_group_leads_in_a_later_term_than_the_old_group_reached_by_force() {
     let directory = TempDir::new().unwrap();
-    let (mut group, path) = (Group::of(3).await, directory.path().join("backup"));
+    let mut group = Group::of(3).await;
+    let path = directory.path().join("backup");
     group[1].backup(&path).await.unwrap();
     for id in 1..=3 {
         group.crash(id).await;
@@ -87,7 +89,8 @@ async fn a_restored_group_leads_in_a_later_term_than_the_old_group_reached_by_fo
 
 /// The backup of a lost member with a database, at group version 2.
 async fn lost_at_version_two(directory: &TempDir) -> (Group, PathBuf) {
-    let (mut group, path) = (Group::planned(1).with_databases(), directory.path().join("backup"));
+    let mut group = Group::planned(1).with_databases();
+    let path = directory.path().join("backup");
     group.host(1).lock().app_version = 2;
     group = group.started().await;
     group[1].append_entry(Command::Since(2)).await.unwrap();

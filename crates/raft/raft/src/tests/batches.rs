@@ -20,7 +20,8 @@ use crate::tests::journal::{Flaw, Journal, member, single};
 
 #[tokio::test(start_paused = true)]
 async fn commands_have_the_index_of_their_entry_on_every_member_and_in_a_replay() {
-    let (network, storages) = (Network::new(), [(); 3].map(|()| MemoryStorage::new()));
+    let network = Network::new();
+    let storages = [(); 3].map(|()| MemoryStorage::new());
     let start = |id: usize| member(id as u64, 3, Journal::new(), &storages[id - 1], &network).start();
     let mut nodes = [start(1).await.unwrap(), start(2).await.unwrap(), start(3).await.unwrap()];
     let mut indexes = Vec::new();
@@ -84,7 +85,8 @@ async fn the_error_names_the_entry_of_an_undecodable_or_panicking_command() {
 
 #[test]
 fn new_requests_are_passed_on_together_up_to_a_repeat() {
-    let (mut app, id) = (Deduplicated::new(Journal::new()), |id| Request::new([id], 0));
+    let mut app = Deduplicated::new(Journal::new());
+    let id = |id| Request::new([id], 0);
     let requests = [id(1), 0.into(), id(2), id(1), id(3), id(4)];
     let replies = app.apply_batch(&mut (1..).map(LogIndex).zip(requests)).unwrap();
     assert_eq!(replies, [1, 2, 3, 1, 4, 5].map(Ok));
@@ -94,7 +96,8 @@ fn new_requests_are_passed_on_together_up_to_a_repeat() {
 
 #[test]
 fn requests_have_the_same_outcome_in_any_batches_as_one_by_one() {
-    let (mut rng, mut refusals) = (StdRng::seed_from_u64(0), BTreeSet::new());
+    let mut rng = StdRng::seed_from_u64(0);
+    let mut refusals = BTreeSet::new();
     let [mut batched, mut reference] = [(); 2].map(|()| Deduplicated::new(Journal::new()));
     // The first half of the run has a nearly empty history, and the second half begins just before the first eviction.
     for mark in [0, HISTORY_MAX - 20] {
@@ -104,9 +107,12 @@ fn requests_have_the_same_outcome_in_any_batches_as_one_by_one() {
             }
         }
         for _ in 0..rounds::<u32>(300, 5_000) {
-            let (mut batch, mut replies, mut indexes) = (Vec::new(), Vec::new(), Vec::new());
+            let mut batch = Vec::new();
+            let mut replies = Vec::new();
+            let mut indexes = Vec::new();
             for index in (0..rng.random_range(1..16)).map(LogIndex) {
-                let (request, before) = (random_request(&mut rng, reference.request_mark()), reference.indexes.len());
+                let request = random_request(&mut rng, reference.request_mark());
+                let before = reference.indexes.len();
                 replies.push(reference.apply(request.clone()));
                 indexes.extend((before < reference.indexes.len()).then_some(index));
                 batch.push((index, request));
@@ -148,7 +154,8 @@ fn random_request(rng: &mut StdRng, next: u64) -> Request<u8> {
         let end = if rng.random() { next } else { next.saturating_sub(HISTORY_MAX) };
         end.saturating_add_signed(rng.random_range(-2..=2))
     });
-    let (id, command) = (if rng.random_ratio(1, 3) { next } else { id }, u8::from(rng.random_ratio(1, 5)));
+    let id = if rng.random_ratio(1, 3) { next } else { id };
+    let command = u8::from(rng.random_ratio(1, 5));
     match rng.random_range(0..10) {
         0 => command.into(),
         1 => Request::new("", command),
@@ -166,7 +173,8 @@ async fn append<A: App>(node: &RaftNode<A>, commands: Vec<A::Command>) -> LogInd
 
 /// A log whose three commands the next start applies in one batch, and their indexes. Only the second isn't a `bool`.
 async fn three_entries<A: App<Command: From<u8>>>(app: A) -> (MemoryStorage, Vec<LogIndex>) {
-    let (storage, mut indexes) = (MemoryStorage::new(), Vec::new());
+    let storage = MemoryStorage::new();
+    let mut indexes = Vec::new();
     let node = single(app, &storage).start().await.unwrap();
     for command in [0, 2, 1] {
         indexes.push(append(&node, vec![command.into()]).await);

@@ -23,7 +23,8 @@ use crate::tests::list::{Command, List};
 async fn forwards_that_wait_at_the_leader_starve_no_other_request_and_are_awaited_by_finish() {
     let group = Group::of(3).await;
     let [leader, follower, other] = group.roles();
-    let (running, from) = (group[leader].if_running().unwrap(), group[follower].shared().writes.own);
+    let running = group[leader].if_running().unwrap();
+    let from = group[follower].shared().writes.own;
     let forward = |counter| {
         let ticket = RemoteTicket { incarnation: from.incarnation, boot: from.boot, counter };
         let forward = Forward { group: GROUP, ticket, term: running.role().term, commands: Bytes::from_static(b"x") };
@@ -37,7 +38,8 @@ async fn forwards_that_wait_at_the_leader_starve_no_other_request_and_are_awaite
     group[follower].demote_member(NodeId(other)).await.unwrap();
     group[follower].remove_member(NodeId(other)).await.unwrap();
 
-    let (began, time) = (Instant::now(), Duration::from_secs(1));
+    let began = Instant::now();
+    let time = Duration::from_secs(1);
     running.requests.finish(time).await;
     assert!(time <= began.elapsed());
 }
@@ -45,7 +47,8 @@ async fn forwards_that_wait_at_the_leader_starve_no_other_request_and_are_awaite
 /// Only members on directories have an apply thread that can block.
 #[tokio::test]
 async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_leadership() {
-    let (network, directories) = (Network::new(), [(); 3].map(|()| TempDir::new().unwrap()));
+    let network = Network::new();
+    let directories = [(); 3].map(|()| TempDir::new().unwrap());
     let start = async |id: u64| {
         let builder = RaftNode::builder(NodeId(id), List::on(&Arc::default())).transport(network.clone());
         let builder = (1..=id.max(2)).fold(builder, |builder, id| builder.members(format!("{id}=host:{id}")));
@@ -59,7 +62,8 @@ async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_lea
     let (blocked, free) = tokio::join!(start(1), start(2));
     let [one, two, three] = [1, 2, 3].map(NodeId);
     blocked.transfer_leadership(one).await.unwrap();
-    let ((reading, is_reading), (release, released)) = (oneshot::channel(), mpsc::channel());
+    let (reading, is_reading) = oneshot::channel();
+    let (release, released) = mpsc::channel();
     let read = blocked.read_blocking(move |_| {
         reading.send(()).unwrap();
         released.recv_timeout(TEST_TIMEOUT)
@@ -69,7 +73,8 @@ async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_lea
         free.append_entry(Command::Push(1)).await.unwrap();
         // A reply may arrive before the applied index is published, which a read waits for.
         free.read(|_| ()).await.unwrap();
-        let (written, new) = (free.stats().last_applied, start(3).await);
+        let written = free.stats().last_applied;
+        let new = start(3).await;
         // First as the leader, and then as a follower.
         for leader in [one, two] {
             blocked.transfer_leadership(leader).await.unwrap();

@@ -13,7 +13,8 @@ use crate::tests::list::Command;
 
 #[tokio::test(start_paused = true)]
 async fn concurrent_callers_at_all_members_get_their_own_replies() {
-    let (group, mut callers) = (Group::of(3).await, JoinSet::new());
+    let group = Group::of(3).await;
+    let mut callers = JoinSet::new();
     for number in 0..300 {
         let node = group[number % 3 + 1].clone();
         callers.spawn(async move {
@@ -29,7 +30,8 @@ async fn concurrent_callers_at_all_members_get_their_own_replies() {
 #[tokio::test(start_paused = true)]
 async fn no_caller_waits_for_a_heartbeat_although_idle_followers_do() {
     let group = Group::of(3).await;
-    let ([leader, writer, reader], began) = (group.roles(), tokio::time::Instant::now());
+    let [leader, writer, reader] = group.roles();
+    let began = tokio::time::Instant::now();
     group.write(leader, 100).await;
     group.write(writer, 100).await;
     assert_eq!(group[reader].read(|list| list.numbers.len()).await.unwrap(), 201);

@@ -49,7 +49,8 @@ type Node = RaftNode<Deduplicated<Tags>>;
 
 async fn start(apps: Option<[Deduplicated<Tags>; 3]>) -> Vec<Node> {
     let apps = apps.unwrap_or_else(|| [(); 3].map(|()| Deduplicated::new(Tags::default())));
-    let (network, mut nodes) = (Network::new(), Vec::new());
+    let network = Network::new();
+    let mut nodes = Vec::new();
     for (own, app) in [1, 2, 3].map(NodeId).into_iter().zip(apps) {
         let builder = RaftNode::builder(own, app).members("1=a:1,2=b:1,3=c:1").in_memory(&MemoryStorage::new());
         nodes.push(builder.transport(network.clone()).start().await.unwrap());

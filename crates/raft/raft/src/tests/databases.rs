@@ -66,7 +66,8 @@ async fn the_next_start_repeats_an_unfinished_restore() {
 
 #[tokio::test(start_paused = true)]
 async fn a_database_and_a_storage_that_do_not_belong_together_are_refused() {
-    let (mut group, mut other) = (compacted().await, Group::planned(2).with_databases().started().await);
+    let mut group = compacted().await;
+    let mut other = Group::planned(2).with_databases().started().await;
     let old = group.storages[&1].copy();
     group.write(1, 1).await;
     group.shut_down(1).await;

@@ -37,7 +37,8 @@ impl Disk {
 
 #[tokio::test]
 async fn members_on_disk_send_a_snapshot_and_start_again_at_once() {
-    let (mut group, disks) = (Group::planned(1), [(1, Disk::new()), (2, Disk::new())]);
+    let mut group = Group::planned(1);
+    let disks = [(1, Disk::new()), (2, Disk::new())];
     group.host(2).lock().has_database = true;
     for (id, disk) in &disks {
         disk.start(&mut group, *id).await.unwrap();
@@ -68,7 +69,8 @@ async fn members_on_disk_send_a_snapshot_and_start_again_at_once() {
 
 #[tokio::test]
 async fn a_snapshot_that_nobody_needs_is_cancelled_and_leaves_no_file() {
-    let (mut group, disk) = (Group::planned(3), Disk::new());
+    let mut group = Group::planned(3);
+    let disk = Disk::new();
     // With a database, only transfers need snapshots.
     group.host(1).lock().has_database = true;
     disk.start(&mut group, 1).await.unwrap();
@@ -103,7 +105,8 @@ async fn a_wiped_initial_member_that_lists_only_itself_waits_for_its_former_peer
     group.add(1, 3).await;
     group.isolate(1);
     group.crash(1).await;
-    let (disk, network) = (Disk::new(), group.network.clone());
+    let disk = Disk::new();
+    let network = group.network.clone();
     let redial = async {
         pass(4_000).await;
         network.reconnect(NodeId(1), NodeId(2));
@@ -113,7 +116,8 @@ async fn a_wiped_initial_member_that_lists_only_itself_waits_for_its_former_peer
 
 #[tokio::test]
 async fn a_directory_is_locked_until_a_panic_and_loses_only_temporary_files() {
-    let (mut group, disk) = (Group::planned(1), Disk::new());
+    let mut group = Group::planned(1);
+    let disk = Disk::new();
     disk.start(&mut group, 1).await.unwrap();
     group.write(1, 1).await;
     let files = ["for-2.raft-tmp", "notes.tmp"].map(|name| disk.dir.path().join("new/data").join(name));
@@ -132,7 +136,8 @@ async fn a_directory_is_locked_until_a_panic_and_loses_only_temporary_files() {
 
 #[tokio::test]
 async fn a_log_that_is_missing_or_has_lost_its_end_is_refused() {
-    let (mut group, mut disk) = (Group::planned(3), Disk::new());
+    let mut group = Group::planned(3);
+    let mut disk = Disk::new();
     disk.start(&mut group, 1).await.unwrap();
     group.start(2).await.unwrap();
     group.start(3).await.unwrap();
@@ -163,7 +168,8 @@ fn a_read_that_nobody_polls_does_not_stop_the_apply_thread() {
 
 #[tokio::test]
 async fn a_shutdown_cancels_an_automatic_snapshot() {
-    let (mut group, disks) = (Group::planned(2), [(1, Disk::new()), (2, Disk::new())]);
+    let mut group = Group::planned(2);
+    let disks = [(1, Disk::new()), (2, Disk::new())];
     group.host(1).lock().endless_snapshots = Some(0);
     for (id, disk) in &disks {
         disk.start(&mut group, *id).await.unwrap();

@@ -31,14 +31,18 @@ use crate::{backup, versions};
 
 #[test]
 fn all_formats_have_their_golden_bytes() {
-    let (node, incarnation) = (BATCH.node, Incarnation::from_bytes([7; 16]));
-    let (voters, addresses) = ([(node, incarnation)].into(), [(node, "a:7".to_owned())].into());
+    let node = BATCH.node;
+    let incarnation = Incarnation::from_bytes([7; 16]);
+    let voters = [(node, incarnation)].into();
+    let addresses = [(node, "a:7".to_owned())].into();
     let genesis = Membership { voters, addresses, ..Membership::default() };
     let (files, mut log) = MemoryStorage::new().open();
     Identity { node, incarnation, genesis: None }.join(genesis.clone(), 1, files.as_ref(), &mut log).unwrap();
     let mut applied = AppliedState::new(genesis.clone());
     assert!(applied.admit(BATCH));
-    (applied.position.term.0, applied.position.index.0, applied.membership_index.0) = (4, 9, 6);
+    applied.position.term.0 = 4;
+    applied.position.index.0 = 9;
+    applied.membership_index.0 = 6;
     let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
     schema.write_snapshot(files.as_ref(), &applied, Snapshot::of_items([1_u64, 300])).unwrap();
     let fetch = ChunkRequest { transfer: 5, offset: 300 };
@@ -46,7 +50,8 @@ fn all_formats_have_their_golden_bytes() {
     let failures = vec![TransferFailure { receiver: node, number: 6, text: "full".to_owned() }];
     let status = StatusMessage { applied: LogIndex(9), app_version: 4, group_version: 3, failures };
     let compared = |progress| Message::Compared { token: 5, progress }.encode();
-    let (index, voters) = (LogIndex(300), [node, NodeId(4)].into());
+    let index = LogIndex(300);
+    let voters = [node, NodeId(4)].into();
     let voters_set = |refusal| Message::SetVotersResponse { token: 5, refusal }.encode();
     versions::store(files.as_ref(), 300).unwrap();
     let items = || Snapshot::of_items([1_u64, 300]);
@@ -107,7 +112,8 @@ fn all_formats_have_their_golden_bytes() {
     }
     assert!(text == include_str!("golden.txt"), "\n{text}");
 
-    let (mut list, mut record) = (List::default(), applied.to_record().unwrap());
+    let mut list = List::default();
+    let mut record = applied.to_record().unwrap();
     assert_eq!(
         load(&mut list, files.as_ref(), &schema, &*MemoryStorage::new().open().1.reader())
             .unwrap()
@@ -132,7 +138,8 @@ fn all_formats_have_their_golden_bytes() {
 #[test]
 fn a_backup_whose_term_would_overflow_is_an_error() {
     for (term, expected) in [(4, Some(Term(1_000_000_000_004))), (u64::MAX - 1, None)] {
-        let (files, mut applied) = (MemoryStorage::new().open().0, AppliedState::new(Membership::default()));
+        let files = MemoryStorage::new().open().0;
+        let mut applied = AppliedState::new(Membership::default());
         applied.position.term = Term(term);
         let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
         backup::encode(

@@ -38,7 +38,8 @@ async fn concurrent_commands_of_all_members_cross_two_links_each() {
 #[tokio::test(start_paused = true)]
 async fn a_sender_that_no_longer_has_the_body_gets_it_without_waiting_for_a_heartbeat() {
     for restarts in [false, true] {
-        let (mut group, taps) = (Group::planned(3), Taps::default());
+        let mut group = Group::planned(3);
+        let taps = Taps::default();
         for id in 1..=3 {
             start_tapped(&mut group, id, &taps).await;
         }
@@ -54,7 +55,8 @@ async fn a_sender_that_no_longer_has_the_body_gets_it_without_waiting_for_a_hear
         group.write(sender, 1).await;
         // The commit now depends on the sender.
         group.isolate(other);
-        let (applied, began) = (group[leader].stats().last_applied, Instant::now());
+        let applied = group[leader].stats().last_applied;
+        let began = Instant::now();
         let late_copy = async {
             let tap = Arc::clone(&taps.lock()[&sender]);
             forward.into_iter().for_each(|part| tap.send(NodeId(leader), part).unwrap());
@@ -82,7 +84,9 @@ async fn transfers(group: &Group, bytes: usize, work: impl Future) -> usize {
 }
 
 async fn start_tapped(group: &mut Group, id: u64, taps: &Taps) {
-    let (network, traffic, taps) = (group.network.clone(), Arc::clone(&group.traffic), Arc::clone(taps));
+    let network = group.network.clone();
+    let traffic = Arc::clone(&group.traffic);
+    let taps = Arc::clone(taps);
     let open = move |binding: Binding| async move {
         let inner = Link::new(network.open(binding).await?, traffic);
         let tap = Arc::new(Hooked(Tap { inner, forward: Mutex::default() }));

@@ -69,7 +69,8 @@ impl Group {
     }
 
     pub(super) fn builder(&mut self, id: u64) -> Builder<List> {
-        let (network, traffic) = (self.network.clone(), Arc::clone(&self.traffic));
+        let network = self.network.clone();
+        let traffic = Arc::clone(&self.traffic);
         let builder = RaftNode::builder(NodeId(id), List::on(self.host(id)))
             .config(self.config)
             .leader_priority(self.priorities.get(&id).copied().unwrap_or(0))
@@ -92,7 +93,8 @@ impl Group {
         options: impl FnOnce(Builder<List>) -> Builder<List>,
     ) -> Result<(), Error> {
         self.starts += 1;
-        let (builder, rng) = (options(self.builder(id)), StdRng::seed_from_u64(self.starts));
+        let builder = options(self.builder(id));
+        let rng = StdRng::seed_from_u64(self.starts);
         let node = builder.start_with(rng, |member| drop(self.tasks.insert(id, tokio::spawn(member)))).await?;
         self.nodes.insert(id, node);
         Ok(())
@@ -150,7 +152,9 @@ impl Group {
 
     /// Writes until the result is awaited, or up to the first error.
     pub(super) fn keep_writing(&self, at: u64, pause: Duration) -> impl Future<Output = Result<(), Error>> + use<> {
-        let (node, written, (goes_on, end)) = (self[at].clone(), Arc::clone(&self.written), oneshot::channel::<()>());
+        let node = self[at].clone();
+        let written = Arc::clone(&self.written);
+        let (goes_on, end) = oneshot::channel::<()>();
         let writer = tokio::spawn(async move {
             while !goes_on.is_closed() {
                 write_next(&node, &written).await?;

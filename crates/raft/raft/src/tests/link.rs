@@ -53,7 +53,8 @@ pub(super) struct Traffic {
 
 impl Link {
     pub(super) fn new(inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<Hooked<Self>> {
-        let ((under_way, mut frames), sender) = (mpsc::unbounded_channel(), Arc::clone(&inner));
+        let (under_way, mut frames) = mpsc::unbounded_channel();
+        let sender = Arc::clone(&inner);
         tokio::spawn(async move {
             while let Some((arrival, to, frame)) = frames.recv().await {
                 sleep_until(arrival).await;

@@ -29,7 +29,8 @@ async fn after_a_shutdown_the_next_start_applies_no_command() {
 
 #[tokio::test(start_paused = true)]
 async fn a_peer_gets_a_full_snapshot_and_replaces_it_by_a_local_one() {
-    let (network, storages) = (Network::new(), [(); 2].map(|()| MemoryStorage::new()));
+    let network = Network::new();
+    let storages = [(); 2].map(|()| MemoryStorage::new());
     let leader = member(1, 1, Journal::durable(), &storages[0], &network).start().await.unwrap();
     for _ in 0..MANY {
         leader.append_entry(0).await.unwrap();
@@ -45,8 +46,10 @@ async fn a_peer_gets_a_full_snapshot_and_replaces_it_by_a_local_one() {
 
 #[tokio::test(start_paused = true)]
 async fn a_backup_holds_a_full_snapshot() {
-    let (directory, storage) = (tempfile::tempdir().unwrap(), MemoryStorage::new());
-    let (path, node) = (directory.path().join("backup"), single(Journal::durable(), &storage).start().await.unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    let storage = MemoryStorage::new();
+    let path = directory.path().join("backup");
+    let node = single(Journal::durable(), &storage).start().await.unwrap();
     node.append_entry(0).await.unwrap();
     node.snapshot().await.unwrap();
     assert_eq!(stored(&storage), Kind::Local);
@@ -62,7 +65,8 @@ async fn a_backup_holds_a_full_snapshot() {
 fn deduplicated_adds_its_ids_to_the_local_snapshot() {
     let volatile = Deduplicated::new(Journal::new());
     assert!(volatile.local_snapshot().is_none());
-    let ([mut app, mut restarted], mut bytes) = ([(); 2].map(|()| Deduplicated::new(Journal::durable())), Vec::new());
+    let [mut app, mut restarted] = [(); 2].map(|()| Deduplicated::new(Journal::durable()));
+    let mut bytes = Vec::new();
     assert_eq!(app.apply(Request::new("id", 0)), Ok(1));
     app.local_snapshot().unwrap().write_to(&mut bytes).unwrap();
     restarted.restore(SnapshotReader::new(&mut bytes.as_slice())).unwrap();

@@ -42,7 +42,8 @@ async fn an_initial_member_remembers_later_members_after_compaction_and_restart(
 
 #[tokio::test(start_paused = true)]
 async fn a_member_of_another_group_is_not_added() {
-    let (group, mut other) = (Group::of(1).await, Group::planned(0));
+    let group = Group::of(1).await;
+    let mut other = Group::planned(0);
     other.network = group.network.clone();
     other.start(2).await.unwrap();
     other.write(2, 3).await;

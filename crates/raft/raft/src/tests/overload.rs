@@ -34,12 +34,14 @@ async fn group(fixed: Duration, each: Duration) -> Group {
 
 /// Offers twice the group's capacity for a minute. Returns each call's outcome and duration.
 async fn offer(group: &Group, at: &[u64], caller_timeout: Duration) -> Vec<(Option<Result<(), ErrorKind>>, Duration)> {
-    let (began, mut calls) = (Instant::now(), JoinSet::new());
+    let began = Instant::now();
+    let mut calls = JoinSet::new();
     for (call, id) in (0..2 * CAPACITY).zip(at.iter().cycle()) {
         sleep_until(began + COST * call / 2).await;
         let node = group[*id].clone();
         calls.spawn(async move {
-            let (began, outcome) = (Instant::now(), timeout(caller_timeout, node.append_entry(Command::Push(0))).await);
+            let began = Instant::now();
+            let outcome = timeout(caller_timeout, node.append_entry(Command::Push(0))).await;
             (outcome.ok().map(|result| result.map(drop).map_err(|error| error.kind())), began.elapsed())
         });
     }
@@ -50,11 +52,13 @@ async fn offer(group: &Group, at: &[u64], caller_timeout: Duration) -> Vec<(Opti
 pub(super) async fn the_excess_is_refused_early_and_the_rest_succeeds() {
     for pick in [&[0][..], &[1], &[0, 1, 2]] {
         let group = group(Duration::ZERO, COST).await;
-        let (roles, term) = (group.roles(), group[1].current_term());
+        let roles = group.roles();
+        let term = group[1].current_term();
         let calls = offer(&group, &Vec::from_iter(pick.iter().map(|role| roles[*role])), Duration::MAX).await;
         let mut counts = HashMap::<_, u32>::new();
         calls.iter().for_each(|(outcome, _)| *counts.entry(outcome.unwrap()).or_default() += 1);
-        let (succeeded, refused) = (counts[&Ok(())], counts[&Err(ErrorKind::Unavailable)]);
+        let succeeded = counts[&Ok(())];
+        let refused = counts[&Err(ErrorKind::Unavailable)];
         assert!(succeeded >= CAPACITY && succeeded + refused == 2 * CAPACITY, "{pick:?}: {counts:?}");
         let within = |limit| calls.iter().filter(|(outcome, time)| *outcome != Some(Ok(())) && *time <= limit).count();
         assert!(refused as usize * 9 / 10 < within(Duration::from_secs(6)), "{pick:?}: refusals came late");
@@ -145,7 +149,8 @@ async fn a_high_cost_per_batch_refuses_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn the_backlog_is_reported_and_an_idle_group_forgets_it() {
-    let (group, backlogs) = (group(Duration::ZERO, COST).await, Arc::new(Mutex::new(Vec::new())));
+    let group = group(Duration::ZERO, COST).await;
+    let backlogs = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&backlogs);
     let observer = move |measurement: Measurement<'_>| {
         if let Measurement::Status(status) = measurement {

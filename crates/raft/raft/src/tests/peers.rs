@@ -48,7 +48,8 @@ async fn every_member_sees_a_dead_peer_and_its_lag() {
 #[tokio::test(start_paused = true)]
 async fn a_dead_member_is_logged_once_a_minute_until_it_returns() {
     // With a single subscriber, `tracing` lets another test's thread disable the event for all threads.
-    let (log, _second) = (NamedTempFile::new().unwrap(), Dispatch::new(tracing_subscriber::registry()));
+    let log = NamedTempFile::new().unwrap();
+    let _second = Dispatch::new(tracing_subscriber::registry());
     let _log = tracing::subscriber::set_default(tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish());
     let count = |event| fs::read_to_string(&log).unwrap().matches(event).count();
     let mut group = Group::of(2).await;
@@ -134,7 +135,8 @@ async fn any_member_transfers_leadership_to_any_and_no_command_fails() {
     let group = Group::of(3).await;
     let writer = group.keep_writing(1, Duration::from_millis(5));
     for (caller, target) in [(0, 0), (0, 1), (1, 0), (1, 1), (1, 2)] {
-        let ([at, to], began) = ([caller, target].map(|role| group.roles()[role]), Instant::now());
+        let [at, to] = [caller, target].map(|role| group.roles()[role]);
+        let began = Instant::now();
         let term = group[at].current_term().0;
         group[at].transfer_leadership(NodeId(to)).await.unwrap();
         assert!(group[to].is_leader() && began.elapsed() < Duration::from_secs(1));

@@ -136,7 +136,8 @@ async fn a_member_that_is_downgraded_before_it_has_stored_the_protocol_gets_no_s
         upgrade(&mut group, id).await;
     }
     group.crash(3).await;
-    let (files, mut log) = (group.storages[&3].open().0, MemoryStorage::new().open().1);
+    let files = group.storages[&3].open().0;
+    let mut log = MemoryStorage::new().open().1;
     let mut identity = Identity::load(files.as_ref()).unwrap().0;
     identity.join(identity.genesis.clone().unwrap(), 1, files.as_ref(), &mut log).unwrap();
     pass(5_000).await;

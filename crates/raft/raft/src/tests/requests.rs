@@ -25,7 +25,8 @@ async fn a_retry_gets_the_first_reply_at_every_member_and_after_restarts() {
     for has_database in [false, true] {
         let hosts = [1, 2, 3].map(|id| (id, MemoryStorage::new(), has_database.then(Disk::default)));
         for round in 1..=3 {
-            let (network, mut nodes) = (Network::new(), Vec::new());
+            let network = Network::new();
+            let mut nodes = Vec::new();
             for (id, storage, disk) in &hosts {
                 let app = Deduplicated::new(disk.as_ref().map(Counter::on).unwrap_or_default());
                 let builder = RaftNode::builder(NodeId(*id), app).members("1=a:1,2=b:1,3=c:1");
@@ -48,7 +49,8 @@ async fn a_retry_gets_the_first_reply_at_every_member_and_after_restarts() {
 
 #[tokio::test(start_paused = true)]
 async fn an_existing_group_adopts_ids_through_a_backup_and_backups_keep_them() {
-    let (directory, storage) = (tempfile::tempdir().unwrap(), MemoryStorage::new());
+    let directory = tempfile::tempdir().unwrap();
+    let storage = MemoryStorage::new();
     let backup = |number: u8| directory.path().join(number.to_string());
     let old = single(Counter::default(), &storage).bootstrap().start().await.unwrap();
     old.append_entry(0).await.unwrap();
@@ -112,7 +114,8 @@ fn a_full_history_evicts_the_oldest_id_with_two_writes_and_expires_its_mark() {
 #[test]
 fn a_request_whose_reply_was_dropped_is_not_executed_again() {
     // With the count and the length, this reply has exactly 1 MiB.
-    let (mut app, largest) = (in_memory(), (1 << 20) - 4);
+    let mut app = in_memory();
+    let largest = (1 << 20) - 4;
     assert!(app.apply(request(99, largest + 1)).is_ok());
     assert_eq!(app.apply(request(99, largest + 1)), Err(RequestError::ReplyDropped));
     (0..32).for_each(|id| drop(app.apply(request(id, largest))));
@@ -124,7 +127,8 @@ fn a_request_whose_reply_was_dropped_is_not_executed_again() {
 
 #[test]
 fn a_restore_replaces_the_request_table_and_a_start_detects_lost_rows() {
-    let (disk, mut other) = (Disk::default(), in_memory());
+    let disk = Disk::default();
+    let mut other = in_memory();
     let mut app = open(&disk).unwrap();
     (0..3).for_each(|id| drop(app.apply(request(id, 0))));
     app.commit(b"").unwrap();
@@ -143,12 +147,14 @@ fn versions_are_those_of_the_application() {
 
 #[test]
 fn requests_snapshots_and_rows_keep_their_bytes() {
-    let (disk, request) = (Disk::default(), Request::since(0, "id", 1));
+    let disk = Disk::default();
+    let request = Request::since(0, "id", 1);
     let mut app = open(&disk).unwrap();
     app.apply(request.clone()).unwrap();
     app.commit(b"p").unwrap();
     let Rows { position, requests, .. } = disk.lock().clone();
-    let (with_id, without_id) = (encode(&request).unwrap(), encode(&Request::from(1usize)).unwrap());
+    let with_id = encode(&request).unwrap();
+    let without_id = encode(&Request::from(1usize)).unwrap();
     let hex = |bytes: &Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let golden = [
         "ff72710101026964eb9d9bdcaebabe97e101010001",

@@ -24,7 +24,8 @@ use crate::tests::list::List;
 
 #[test]
 fn a_restore_writes_the_backup_once() {
-    let (directory, state) = (TempDir::new().unwrap(), state(LARGE_BYTES));
+    let directory = TempDir::new().unwrap();
+    let state = state(LARGE_BYTES);
     let path = directory.path().join("backup");
     fs::write(&path, backup_of(&state)).unwrap();
     let counted = Arc::new(Counted(MemoryStorage::new().open().0, AtomicUsize::new(0)));
@@ -36,7 +37,8 @@ fn a_restore_writes_the_backup_once() {
 
 #[test]
 fn a_backup_that_is_replaced_after_its_verification_is_restored_as_verified() {
-    let (directory, state) = (TempDir::new().unwrap(), state(LARGE_BYTES));
+    let directory = TempDir::new().unwrap();
+    let state = state(LARGE_BYTES);
     let [path, newer] = ["backup", "newer"].map(|name| directory.path().join(name));
     fs::write(&path, backup_of(&state)).unwrap();
     fs::write(&newer, backup_of(b"newer")).unwrap();
@@ -48,8 +50,10 @@ fn a_backup_that_is_replaced_after_its_verification_is_restored_as_verified() {
 
 #[test]
 fn a_backup_that_is_overwritten_after_its_verification_is_refused() {
-    let (directory, mut state) = (TempDir::new().unwrap(), state(LARGE_BYTES));
-    let (path, verified) = (directory.path().join("backup"), backup_of(&state));
+    let directory = TempDir::new().unwrap();
+    let mut state = state(LARGE_BYTES);
+    let path = directory.path().join("backup");
+    let verified = backup_of(&state);
     // A damaged file, another valid backup of the same length, and a truncated file.
     state[LARGE_BYTES / 2] ^= 1;
     let mut flipped = verified.clone();
@@ -73,7 +77,8 @@ fn a_backup_is_restored_from_a_pipe() {
 
     use crate::storage::files::RECEIVED;
 
-    let ((reader, mut writer), state) = (io::pipe().unwrap(), state(100));
+    let (reader, mut writer) = io::pipe().unwrap();
+    let state = state(100);
     writer.write_all(&backup_of(&state)).unwrap();
     drop(writer);
     let files = MemoryStorage::new().open().0;
@@ -89,9 +94,10 @@ fn state(length: usize) -> Vec<u8> {
 }
 
 fn backup_of(state: &[u8]) -> Vec<u8> {
-    let (file, state) = (Mutex::new(Vec::new()), state.to_vec());
-    let (applied, snapshot) =
-        (AppliedState::new(Membership::default()), Snapshot::of_bytes(move |out| out.write_all(&state)));
+    let file = Mutex::new(Vec::new());
+    let state = state.to_vec();
+    let applied = AppliedState::new(Membership::default());
+    let snapshot = Snapshot::of_bytes(move |out| out.write_all(&state));
     backup::encode(
         &|bytes| io::Write::write_all(&mut *file.lock(), bytes),
         backup::Content::All,

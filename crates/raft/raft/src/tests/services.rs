@@ -16,12 +16,15 @@ use crate::tests::list::Command;
 
 #[tokio::test(start_paused = true)]
 async fn the_commands_of_one_call_stay_together_and_get_their_own_replies() {
-    let (group, mut calls) = (Group::of(3).await, JoinSet::new());
+    let group = Group::of(3).await;
+    let mut calls = JoinSet::new();
     for count in 0..30 {
-        let (node, numbers) = (group[count % 3 + 1].clone(), 100 * count..101 * count);
+        let node = group[count % 3 + 1].clone();
+        let numbers = 100 * count..101 * count;
         calls.spawn(async move { (numbers.clone(), node.append_entries(numbers.map(Command::Push)).await.unwrap()) });
     }
-    let (calls, all) = (calls.join_all().await, group[1].read(|list| list.numbers.clone()).await.unwrap());
+    let calls = calls.join_all().await;
+    let all = group[1].read(|list| list.numbers.clone()).await.unwrap();
     assert_eq!(all.len(), 1 + (0..30).sum::<usize>());
     for (numbers, lengths) in calls {
         assert!(lengths.is_sorted_by(|earlier, later| earlier + 1 == *later), "{lengths:?}");
@@ -62,7 +65,8 @@ async fn a_wait_outlasts_the_request_timeout_and_ends_with_its_condition_or_the_
 
 #[tokio::test(start_paused = true)]
 async fn a_task_moves_with_the_leadership() {
-    let (mut group, (started, mut starts)) = (Group::of(3).await, mpsc::unbounded_channel());
+    let mut group = Group::of(3).await;
+    let (started, mut starts) = mpsc::unbounded_channel();
     let mut loops = JoinSet::new();
     for (id, node) in group.nodes.clone() {
         let started = started.clone();

@@ -38,7 +38,8 @@ async fn a_command_that_outlasts_the_commit_stall_timeout_is_sent_once() {
 #[tokio::test(start_paused = true)]
 async fn a_forward_that_delays_the_only_followers_replies_causes_no_election() {
     let group = start(10, Queue::CountingBytes).await;
-    let ([leader, follower, down], before) = (group.roles(), term(&group));
+    let [leader, follower, down] = group.roles();
+    let before = term(&group);
     group.isolate(down);
     assert_eq!(Load { rounds: 1, ..LARGE }.run(&group, follower).await, 0);
     assert!(group[leader].is_leader() && term(&group) == before);
@@ -59,7 +60,8 @@ async fn a_follower_serves_reads_while_the_link_stays_full() {
 async fn a_follower_catches_up_on_more_than_the_queue_holds_at_the_links_rate() {
     let load = Load { mbit: 10, callers: 1, rounds: 24, bytes: 1_000_000 };
     let group = start(load.mbit, Queue::CountingBytes).await;
-    let ([leader, behind, other], before) = (group.roles(), term(&group));
+    let [leader, behind, other] = group.roles();
+    let before = term(&group);
     group.isolate(behind);
     assert_eq!(load.run(&group, leader).await, 0);
     let began = Instant::now();
@@ -216,7 +218,8 @@ enum Queue {
 impl Paced {
     fn new(inner: Arc<dyn Transport>, mbit: usize, kind: Queue) -> Arc<Hooked<Self>> {
         let queues = [1, 2, 3].map(NodeId).map(|to| {
-            let ((queue, mut frames), inner) = (mpsc::unbounded_channel::<Queued>(), Arc::clone(&inner));
+            let (queue, mut frames) = mpsc::unbounded_channel::<Queued>();
+            let inner = Arc::clone(&inner);
             tokio::spawn(async move {
                 let mut free = Instant::now();
                 while let Some((sent, frame, _place)) = frames.recv().await {

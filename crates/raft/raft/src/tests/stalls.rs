@@ -65,7 +65,8 @@ async fn a_failed_snapshot_keeps_the_log_and_is_retried_with_backoff() {
         || panic!("broken"),
     ];
     for broken in failures.map(Some) {
-        let (snapshots, storage) = (Arc::new(Mutex::new(Snapshots { attempts: 0, broken })), MemoryStorage::new());
+        let snapshots = Arc::new(Mutex::new(Snapshots { attempts: 0, broken }));
+        let storage = MemoryStorage::new();
         let start = async || builder(&snapshots).in_memory(&storage).start().await.unwrap();
         let node = start().await;
         for _ in 0..MANY {
@@ -105,7 +106,8 @@ async fn a_blocking_read_leaves_the_runtime_free_and_is_named_when_commands_time
     let builder = builder(&Arc::default()).config(RaftConfig::default().with_request_timeout(TEST_TIMEOUT));
     let node = builder.on_disk(directory.path(), |_| Ok(MemoryDisk::new().open())).start().await.unwrap();
     soon(node.wait_for(|_| Some(()))).await.unwrap();
-    let ((reading, is_reading), (release, released)) = (oneshot::channel(), mpsc::channel());
+    let (reading, is_reading) = oneshot::channel();
+    let (release, released) = mpsc::channel();
     let read = node.read_blocking(move |sum| {
         reading.send(()).unwrap();
         released.recv_timeout(TEST_TIMEOUT).map(|()| sum.0)

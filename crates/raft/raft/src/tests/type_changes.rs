@@ -194,8 +194,10 @@ async fn backups_and_stored_replies_are_checked() {
     fn program<I: Stored, R: Stored>(storage: &MemoryStorage) -> Builder<Deduplicated<Program<(), I, R>>> {
         single(Deduplicated::new(Program::default()), storage)
     }
-    let (storage, directory) = (MemoryStorage::new(), TempDir::new().unwrap());
-    let (node, path) = (program::<Old, Old>(&storage).start().await.unwrap(), directory.path().join("backup"));
+    let storage = MemoryStorage::new();
+    let directory = TempDir::new().unwrap();
+    let node = program::<Old, Old>(&storage).start().await.unwrap();
+    let path = directory.path().join("backup");
     node.backup(&path).await.unwrap();
     node.shutdown().await;
     let error = program::<Old, Inserted>(&storage).start().await.unwrap_err();
@@ -217,7 +219,8 @@ async fn member<A: App + Default>(id: u64, list: &str, network: &Network) -> Raf
 
 #[tokio::test(start_paused = true)]
 async fn a_member_with_another_command_type_takes_no_part_in_a_bootstrap() {
-    let (network, list) = (Network::new(), "1=a:1,2=b:1,3=c:1");
+    let network = Network::new();
+    let list = "1=a:1,2=b:1,3=c:1";
     let first = member::<Program<Old>>(1, list, &network).await;
     let _second = member::<Program<Appended>>(2, list, &network).await;
     let third = member::<Program<Inserted>>(3, list, &network).await;

@@ -101,7 +101,8 @@ async fn a_newcomer_below_the_group_version_is_not_added() {
     let mut group = deploy_all(Group::planned(1), 2).await;
     for version in [0, 1] {
         deploy(&mut group, 2, version).await.unwrap();
-        let (id, words) = (NodeId(2), format!("member 2 runs application version {version}"));
+        let id = NodeId(2);
+        let words = format!("member 2 runs application version {version}");
         assert_error(&group[1].add_member(id, "host:2").await.unwrap_err(), ErrorKind::Unsupported, &words);
         assert_error(&group[1].add_learner(id, "host:2").await.unwrap_err(), ErrorKind::Unsupported, &words);
         assert_eq!(group[1].peers(), []);

@@ -38,7 +38,9 @@ pub(crate) struct SnapshotExport<A: App> {
 impl<A: App> SnapshotExport<A> {
     /// Serves one transfer, until the peer has caught up, begins another transfer or falls silent.
     pub(crate) async fn run(mut self) {
-        let (running, peer, progress) = (Arc::clone(&self.running), self.peer, Arc::<ExportProgress>::default());
+        let running = Arc::clone(&self.running);
+        let peer = self.peer;
+        let progress = Arc::<ExportProgress>::default();
         let served = tokio::select! {
             biased;
             served = self.serve(&progress) => served,
@@ -69,7 +71,9 @@ impl<A: App> SnapshotExport<A> {
         *self.running.transfers.export_failure.lock() = None;
         self.running.health.transfer_succeeded(self.peer);
         info!(peer = self.peer.0, index = index.0, bytes = total, "sending_snapshot");
-        let (mut matched, mut goal, mut heard) = (index.previous(), None, Instant::now());
+        let mut matched = index.previous();
+        let mut goal = None;
+        let mut heard = Instant::now();
         self.requests.mark_changed();
         while heard.elapsed() < SILENCE_MAX && !progress.is_outrun.load(Ordering::Relaxed) {
             if let Ok(asked) = timeout(LOOK_INTERVAL, self.requests.changed()).await {
@@ -88,7 +92,8 @@ impl<A: App> SnapshotExport<A> {
             }
             let status = self.running.driver.status().core;
             if let Some(peer) = status.progress.get(&self.peer).filter(|peer| matched < peer.match_index) {
-                (matched, heard) = (peer.match_index, Instant::now());
+                matched = peer.match_index;
+                heard = Instant::now();
                 // The goal is fixed, so that a member that is slower than the writes doesn't hold the log for ever.
                 if *goal.get_or_insert(status.last.index) <= matched {
                     break;
@@ -105,8 +110,10 @@ impl<A: App> SnapshotExport<A> {
         progress: &Arc<ExportProgress>,
     ) -> io::Result<Option<(LogIndex, u64, SnapshotTypes)>> {
         self.running.transfers.holds.lock().insert(self.peer, self.running.driver.applied_index());
-        let (state, name) = (Arc::clone(&self.running.state), self.name());
-        let ((cancelled, wanted), counted) = (oneshot::channel::<()>(), Arc::clone(progress));
+        let state = Arc::clone(&self.running.state);
+        let name = self.name();
+        let (cancelled, wanted) = oneshot::channel::<()>();
+        let counted = Arc::clone(progress);
         let is_wanted = move |bytes| {
             counted.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
             !cancelled.is_closed() && !counted.is_outrun.load(Ordering::Relaxed)
@@ -144,7 +151,8 @@ impl<A: App> SnapshotExport<A> {
     async fn read(&self, offset: u64, total: u64) -> io::Result<Vec<u8>> {
         // Even a small snapshot has several chunks, so that every test and simulation takes the path of a large one.
         let length = total.div_ceil(3).min(CHUNK_BYTES_MAX).min(total - offset);
-        let (name, mut chunk) = (self.name(), vec![0; length as usize]);
+        let name = self.name();
+        let mut chunk = vec![0; length as usize];
         with_files(&self.files, move |files| files.read_at(&name, offset, &mut chunk).map(|()| chunk)).await
     }
 
@@ -185,10 +193,13 @@ struct ExportProgress {
 /// Also reports a snapshot that has stopped growing, so that another member takes over.
 async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &ExportProgress) -> Infallible {
     let applied_bytes = || running.machine.flusher.upgrade().map_or(0, |it| it.applied_bytes.load(Ordering::Relaxed));
-    let (transfers, first, mut grown) = (&running.transfers, applied_bytes(), (0, Instant::now()));
+    let transfers = &running.transfers;
+    let first = applied_bytes();
+    let mut grown = (0, Instant::now());
     loop {
         sleep(LOOK_INTERVAL).await;
-        let (bytes, log_bytes) = (progress.bytes.load(Ordering::Relaxed), running.driver.status().log_bytes);
+        let bytes = progress.bytes.load(Ordering::Relaxed);
+        let log_bytes = running.driver.status().log_bytes;
         transfers.log_limit.set_exported(peer, Some(bytes), log_bytes);
         let limit = transfers.log_limit.bytes();
         let is_long = log_bytes >= limit / 4 * 3 || running.driver.condition().borrow().is_log_full;

@@ -41,8 +41,10 @@ impl<A: App> SnapshotImport<A> {
     pub(crate) async fn run(mut self, mut transfer: u64) {
         let running = Arc::clone(&self.running);
         let offer = &running.transfers.offer;
-        let (mut offers, mut pause) = (offer.subscribe(), FAILURE_PAUSE);
-        let (health, own) = (&running.health, running.driver.node());
+        let mut offers = offer.subscribe();
+        let mut pause = FAILURE_PAUSE;
+        let health = &running.health;
+        let own = running.driver.node();
         while let Some(SnapshotOffer { from, .. }) =
             offers.wait_for(Option::is_some).await.ok().and_then(|offer| *offer)
         {
@@ -68,7 +70,8 @@ impl<A: App> SnapshotImport<A> {
     /// Also succeeds if the transfer is given up for another one.
     async fn import(&mut self, source: NodeId, transfer: u64) -> io::Result<()> {
         self.clear().await?;
-        let (mut fetch, last) = (ChunkRequest { transfer, offset: 0 }, self.running.driver.status().last());
+        let mut fetch = ChunkRequest { transfer, offset: 0 };
+        let last = self.running.driver.status().last();
         let mut first_response = None;
         loop {
             let Some((total, chunk)) = self.fetch(source, fetch, last).await else { return Ok(()) };

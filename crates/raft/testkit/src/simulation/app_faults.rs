@@ -34,7 +34,8 @@ impl AppFault {
 /// Waits for as long as `work` takes at the member `id`.
 pub(crate) async fn delay(run_state: Weak<RunState>, id: NodeId, work: StorageWork) {
     let Some(run_state) = run_state.upgrade() else { return };
-    let (began, app_fault) = (Instant::now(), || run_state.checker.app_faults.lock().get(&id).copied());
+    let began = Instant::now();
+    let app_fault = || run_state.checker.app_faults.lock().get(&id).copied();
     let slow_time =
         if let StorageWork::Apply(commands) = work { SLOW_COMMAND * commands as u32 } else { Duration::ZERO };
     if run_state.one_in(4) {
@@ -97,7 +98,9 @@ fn begin(run_state: &RunState, victim: NodeId) -> AppFault {
 /// Writes at the `others`, and watches the length of every log.
 async fn keep_writing(run_state: &RunState, victim: NodeId, others: &[(NodeId, SimulatedNode)]) -> Result<(), String> {
     let first = others[0].1.last_entry().unwrap_or_default().index;
-    let (began, mut served, mut count) = (Instant::now(), Instant::now(), 0);
+    let began = Instant::now();
+    let mut served = Instant::now();
+    let mut count = 0;
     while count < WRITES || began.elapsed() < OUTAGE_MAX {
         let node = &others[run_state.draw(0..others.len() as u64) as usize].1;
         match write_padded(run_state, node, PADDING_BYTES).await {

@@ -48,7 +48,8 @@ impl Checker {
 
     /// Generates a command for the newest state of any member. Returns its ticket and its version.
     pub(crate) fn generate(&self, rng: &mut StdRng) -> Result<(usize, u32), Violation> {
-        let (mut slot, count) = (self.latest.lock(), self.replies.lock().len());
+        let mut slot = self.latest.lock();
+        let count = self.replies.lock().len();
         let latest = slot.take().map_or_else(|| self.model.create(), Ok)?;
         let latest = slot.insert(latest);
         (latest.committed + 1..=count).try_for_each(|count| self.step(latest, count, Invariant::Deterministic))?;
@@ -155,7 +156,8 @@ impl CheckedApp {
     ) -> Result<Self, Violation> {
         persisted.lock().is_loaded = false;
         let DatabaseContents { count, requests, .. } = persisted.lock().committed.clone();
-        let (replica, twin) = (checker.replay(count)?, checker.replay(count)?);
+        let replica = checker.replay(count)?;
+        let twin = checker.replay(count)?;
         Ok(Self {
             node,
             checker,
@@ -235,7 +237,8 @@ impl CheckedApp {
     }
 
     fn count_restore(&self) {
-        let (mut report, persisted) = (self.checker.report.lock(), self.persisted.lock());
+        let mut report = self.checker.report.lock();
+        let persisted = self.persisted.lock();
         if persisted.is_loaded {
             report.installed_snapshots += 1;
         } else {
@@ -278,7 +281,9 @@ impl App for CheckedApp {
     }
 
     fn snapshot(&self) -> Snapshot {
-        let (checker, node, count) = (Arc::clone(&self.checker), self.node, self.count);
+        let checker = Arc::clone(&self.checker);
+        let node = self.node;
+        let count = self.count;
         let bytes = checker.check(|| write_snapshot(self.replica.app.freeze())).unwrap_or_default();
         checker.snapshots.lock().bytes.insert(count, bytes);
         Snapshot::of_bytes(move |out| {
@@ -296,7 +301,8 @@ impl App for CheckedApp {
         self.fail_if_due()?;
         let mut count = [0; size_of::<usize>()];
         snapshot.read_exact(&mut count)?;
-        (self.count, self.suspect) = (usize::from_le_bytes(count), Invariant::Restores);
+        self.count = usize::from_le_bytes(count);
+        self.suspect = Invariant::Restores;
         self.count_restore();
         self.batches.clear();
         self.change(

@@ -16,7 +16,10 @@ pub(crate) async fn make_requests(run_state: Arc<RunState>, open: mpsc::Sender<(
         run_state.wait(0..100).await;
         let Some((id, node)) = run_state.any_node_but(None) else { continue };
         for _ in 0..run_state.draw(1..5) {
-            let (tasks, run_state, node, open) = (&run_state.tasks, Arc::clone(&run_state), node.clone(), open.clone());
+            let tasks = &run_state.tasks;
+            let run_state = Arc::clone(&run_state);
+            let node = node.clone();
+            let open = open.clone();
             tasks.spawn(async move {
                 if run_state.one_in(8) {
                     run_state.wait(0..10).await;

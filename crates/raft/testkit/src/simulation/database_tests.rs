@@ -137,7 +137,8 @@ impl App for Queue {
     }
 
     fn snapshot(&self) -> Snapshot {
-        let (disk, bug) = (Arc::clone(&self.disk), self.bug);
+        let disk = Arc::clone(&self.disk);
+        let bug = self.bug;
         let frozen = Tables { last_id: self.last_id, ..self.committed() };
         Snapshot::of_bytes(move |out| {
             let tables = if bug == Some(Bug::UnfrozenSnapshot) { disk.lock().committed.clone() } else { frozen };
@@ -271,7 +272,8 @@ impl App for Locking {
     }
 
     fn snapshot(&self) -> Snapshot {
-        let ((guard, written), count) = (mpsc::channel(), Arc::clone(&self.count));
+        let (guard, written) = mpsc::channel();
+        let count = Arc::clone(&self.count);
         *self.written.lock() = Some(written);
         Snapshot::of_bytes(move |out| {
             let _guard = guard;

@@ -14,7 +14,8 @@ use crate::simulation::failure::{Invariant, Violation};
 use crate::simulation::model::{AppInstance, write_snapshot};
 
 pub(crate) fn run_drills(checker: &Checker, rng: &mut StdRng) -> Result<(), Violation> {
-    let (model, total) = (&checker.model, checker.replies.lock().len());
+    let model = &checker.model;
+    let total = checker.replies.lock().len();
     let mut drills = Drills { checker, reference: model.create()?, count: 0 };
     let mut batched = model.create()?;
     let mut restarted = Vec::new();
@@ -72,7 +73,8 @@ impl Drills<'_> {
     /// Takes a snapshot before `batch`, and writes it afterwards. `before` has the state that it must contain.
     fn advance_during_snapshot(&mut self, batch: RangeInclusive<usize>, before: &AppInstance) -> Result<(), Violation> {
         let what = format!("with a snapshot taken after command {} and written after {}", self.count, batch.end());
-        let (snapshot, timeout) = (self.reference.app.freeze(), &self.checker.model.blocked_timeout);
+        let snapshot = self.reference.app.freeze();
+        let timeout = &self.checker.model.blocked_timeout;
         // A snapshot may freeze the state with a lock. `apply` then blocks until another thread has written it.
         let written = std::thread::scope(|scope| {
             let (applying, applied) = mpsc::channel::<()>();
@@ -147,7 +149,8 @@ impl Drills<'_> {
     /// Installs a snapshot like a member that crashes before the commit, and again after the sync.
     fn restart_around_restore(&self) -> Result<(), Violation> {
         Invariant::StoresRestored.blamed("after restoring a snapshot", || {
-            let (mut copy, bytes) = (self.checker.model.create()?, write_snapshot(self.reference.app.freeze())?);
+            let mut copy = self.checker.model.create()?;
+            let bytes = write_snapshot(self.reference.app.freeze())?;
             copy.app.replace(&bytes)?;
             copy = copy.reopen();
             copy.app.replace(&bytes)?;

@@ -49,7 +49,8 @@ impl Model {
         let open = Arc::new(open);
         Self {
             new_storage: Box::new(move || {
-                let (open, storage) = (Arc::clone(&open), new_storage());
+                let open = Arc::clone(&open);
+                let storage = new_storage();
                 Box::new(move || Box::new(open(&storage)))
             }),
             can_reopen: false,
@@ -77,7 +78,8 @@ impl Model {
 }
 
 fn encode<A: App>(app: &A, command: &A::Command) -> Result<(Vec<u8>, u32), Violation> {
-    let (needed, version) = (A::command_version(command), app.app_version());
+    let needed = A::command_version(command);
+    let version = app.app_version();
     if version < needed {
         return Err(
             Invariant::Versions.broken(format_args!("a command needs version {needed}, but members run {version}"))
@@ -187,7 +189,8 @@ impl<A: App> ErasedApp for A {
             Ok(command) => Ok((*index, command)),
             Err(_) => Err(Invariant::Encodes.broken("postcard can't decode a command that it has encoded")),
         });
-        let (mut commands, count) = (decoded.collect::<Result<Vec<_>, _>>()?.into_iter(), batch.len());
+        let mut commands = decoded.collect::<Result<Vec<_>, _>>()?.into_iter();
+        let count = batch.len();
         // The model's copies have no member, but must follow the rules of a new group too.
         let finding = match with_applied_protocol(2, || self.apply_batch(&mut commands)) {
             Err(error) => format!("failed: {error}"),

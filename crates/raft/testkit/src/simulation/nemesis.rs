@@ -42,7 +42,8 @@ async fn cut(run_state: Arc<RunState>, victim: NodeId) {
     );
     let outgoing = others.iter().flat_map(|other| side.map(|id| (id, *other)));
     let incoming = outgoing.clone().map(|(id, other)| (other, id));
-    let (is_one_way, variant) = (run_state.one_in(2), run_state.one_in(2));
+    let is_one_way = run_state.one_in(2);
+    let variant = run_state.one_in(2);
     let (links, begin, end): (Vec<_>, NetworkChange, NetworkChange) = match (is_one_way, variant) {
         (true, true) => (outgoing.collect(), Network::cut, Network::heal),
         (true, false) => (incoming.collect(), Network::cut, Network::heal),

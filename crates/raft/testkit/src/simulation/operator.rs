@@ -96,7 +96,8 @@ impl<'a> Operator<'a> {
 
     /// Demotes a member, perhaps chooses any other voters, and makes all members voters again.
     async fn change_roles(&self) -> Result<(), Violation> {
-        let (run_state, id) = (self.run_state, self.run_state.victim());
+        let run_state = self.run_state;
+        let id = self.run_state.victim();
         self.insist(&format!("demoting member {id}"), async |node| node.demote_member(id).await).await?;
         run_state.report().demoted_members += 1;
         let others = &self.voters - &[id].into();
@@ -135,7 +136,8 @@ impl<'a> Operator<'a> {
         what: &str,
         request: impl AsyncFn(SimulatedNode) -> Result<T, Error>,
     ) -> Result<T, Violation> {
-        let (run_state, mut last) = (self.run_state, "no answer".to_owned());
+        let run_state = self.run_state;
+        let mut last = "no answer".to_owned();
         let attempts = async {
             loop {
                 run_state.wait(1..50).await;

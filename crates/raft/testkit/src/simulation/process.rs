@@ -79,7 +79,9 @@ impl Process {
         faults: &mut mpsc::Receiver<ProcessFault>,
     ) -> Option<()> {
         let Self { run_state, id, storage, .. } = self;
-        let (mut is_armed, mut is_stopping, mut polls) = (false, false, (Instant::now(), 0));
+        let mut is_armed = false;
+        let mut is_stopping = false;
+        let mut polls = (Instant::now(), 0);
         loop {
             let until_power_cut = poll_fn(|context| {
                 let now = Instant::now();
@@ -148,7 +150,9 @@ impl Process {
 
     /// Runs the member, and returns the reason of its stop.
     async fn run(&self, checked_app: CheckedApp, life: Weak<Arc<RunState>>) -> Error {
-        let (run_state, id, persisted) = (Arc::clone(&self.run_state), self.id, Arc::clone(&self.persisted));
+        let run_state = Arc::clone(&self.run_state);
+        let id = self.id;
+        let persisted = Arc::clone(&self.persisted);
         let list = member_list(run_state.members.lock().iter().copied().filter(|other| *other != id).chain([id]));
         let builder = RaftNode::builder(id, Deduplicated::new(checked_app))
             .members(list)

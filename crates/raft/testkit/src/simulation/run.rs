@@ -25,8 +25,8 @@ use crate::simulation::run_state::{FAULT_TIME, RunState};
 /// Adds the run to `report`.
 pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Violation> {
     report.seeds += 1;
-    let ((violations, mut found), (ledger, replies, latest, snapshots, app_faults)) =
-        (mpsc::channel(1), Default::default());
+    let (violations, mut found) = mpsc::channel(1);
+    let (ledger, replies, latest, snapshots, app_faults) = Default::default();
     let checker = Arc::new(Checker {
         model: Arc::clone(model),
         ledger,

@@ -73,7 +73,8 @@ impl RunState {
             bulks_refused_per_mille: rate(100),
             bulks_lost_per_mille: rate(100),
         };
-        let (delay, began) = (0..rng.random_range(2..20), Instant::now());
+        let delay = 0..rng.random_range(2..20);
+        let began = Instant::now();
         let (network, members, removed_learners, running, processes) = Default::default();
         Self {
             checker,

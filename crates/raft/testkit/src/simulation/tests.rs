@@ -68,7 +68,8 @@ impl App for Cache {
         &mut self,
         commands: &mut dyn Iterator<Item = (LogIndex, (u8, u8))>,
     ) -> io::Result<Vec<Self::Reply>> {
-        let (mut replies, evictions) = (Vec::<Self::Reply>::new(), self.evictions);
+        let mut replies = Vec::<Self::Reply>::new();
+        let evictions = self.evictions;
         for (index, command) in commands {
             self.index = index.0;
             replies.push(self.apply(command));
@@ -350,7 +351,8 @@ impl TransportOpener for Exposed {
 /// Only rare seeds let a call of `add_member` time out before another member's call succeeds.
 #[tokio::test(start_paused = true)]
 async fn a_failed_addition_keeps_a_listed_address() {
-    let (storage, [first, second]) = (MemoryStorage::new(), [1, 2].map(NodeId));
+    let storage = MemoryStorage::new();
+    let [first, second] = [1, 2].map(NodeId);
     let builder = || RaftNode::builder(first, Cache::default()).members(member_list([first])).in_memory(&storage);
     let node = builder().transport(Network::new()).start().await.unwrap();
     node.members().await.unwrap();

@@ -41,7 +41,8 @@ impl Cluster {
     }
 
     pub(crate) async fn start(&mut self, node: NodeId, size: u64) {
-        let (fixture, wiring) = (Arc::clone(&self.fixture), Arc::clone(&self.wiring));
+        let fixture = Arc::clone(&self.fixture);
+        let wiring = Arc::clone(&self.wiring);
         let builder = RaftNode::builder(node, TextListApp::default())
             .members(member_list((1..=size).map(NodeId)))
             .config(self.config)

@@ -61,7 +61,8 @@ impl Hooks for WiredTransport {
     }
 
     fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        let (mut wiring, link) = (self.wiring.lock(), (self.node, node));
+        let mut wiring = self.wiring.lock();
+        let link = (self.node, node);
         let has_changed = if address.is_some() { wiring.dialled.insert(link) } else { wiring.dialled.remove(&link) };
         if has_changed {
             wiring.announce(link);

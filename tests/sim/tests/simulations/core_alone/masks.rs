@@ -103,9 +103,11 @@ impl Ring {
 /// Puts the mask into force, lets time pass, and judges terms and commits.
 fn check(mask: Mask, first: Option<u64>, seed: u64) {
     let mut ring = Ring::begin(mask, first, seed);
-    let (term, committed) = (ring.term(), ring.committed());
+    let term = ring.term();
+    let committed = ring.committed();
     ring.live(10 * 2 * ELECTION_TICKS);
-    let (settled, progress) = (ring.term(), ring.committed());
+    let settled = ring.term();
+    let progress = ring.committed();
     assert!(settled <= term + TERMS_MAX, "{mask:?} from {first:?}: term {settled} after {term}");
     if first.is_some() && mask.has_quorum(first) {
         assert_eq!(settled, term, "{mask:?} from {first:?}: a leader with a majority was deposed");
@@ -131,7 +133,8 @@ fn all_masks_of_three_members_have_a_stable_leader_wherever_two_hear_each_other(
 #[test]
 fn sampled_masks_of_five_members_have_a_stable_leader_wherever_three_hear_each_other() {
     let mut rng = ChaCha8Rng::seed_from_u64(5);
-    let (mut sampled, mut with_quorum) = (0, 0);
+    let mut sampled = 0;
+    let mut with_quorum = 0;
     let masks: u64 = rounds(300, 2_000);
     while with_quorum < masks {
         // Links are open with a probability of three quarters: with even odds, few masks have a quorum.

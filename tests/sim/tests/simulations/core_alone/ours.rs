@@ -39,7 +39,8 @@ impl Ours {
         let voters = (1..=size).map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16])));
         let membership = Membership::of_voters(voters);
         let genesis = LogPoint::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
-        let (members, links) = (BTreeMap::new(), Links::default());
+        let members = BTreeMap::new();
+        let links = Links::default();
         let mut ours = Self { members, links, membership, genesis, boots: seed, payloads: BTreeMap::new() };
         for id in 1..=size {
             ours.boot(id, HardState::default(), Vec::new(), LogIndex::ZERO);

@@ -20,8 +20,11 @@ pub(crate) struct Pair {
 
 impl Pair {
     pub(crate) fn new(size: u64, seed: u64) -> Self {
-        let (ours, oracle) = (Ours::new(size, seed), Oracle::new(size));
-        let (members, leaders, story) = ((1..=size).collect(), BTreeMap::new(), String::new());
+        let ours = Ours::new(size, seed);
+        let oracle = Oracle::new(size);
+        let members = (1..=size).collect();
+        let leaders = BTreeMap::new();
+        let story = String::new();
         Self { ours, oracle, members, payloads: 0, leaders, story }
     }
 
@@ -91,7 +94,8 @@ impl Pair {
 
     fn compare_by(&self, same: impl Fn(&View, &View) -> bool) -> Result<(), String> {
         for id in &self.members {
-            let (ours, oracle) = (self.ours.view(*id), self.oracle.view(*id));
+            let ours = self.ours.view(*id);
+            let oracle = self.oracle.view(*id);
             if !same(&ours, &oracle) {
                 return Err(format!("{}member {id} differs:\n  ours {ours:?}\n  raft {oracle:?}", self.story));
             }

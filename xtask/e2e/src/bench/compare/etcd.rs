@@ -110,7 +110,8 @@ impl Etcd {
         client: SocketAddr,
         cluster: &str,
     ) -> Result<Daemon> {
-        let (peer, client) = (format!("http://{peer}"), format!("http://{client}"));
+        let peer = format!("http://{peer}");
+        let client = format!("http://{client}");
         let mut command = network.command(number - 1, &self.program);
         command.arg("--name").arg(number.to_string()).arg("--data-dir").arg(dir.join(number.to_string()));
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);

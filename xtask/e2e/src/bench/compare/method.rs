@@ -7,7 +7,8 @@ use crate::bench::stage::Stage;
 
 /// The conditions for all contestants, on the disk and the network of the stage.
 pub(crate) fn words(stage: &Stage, rounds: u32) -> String {
-    let (dir, network) = (stage.dir(), stage.network.words());
+    let dir = stage.dir();
+    let network = stage.network.words();
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let disk = disk_of(&mounts, dir).unwrap_or_else(|| "an unknown disk".to_owned());
     format!(
@@ -33,7 +34,9 @@ pub(crate) fn words(stage: &Stage, rounds: u32) -> String {
 fn disk_of(mounts: &str, dir: &Path) -> Option<String> {
     let mounts = mounts.lines().filter_map(|line| {
         let mut words = line.split(' ');
-        let (device, point, kind) = (words.next()?, words.next()?.replace("\\040", " "), words.next()?);
+        let device = words.next()?;
+        let point = words.next()?.replace("\\040", " ");
+        let kind = words.next()?;
         dir.starts_with(&point).then(|| (point.len(), device.to_owned(), kind.to_owned()))
     });
     // Of two file systems at the same place, the later hides the earlier.

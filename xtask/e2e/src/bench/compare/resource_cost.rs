@@ -106,7 +106,8 @@ impl Counters {
 /// Linux's file with the counters of the disk below `dir`. The flushes of a partition are counted for its disk.
 fn disk_file(dir: &Path) -> Option<PathBuf> {
     let device = fs::metadata(dir).ok()?.dev();
-    let (major, minor) = ((device >> 8) & 0xfff, (device & 0xff) | ((device >> 12) & 0xf_ff00));
+    let major = (device >> 8) & 0xfff;
+    let minor = (device & 0xff) | ((device >> 12) & 0xf_ff00);
     let device = PathBuf::from(format!("/sys/dev/block/{major}:{minor}"));
     let disk = if device.join("partition").exists() { device.join("..") } else { device };
     Some(disk.join("stat"))

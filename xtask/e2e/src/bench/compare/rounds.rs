@@ -83,7 +83,8 @@ impl<'a> Rounds<'a> {
 
     /// Measures each contestant once, for `seconds`.
     pub(crate) fn measure(&mut self, seconds: u64) {
-        let (cell, end) = (self.cell, self.end);
+        let cell = self.cell;
+        let end = self.end;
         self.count += 1;
         let steps = self.count;
         let dir = self.stage.dir().join(DIRECTORY);

@@ -111,7 +111,8 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
     let width = scores.iter().map(|score| score.name.len()).max().unwrap_or(0).max(cell.to_string().len());
     let mut text = format!("{:<width$}  {:<30}median latency, ms\n", cell.to_string(), "blocks/s");
     for score in scores {
-        let (throughput, latency) = (spread(&samples(&score.throughput), 0), spread(&samples(&score.latency_ms), 1));
+        let throughput = spread(&samples(&score.throughput), 0);
+        let latency = spread(&samples(&score.latency_ms), 1);
         write!(text, "{:<width$}  {throughput:<30}{latency}", score.name).expect("a string takes any text");
         if score.failed > 0.0 {
             write!(text, "  {} FAILED", score.failed).expect("a string takes any text");
@@ -130,7 +131,8 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
                 score.costs(cost).spread().map_or_else(|| "-".to_owned(), |spread| format!("{:.2}", spread.median));
             write!(text, "  {cost:<COST_WIDTH$}").expect("a string takes any text");
         }
-        let (wire, cpu) = (spread(&score.wire_bytes(cell), 2), spread(&score.cpu_seconds_per_gib(cell), 1));
+        let wire = spread(&score.wire_bytes(cell), 2);
+        let cpu = spread(&score.cpu_seconds_per_gib(cell), 1);
         write!(text, "  {wire:<COST_WIDTH$}  {cpu}").expect("a string takes any text");
     }
     text.push('\n');

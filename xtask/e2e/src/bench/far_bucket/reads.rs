@@ -18,7 +18,8 @@ use crate::s3::objects::curl;
 use crate::s3::single_node::SingleNode;
 
 pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
-    let (dir, files) = (rig.stage.dir().join("site"), 2 * mib);
+    let dir = rig.stage.dir().join("site");
+    let files = 2 * mib;
     let path = |file: u64| format!("{}/{file}.bin", file / 64);
     for file in 0..files {
         fs::create_dir_all(dir.join(path(file)).with_file_name(""))?;
@@ -31,16 +32,19 @@ pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
 
     let mut rng = SeededRng::new(0);
     let reads: Vec<u64> = (0..READS_PER_FILE * files).map(|_| skewed(&mut rng, files)).collect();
-    let (before, begun) = (rig.settled()?, Instant::now());
+    let before = rig.settled()?;
+    let begun = Instant::now();
     at_once(|reader| {
         reads.iter().skip(reader as usize).step_by(READERS as usize).try_for_each(|file| {
             rig.single_node.read(&format!("{}/{}", root.trim(), path(*file)), &rig.content.bytes(&offsets(*file)))
         })
     })?;
-    let (seconds, traffic) = (begun.elapsed().as_secs_f64(), rig.settled()?.since(before));
+    let seconds = begun.elapsed().as_secs_f64();
+    let traffic = rig.settled()?.since(before);
     let length = |file: &u64| (offsets(*file).end - offsets(*file).start) as f64;
     let distinct: f64 = BTreeSet::from_iter(&reads).into_iter().map(length).sum();
-    let (title, ratio) = (format!("site of {mib} MiB, {} reads", reads.len()), traffic.down as f64 / distinct);
+    let title = format!("site of {mib} MiB, {} reads", reads.len());
+    let ratio = traffic.down as f64 / distinct;
     rows.extend([
         Row::new(format!("{title}: served"), reads.iter().map(length).sum::<f64>() / MIB, "MiB"),
         Row::new(format!("{title}: distinct"), distinct / MIB, "MiB"),
@@ -53,16 +57,20 @@ pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
 }
 
 pub(crate) fn ranges(rig: &Rig, count: u64, rows: &mut Vec<Row>) -> Result<()> {
-    let (node, mib) = (rig.attached()?, count * SLOT_MIB);
+    let node = rig.attached()?;
+    let mib = count * SLOT_MIB;
     let root = rig.single_node.tenant.add(&rig.content, 0..blocks(mib))?;
     let _node = rig.cool(node, mib)?;
-    let (mut rng, mut worst, mut before) = (SeededRng::new(0), [0.0_f64; RANGE_BYTES.len()], rig.settled()?);
+    let mut rng = SeededRng::new(0);
+    let mut worst = [0.0_f64; RANGE_BYTES.len()];
+    let mut before = rig.settled()?;
     for (slot, kind) in (0..count).zip((0..RANGE_BYTES.len()).cycle()) {
         // The gateway may read the first block for the file's type.
         let start = ((slot * SLOT_MIB + 1) << 20) + rng.below(1 << 20);
         let range = start..start + RANGE_BYTES[kind];
         rig.single_node.read_range(&root, &rig.content, &range)?;
-        let (after, needed) = (rig.settled()?, covering(&range).count() as u64 * BLOCK_BYTES);
+        let after = rig.settled()?;
+        let needed = covering(&range).count() as u64 * BLOCK_BYTES;
         let fetched = after.since(before).down;
         ensure!(needed <= fetched, "the range {range:?} wasn't cold: the node fetched {fetched} bytes");
         (worst[kind], before) = (worst[kind].max(fetched as f64 / needed as f64), after);
@@ -75,7 +83,8 @@ pub(crate) fn ranges(rig: &Rig, count: u64, rows: &mut Vec<Row>) -> Result<()> {
 
 pub(crate) fn memory(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
     let work = |single_node: &SingleNode| {
-        let (root, share) = (single_node.tenant.add(&rig.content, 0..blocks(mib))?, (mib << 20) / READERS);
+        let root = single_node.tenant.add(&rig.content, 0..blocks(mib))?;
+        let share = (mib << 20) / READERS;
         at_once(|reader| {
             let mut download = curl(&format!("http://{}/ipfs/{root}", single_node.gateway()));
             download.arg("--range").arg(format!("{}-{}", reader * share, (reader + 1) * share - 1));
@@ -92,7 +101,8 @@ pub(crate) fn memory(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
     plain.init()?;
     let node = plain.serve(None)?;
     work(&plain)?;
-    let (title, without) = (format!("peak memory, {mib} MiB up and down"), resident_mib_max(node.id())?);
+    let title = format!("peak memory, {mib} MiB up and down");
+    let without = resident_mib_max(node.id())?;
     rows.extend([
         Row::new(format!("{title}: bucket"), with, "MiB"),
         Row::new(format!("{title}: none"), without, "MiB"),

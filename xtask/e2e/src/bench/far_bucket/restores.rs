@@ -20,7 +20,8 @@ use crate::s3::single_node::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::tenant::target;
 
 pub(crate) fn checkpoint(rig: &Rig, blocks: u64, rows: &mut Vec<Row>) -> Result<SmallBlock> {
-    let (node, tenant) = (rig.single_node.serve(None)?, &rig.single_node.tenant);
+    let node = rig.single_node.serve(None)?;
+    let tenant = &rig.single_node.tenant;
     rig.stage.write_car(blocks, FILL_BYTES)?;
     seconds_and_mib(tenant.command("import --timeout 600").arg(rig.stage.dir().join(CAR)).stdout(Stdio::null()))?;
     // After the import, so that the first checkpoint has all blocks.
@@ -28,7 +29,8 @@ pub(crate) fn checkpoint(rig: &Rig, blocks: u64, rows: &mut Vec<Row>) -> Result<
     rig::checkpoint(&rig.single_node)?;
     // The second full dump must be stored before the measurement.
     rig::checkpoint(&rig.single_node)?;
-    let (before, mut layers) = (rig.settled()?, BTreeMap::<String, u64>::new());
+    let before = rig.settled()?;
+    let mut layers = BTreeMap::<String, u64>::new();
     for (key, chunk) in list(rig, "catalogs")? {
         *layers.entry(key.rsplit_once('.').context("a chunk has no number")?.0.to_owned()).or_default() += chunk.bytes;
     }
@@ -40,7 +42,8 @@ pub(crate) fn checkpoint(rig: &Rig, blocks: u64, rows: &mut Vec<Row>) -> Result<
         process::capture(tenant.command("add --quiet").arg(&file))?;
     }
     rig::checkpoint(&rig.single_node)?;
-    let (title, written) = (format!("{blocks} blocks"), rig.settled()?.since(before).up as f64);
+    let title = format!("{blocks} blocks");
+    let written = rig.settled()?.since(before).up as f64;
     rows.extend([
         Row::new(format!("{title}: a full checkpoint"), full / 1e3, "kB"),
         Row::new(format!("{title}: all uploads for {CHANGES} pins and a checkpoint"), written / 1e3, "kB"),
@@ -49,23 +52,28 @@ pub(crate) fn checkpoint(rig: &Rig, blocks: u64, rows: &mut Vec<Row>) -> Result<
 
     node.stop()?;
     let files = fs::read_dir(rig.single_node.data().join("catalog"))?.map(|file| Ok(file?.metadata()?.len()));
-    let (catalog, blocks) = (files.sum::<Result<u64>>()? as f64, blocks as f64);
+    let catalog = files.sum::<Result<u64>>()? as f64;
+    let blocks = blocks as f64;
     let (_node, seconds) = take_over(&rig.second()?, &title, rows)?;
     Ok(SmallBlock { catalog: catalog / blocks, checkpoint: full / blocks, takeover_seconds: seconds / blocks })
 }
 
 pub(crate) fn takeover(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<LargeBlock> {
-    let (node, empty) = (rig.attached()?, rig.settled()?);
+    let node = rig.attached()?;
+    let empty = rig.settled()?;
     let root = rig.single_node.tenant.add(&rig.content, 0..blocks(mib))?;
     rig::checkpoint(&rig.single_node)?;
     let packs: u64 = list(rig, "packs")?.values().map(|object| object.bytes).sum();
     node.stop()?;
 
-    let (title, before, heir) = (format!("{mib} MiB"), rig.settled()?, rig.second()?);
+    let title = format!("{mib} MiB");
+    let before = rig.settled()?;
+    let heir = rig.second()?;
     let (_node, seconds) = take_over(&heir, &title, rows)?;
     // The first checkpoint of the new cluster counts too.
     rig::checkpoint(&heir)?;
-    let (written, taken) = (before.since(empty), rig.settled()?.since(before));
+    let written = before.since(empty);
+    let taken = rig.settled()?.since(before);
     let percent = 100.0 * (taken.up + taken.down) as f64 / (mib << 20) as f64;
     rows.push(Row::new(format!("{title}: takeover, bytes moved / stored"), percent, "%").within(2.0));
     for start in (0..SAMPLES).map(|sample| (mib << 20) / SAMPLES * sample) {

@@ -59,7 +59,8 @@ pub(crate) fn measure(stage: &Stage, dag: Dag) -> Result<()> {
     restore(stage, &root)?;
 
     if let Dag::Large(_) = dag {
-        let (target, changed) = (stage.dir().join(TARGET), blocks.div_ceil(100));
+        let target = stage.dir().join(TARGET);
+        let changed = blocks.div_ceil(100);
         let first = bytes_below(&target)? as f64;
         let file = File::options().write(true).open(stage.dir().join(CAR))?;
         (0..changed).try_for_each(|number| file.write_all_at(b"a changed block", number * 100 * LARGE_BYTES))?;

@@ -35,7 +35,8 @@ pub(crate) fn measure(stage: &Stage, blocks: u64, seconds_max: u64) -> Result<()
     members.start_all()?;
     members.level(START_TIME_MAX)?;
     let index = members.join()?;
-    let (command, ended) = (stage.command(members.dir()), AtomicBool::new(false));
+    let command = stage.command(members.dir());
+    let ended = AtomicBool::new(false);
     let numbers = (blocks..u64::MAX).take_while(|_| !ended.load(Ordering::Relaxed));
     thread::scope(|scope| {
         let writer = scope.spawn(|| put(command, numbers, full / 2.0));
@@ -79,7 +80,8 @@ fn put(mut command: Command, mut numbers: impl Iterator<Item = u64>, rate: f64) 
     SplitMix64::seed_from_u64(0).fill_bytes(&mut batch);
     let mut child = command.args(PUT.split(' ')).stdin(Stdio::piped()).spawn().context("can't start blockraft")?;
     let mut input = child.stdin.take().expect("standard input was piped above");
-    let (begun, mut sent) = (Instant::now(), 0_usize);
+    let begun = Instant::now();
+    let mut sent = 0_usize;
     loop {
         let mut count = 0;
         for (block, number) in batch.chunks_mut(1 << 10).zip(&mut numbers) {

@@ -27,7 +27,8 @@ pub(crate) fn measure(stage: &mut Stage, blocks: u64, control: Option<&Path>) ->
     ensure!(blocks <= stored, "a member has only {stored} blocks");
 
     let cast = members.cast()?;
-    let (api, next) = (members.http(API, cast.own)?, (cast.other + 1).to_string());
+    let api = members.http(API, cast.own)?;
+    let next = (cast.other + 1).to_string();
     let mut restart = |side: usize| -> Result<[f64; 2]> {
         members.stop(cast.own)?;
         members.serve_with(programs[side].clone());
@@ -43,7 +44,8 @@ pub(crate) fn measure(stage: &mut Stage, blocks: u64, control: Option<&Path>) ->
     };
     // The first restart may still have to recover from the fill.
     restart(1)?;
-    let (mut ready, mut slowest) = (Pairs::default(), 0.0_f64);
+    let mut ready = Pairs::default();
+    let mut slowest = 0.0_f64;
     for round in 0..ROUNDS {
         let mut times = [[0.0; 2]; 2];
         for side in order(round) {

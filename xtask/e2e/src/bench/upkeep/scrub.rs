@@ -70,7 +70,8 @@ impl Scrub {
             fewest = fewest.min(blocks);
         }
         let rate = (fewest * BLOCK_BYTES) as f64 / 1_048_576.0 / begun.elapsed().as_secs_f64();
-        let (latency, puts) = (value_of(&events, "latency of 99 %")?, value_of(&events, "acknowledged blocks")?);
+        let latency = value_of(&events, "latency of 99 %")?;
+        let puts = value_of(&events, "acknowledged blocks")?;
         Row::new(format!("p99 of {puts} puts, slowest scrub at {rate:.1} MiB/s"), latency, "ms").print();
         stage.clear(members)?;
         Ok(latency)

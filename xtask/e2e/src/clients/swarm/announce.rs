@@ -34,7 +34,9 @@ enum Side {
 }
 
 pub(crate) fn measure(plan: &Plan<'_>, size: Size, pairs: u32, steps: &mut Steps<'_>) -> Result<()> {
-    let (dir, mut order, mut times) = (plan.dir.join("round"), [Side::Kubo, Side::Node], Vec::new());
+    let dir = plan.dir.join("round");
+    let mut order = [Side::Kubo, Side::Node];
+    let mut times = Vec::new();
     let mut pair = [Duration::ZERO; 2];
     for _ in 0..pairs {
         for side in order {
@@ -117,7 +119,8 @@ impl Dht<'_> {
         let first = [content::block(system, 100)?];
         announce(&first[0])?;
         ensure!(self.until_stored(self.expect(&first)?)?.1 == 0, "the first key hasn't reached all servers");
-        let (live, mut records) = (self.servers.len() - FROZEN, self.expect(&leaves)?);
+        let live = self.servers.len() - FROZEN;
+        let mut records = self.expect(&leaves)?;
         records.truncate(live);
         ensure!(records[0].lacking()? == keys, "keys were announced before the start");
         self.servers[live..].iter().try_for_each(|server| server.signal(Signal::Stop))?;
@@ -125,7 +128,8 @@ impl Dht<'_> {
         wait::pause(delay);
         announce(&root)?;
         let (last, lost) = self.until_stored(records)?;
-        let (took, all) = (last - begun, keys * live);
+        let took = last - begun;
+        let all = keys * live;
         println!("{side:?}: {} of {all} records were stored in {took:.2?}", all - lost);
         ensure!(lost == 0, "{lost} records are lacking");
         Ok(took)
@@ -138,7 +142,8 @@ impl Dht<'_> {
     /// Waits until all records are stored, or no more come. Returns when the last was seen, and how many are lacking.
     /// Watches one server at a time, which leaves the processors to the contestant.
     fn until_stored(&self, records: Vec<Records>) -> Result<(Instant, usize)> {
-        let (mut last, mut lost) = (Instant::now(), 0);
+        let mut last = Instant::now();
+        let mut lost = 0;
         for (server, mut records) in self.servers.iter().zip(records) {
             let flush = || server.rpc.ask(&format!("routing/findprovs?arg={ABSENT}&timeout=50ms"), &[]).map(drop);
             let mut lacking = records.lacking()?;

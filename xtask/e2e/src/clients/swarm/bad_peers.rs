@@ -33,9 +33,11 @@ impl BadPeers {
         link.limit(Direction::Down, BYTES_PER_SECOND);
         let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         silent.set_nonblocking(true)?;
-        let (mut addresses, mut records) = (vec![slow.address()?], Vec::new());
+        let mut addresses = vec![slow.address()?];
+        let mut records = Vec::new();
         for (key, socket) in [("silent", silent.local_addr()?), ("false", link.address())] {
-            let (address, id) = (multiaddress(socket), slow.new_id(key)?);
+            let address = multiaddress(socket);
+            let id = slow.new_id(key)?;
             addresses.push(format!("{address}/p2p/{id}"));
             records.push(json!({ "Schema": "peer", "ID": id, "Addrs": [address] }));
         }
@@ -46,7 +48,9 @@ impl BadPeers {
 
     /// A node's settings for the DHT and for routers. The good peer comes last.
     pub(crate) fn settings(&self, good: &Peer) -> Result<String> {
-        let (bad, good, liar) = (self.addresses.join(","), good.address()?, self.liar.address);
+        let bad = self.addresses.join(",");
+        let good = good.address()?;
+        let liar = self.liar.address;
         Ok(format!("swarm_bootstrap = \"{bad},{good}\"\nswarm_dht = \"lan\"\nswarm_routers = \"http://{liar}\"\n"))
     }
 

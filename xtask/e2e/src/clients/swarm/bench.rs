@@ -18,9 +18,11 @@ use crate::clients::swarm::steps::Steps;
 type Pair = [f64; 2];
 
 pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Result<()> {
-    let (origin, mib) = (Peer::start(&plan.dir.join("origin"), Role::Direct)?, plan.sizes.file_mib);
+    let origin = Peer::start(&plan.dir.join("origin"), Role::Direct)?;
+    let mib = plan.sizes.file_mib;
     let cid = content::file(&origin, &plan.dir, mib, &[])?;
-    let (mut fetches, mut serves) = (Vec::new(), Vec::new());
+    let mut fetches = Vec::new();
+    let mut serves = Vec::new();
     for round in 0..pairs {
         let order = if round.is_multiple_of(2) { [0, 1] } else { [1, 0] };
         let [fetch, serve] = one_round(plan, &origin, &cid, order)?;
@@ -61,7 +63,8 @@ fn one_round(plan: &Plan<'_>, origin: &Peer, cid: &str, order: [usize; 2]) -> Re
     })?;
     let second = Peer::start(&dir.join("second"), Role::Direct)?;
     let sides = [Rpc(members.api_address(0)?), second.rpc];
-    let (mut fetch, mut serve) = (Pair::default(), Pair::default());
+    let mut fetch = Pair::default();
+    let mut serve = Pair::default();
     for side in order {
         fetch[side] = timed_pin(sides[side], origin.rpc, cid)?;
     }

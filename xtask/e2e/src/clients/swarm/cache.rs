@@ -20,11 +20,13 @@ pub(crate) fn measure(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
         fs::create_dir_all(&dir)?;
         write_random(&dir.join(number.to_string()), FILE_BYTES)
     };
-    let (files, cache) = (plan.sizes.files, plan.dir.join("cache"));
+    let files = plan.sizes.files;
+    let cache = plan.dir.join("cache");
     (0..files).try_for_each(write)?;
     // The cache leaves out files that are younger than a tick of the file system's clock.
     wait::pause(Duration::from_secs(2));
-    let (total, (first, read)) = (u64::from(files) * FILE_BYTES, add(plan, "--cache=cache")?);
+    let total = u64::from(files) * FILE_BYTES;
+    let (first, read) = add(plan, "--cache=cache")?;
     ensure!(total <= read, "Linux counts only {read} of {total} bytes in the first run");
     write(files / 2)?;
     if plan.injects(Control::NoCache) {
@@ -51,7 +53,8 @@ pub(crate) fn measure(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 
 /// The CID, and all bytes that the command has read. Linux adds those to the count of the shell.
 fn add(plan: &Plan<'_>, option: &str) -> Result<(String, u64)> {
-    let (mut shell, begun) = (Command::new("sh"), Instant::now());
+    let mut shell = Command::new("sh");
+    let begun = Instant::now();
     shell.args(["-ec", "\"$0\" add --quiet --client cluster/client \"$1\" data; grep rchar /proc/$$/io"]);
     shell.arg(&plan.programs.blockraft).arg(option).current_dir(&plan.dir);
     let printed = output(shell)?;

@@ -32,7 +32,8 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 
 /// The stuck pins name the good pin's origin too, and so compete for its wants.
 fn beside_stuck_pins(plan: &Plan<'_>, fixture: &SwarmFixture, origin: &Peer) -> Result<()> {
-    let (node, origins) = (fixture.nodes[0], [origin.address()?]);
+    let node = fixture.nodes[0];
+    let origins = [origin.address()?];
     let median = |delay: Duration| {
         let mut times = Vec::new();
         for _ in 0..GOOD_PINS {
@@ -72,7 +73,8 @@ fn under_load(plan: &Plan<'_>, mut command: Command, fixture: &mut SwarmFixture,
     let cid = content::file(origin, &plan.dir, plan.sizes.file_mib.clamp(8, READ_MIB_MAX), &options)?;
     request_pin(fixture.nodes[0], &cid, &[origin.address()?])?;
     until_pinned(fixture.nodes[0], &cid, plan.timeout())?;
-    let (list, mut leaves) = (plan.dir.join("leaves"), content::links(origin.rpc, &cid, "&recursive=true")?);
+    let list = plan.dir.join("leaves");
+    let mut leaves = content::links(origin.rpc, &cid, "&recursive=true")?;
     leaves.retain(|cid| cid.starts_with("bafk"));
     fs::write(&list, leaves.join("\n"))?;
 
@@ -81,7 +83,8 @@ fn under_load(plan: &Plan<'_>, mut command: Command, fixture: &mut SwarmFixture,
     fixture.members.recover()?;
     let leader = fixture.members.cast()?.leader;
     let term = |fixture: &SwarmFixture| anyhow::Ok(fixture.members.status()?.iter().map(|node| node.term).max());
-    let (first_term, ids) = (term(fixture)?, Vec::from_iter(fixture.members.ids().into_iter().flatten()));
+    let first_term = term(fixture)?;
+    let ids = Vec::from_iter(fixture.members.ids().into_iter().flatten());
     ids.iter().try_for_each(|id| forget_resident_bytes_max(*id))?;
     let before = ids.iter().map(|id| resident_mib_max(*id)).collect::<Result<Vec<_>>>()?;
 

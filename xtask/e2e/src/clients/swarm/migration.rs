@@ -49,7 +49,8 @@ pub(crate) fn check(plan: &Plan<'_>, pins: usize, steps: &mut Steps<'_>) -> Resu
 
 /// Pins each file at one Kubo, writes the pinset, and returns its roots.
 fn fill(plan: &Plan<'_>, kubos: &[Peer; 3], pins: usize) -> Result<Vec<String>> {
-    let (mut roots, mut pinset) = (Vec::new(), String::new());
+    let mut roots = Vec::new();
+    let mut pinset = String::new();
     for (number, kubo) in (0..pins).zip(kubos.iter().cycle()) {
         let cid = kubo.rpc.hash("add?chunker=size-512", &[("file".to_owned(), file(number))])?;
         let pin = json!({
@@ -84,7 +85,8 @@ fn through_a_kill(plan: &Plan<'_>, fixture: &SwarmFixture, kubos: &[Peer; 3], pi
     if plan.injects(Control::LateKill) {
         output(import())?;
     }
-    let (log, begun) = (plan.dir.join("import.log"), Instant::now());
+    let log = plan.dir.join("import.log");
+    let begun = Instant::now();
     kubos[2].signal(Signal::Stop)?;
     let running = Daemon::start(&mut import(), &log)?;
     let limit = TIMEOUT + Duration::from_secs(pins as u64 / 20);
@@ -103,7 +105,8 @@ fn through_a_kill(plan: &Plan<'_>, fixture: &SwarmFixture, kubos: &[Peer; 3], pi
 }
 
 fn remove(fixture: &SwarmFixture, cid: &str) -> Result<()> {
-    let (node, members) = (fixture.nodes[1], &fixture.members);
+    let node = fixture.nodes[1];
+    let members = &fixture.members;
     let collect = || anyhow::Ok(serde_json::from_str::<Value>(&members.blockraft(["gc", "--remove", "--json"])?)?);
     // The killed command has left its import open.
     members.blockraft(["imports", "end", "--all"])?;

@@ -19,14 +19,16 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     steps.run("id, swarm and ping", ("Kubo", 0), || peers(&fixture, &reader));
     steps.run("key and name commands", ("Kubo", 1), || commands(&fixture, &reader));
     steps.run("key rename and key rm", ("Kubo", 0), || {
-        let (ours, kubos) = (key_changes(&reader, fixture.nodes[1])?, key_changes(&reader, reader.rpc)?);
+        let ours = key_changes(&reader, fixture.nodes[1])?;
+        let kubos = key_changes(&reader, reader.rpc)?;
         ensure!(ours == kubos, "the node printed {ours:?}, and Kubo {kubos:?}");
         Ok(())
     });
     steps.run("a key from Kubo, with its sequence", ("Kubo", 2), || imported_key(plan, &fixture, &reader));
     let cast = fixture.members.cast()?;
     steps.run("name follows ref set, leader killed", ("Kubo", cast.own), || {
-        let (node, members) = (fixture.nodes[cast.own], &mut fixture.members);
+        let node = fixture.nodes[cast.own];
+        let members = &mut fixture.members;
         let [first, second, third] = [page(node, "first")?, page(node, "second")?, page(node, "third")?];
         members.blockraft(["key", "gen", "site"])?;
         members.blockraft(["ref", "set", "www", &first])?;
@@ -49,7 +51,8 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 }
 
 fn peers(fixture: &SwarmFixture, reader: &Peer) -> Result<()> {
-    let (node, id) = (fixture.nodes[0], fixture.id(0));
+    let node = fixture.nodes[0];
+    let id = fixture.id(0);
     ensure!(reader.ipfs_at(node, &["id", "--format=<id>"])? == id, "`id` differs from the id in its addresses");
     ensure!(id != fixture.id(1) && id != fixture.id(2), "two nodes have one peer id");
     let unknown_peer = fixture.peer(Role::Direct)?;
@@ -104,8 +107,11 @@ fn key_changes(client: &Peer, server: Rpc) -> Result<Vec<Option<String>>> {
 
 /// Kubo publishes with a high sequence number, the nodes resolve that record, and then they take the key over.
 fn imported_key(plan: &Plan<'_>, fixture: &SwarmFixture, reader: &Peer) -> Result<()> {
-    let (node, members, publisher) = (fixture.nodes[2], &fixture.members, fixture.peer(Role::Seeker)?);
-    let (old, new) = (page(node, "from Kubo")?, page(node, "from the cluster")?);
+    let node = fixture.nodes[2];
+    let members = &fixture.members;
+    let publisher = fixture.peer(Role::Seeker)?;
+    let old = page(node, "from Kubo")?;
+    let new = page(node, "from the cluster")?;
     let name = publisher.ipfs(&["key", "gen", "moved"])?;
     publisher.ipfs(&["name", "publish", "--key=moved", "--resolve=false", "--sequence=1000000000000000000", &old])?;
     until_resolved(reader, &name, &old)?;

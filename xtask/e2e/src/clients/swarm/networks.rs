@@ -51,8 +51,10 @@ fn example_settings(plan: &Plan<'_>) -> Result<String> {
 
 /// The slow origin would need four minutes. The liar is a Kubo with damaged files, which it serves unchecked.
 fn among_bad_origins(plan: &Plan<'_>, node: &SingleNode, good: &Peer, bad_peers: &BadPeers) -> Result<()> {
-    let (repository, file) = (plan.dir.join("liar"), [("file".to_owned(), content::random(4 << 20)?)]);
-    let (liar, cid) = (Peer::start(&repository, Role::Direct)?, good.rpc.hash("add", &file)?);
+    let repository = plan.dir.join("liar");
+    let file = [("file".to_owned(), content::random(4 << 20)?)];
+    let liar = Peer::start(&repository, Role::Direct)?;
+    let cid = good.rpc.hash("add", &file)?;
     bad_peers.slow.rpc.call("add", &file)?;
     liar.rpc.call("add", &file)?;
     for shard in fs::read_dir(repository.join("blocks"))? {
@@ -73,7 +75,8 @@ fn among_bad_origins(plan: &Plan<'_>, node: &SingleNode, good: &Peer, bad_peers:
 }
 
 fn example(node: &SingleNode, origin: &Peer, reader: &Peer) -> Result<()> {
-    let (loose, cid) = (content::block(node.rpc, 100)?, content::block(origin.rpc, 100)?);
+    let loose = content::block(node.rpc, 100)?;
+    let cid = content::block(origin.rpc, 100)?;
     origin.rpc.call(&format!("pin/remote/service/add?arg=cluster&arg=http://{}&arg=any", node.rpc.0), &[])?;
     let limit = format!("--timeout={}s", TIMEOUT.as_secs());
     origin.ipfs(&["pin", "remote", "add", "--service", "cluster", "--name", "photos", &limit, &cid])?;
@@ -104,7 +107,8 @@ fn closed(plan: &Plan<'_>, keyless: &Peer, steps: &mut Steps<'_>) -> Result<()> 
         fs::write(&file, format!("/key/swarm/psk/1.0.0/\n/base16/\n{}\n", digit.repeat(64)))?;
         anyhow::Ok((Peer::start(&repository, Role::Direct)?, file))
     };
-    let ((member, file), (unknown_peer, _)) = (with_key("a")?, with_key("b")?);
+    let (member, file) = with_key("a")?;
+    let (unknown_peer, _) = with_key("b")?;
     let key = if plan.injects(Control::NoKey) { String::new() } else { format!("swarm_key_file = {file:?}") };
     let node = SingleNode::start(plan, &plan.dir.join("closed"), &format!("swarm_share = \"pinned\"\n{key}"))?;
     let dials = |peer: &Peer| anyhow::Ok([(peer.rpc, node.address.clone()), (node.rpc, peer.address()?)]);

@@ -28,8 +28,10 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 }
 
 fn clear_one_list(plan: &Plan<'_>, fixture: &SwarmFixture) -> Result<()> {
-    let (ann, bob) = (User::start(plan, fixture, "ann", 0)?, User::start(plan, fixture, "bob", 1)?);
-    let (common, node) = (content::random(FILE_BYTES)?, fixture.nodes[2]);
+    let ann = User::start(plan, fixture, "ann", 0)?;
+    let bob = User::start(plan, fixture, "bob", 1)?;
+    let common = content::random(FILE_BYTES)?;
+    let node = fixture.nodes[2];
     let anns = [ann.pin(common.clone())?, ann.pin(content::random(FILE_BYTES)?)?];
     let bobs = [bob.pin(common)?, bob.pin(content::random(FILE_BYTES)?)?];
     let digests = bobs.iter().map(|cid| bob.peer.digest(&format!("cat {cid}"))).collect::<Result<Vec<_>>>()?;
@@ -53,7 +55,8 @@ fn clear_one_list(plan: &Plan<'_>, fixture: &SwarmFixture) -> Result<()> {
         let read = output(bob.peer.kubo.bash(node.0, &format!("set -o pipefail; {cat} | sha256sum")));
         ensure!(read.context("the other owner's file is lost")?.starts_with(&digest), "{cid} has other bytes");
     }
-    let (lists, expected) = ([before, ann.list()?, bob.list()?], [anns.into(), BTreeSet::new(), bobs.into()]);
+    let lists = [before, ann.list()?, bob.list()?];
+    let expected = [anns.into(), BTreeSet::new(), bobs.into()];
     ensure!(lists == expected, "the lists are {lists:?}, not {expected:?}");
     Ok(())
 }
@@ -64,7 +67,8 @@ fn nearly_full(plan: &Plan<'_>) -> Result<()> {
     let members = Members::open(plan.programs, &plan.dir.join("defaults"), "http_public_shared = true\n")?;
     let token = members.blockraft("token add cat --owner cat --share --quota 10MiB".split(' '))?;
     let user = User::at(Peer::start(&plan.dir.join("kubo-cat"), Role::Direct)?, &members.api(0)?, &token)?;
-    let (node, file) = (Rpc(members.api_address(0)?), plan.dir.join("upload"));
+    let node = Rpc(members.api_address(0)?);
+    let file = plan.dir.join("upload");
     let add = |bytes: usize, option: &str| {
         fs::write(&file, content::random(bytes)?)?;
         let auth = format!("--api-auth=bearer:{}", user.token);
@@ -141,7 +145,8 @@ impl User {
         };
         for expiry in ["2100-01-01T00:00:00Z", "2200-01-01T00:00:00Z"] {
             for old in send("GET /pins", "")?["results"].as_array().context("no pin list")? {
-                let (id, mut pin) = (old["requestid"].as_str().unwrap_or_default(), old["pin"].clone());
+                let id = old["requestid"].as_str().unwrap_or_default();
+                let mut pin = old["pin"].clone();
                 pin["meta"] = json!({ "blockraft.expires": expiry });
                 let new = send(&format!("POST /pins/{id}"), &pin.to_string())?;
                 ensure!(new["status"] == "pinned" && new["pin"]["meta"] == pin["meta"], "not renewed: {new}");

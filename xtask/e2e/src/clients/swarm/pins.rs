@@ -137,7 +137,8 @@ fn from_other_sources(fixture: &SwarmFixture, origin: &Peer, gateway: &Peer, she
         shelf.keep(gateway, &cid)
     });
     steps.run("pin add --fetch, a block of 2 MiB", ("blockraft", 0), || {
-        let (cid, address) = (content::block(origin.rpc, 2 << 20)?, origin.address()?);
+        let cid = content::block(origin.rpc, 2 << 20)?;
+        let address = origin.address()?;
         fixture.members.blockraft(["pin", "add", "--fetch", "--origin", &address, "--name", "public/big", &cid])?;
         shelf.keep_small(origin, &cid)
     });

@@ -41,7 +41,8 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     });
     steps.run("private and denied look absent", ("Kubo", 0), || look_absent(&fixture, &hidden, &shared));
     steps.run("only allowed ranges are dialled", ("/pins", 0), || {
-        let (allowed, refused) = (DecoyOrigin::at(Ipv4Addr::LOCALHOST, &outside)?, DecoyOrigin::at(OUTSIDE, &outside)?);
+        let allowed = DecoyOrigin::at(Ipv4Addr::LOCALHOST, &outside)?;
+        let refused = DecoyOrigin::at(OUTSIDE, &outside)?;
         let origins = [refused.address.clone(), allowed.address.clone()];
         request_pin(fixture.nodes[0], &content::unobtainable(outside.rpc)?, &origins)?;
         ensure!(allowed.is_dialled(TIMEOUT), "the origin in the allowed range got no connection");
@@ -80,7 +81,8 @@ type Hidden = Vec<(&'static str, String)>;
 /// Stores the hidden blocks, and then shared ones. Announcements of the hidden blocks would come first.
 fn store(node: Rpc, [denied_root, denied_file]: [Vec<u8>; 2]) -> Result<(Hidden, Vec<String>)> {
     let pin = |cid: &str, name: &str| node.call(&format!("pin/add?arg={cid}&name={name}"), &[]);
-    let (loose, private) = (content::block(node, 100)?, content::block(node, 100)?);
+    let loose = content::block(node, 100)?;
+    let private = content::block(node, 100)?;
     pin(&private, "private/public/block")?;
     let root = content::put(node, denied_root)?;
     pin(&root, "public/denied")?;

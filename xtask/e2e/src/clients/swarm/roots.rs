@@ -14,7 +14,8 @@ use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let mut fixture = SwarmFixture::open(plan, LOOPBACK, "")?;
-    let (mut shared, mut private) = (Vec::new(), Vec::new());
+    let mut shared = Vec::new();
+    let mut private = Vec::new();
     for number in 0..plan.sizes.roots {
         if number.is_multiple_of(10) {
             private.push(pin(fixture.nodes[0], &format!("private/{number}"))?);

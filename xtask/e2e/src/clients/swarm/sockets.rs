@@ -19,7 +19,9 @@ pub(crate) fn of(process: u32) -> Result<Vec<Socket>> {
     let read = |name: &str| fs::read_to_string(format!("/proc/{process}/net/{name}")).unwrap_or_default();
     // Linux may skip a line while other sockets come and go.
     let table = |name: &str| read(name) + &read(name);
-    let (tcp, udp, unix) = (table("tcp") + &table("tcp6"), table("udp") + &table("udp6"), table("unix"));
+    let tcp = table("tcp") + &table("tcp6");
+    let udp = table("udp") + &table("udp6");
+    let unix = table("unix");
     let is_unix = |inode: &str| unix.lines().any(|line| line.split_whitespace().nth(6) == Some(inode));
     let lasting = inodes(process)?.into_iter().filter(|inode| before.contains(inode) && !is_unix(inode));
     let kind = |inode: String| port(&tcp, &inode).map(Socket::Tcp).or_else(|| port(&udp, &inode).map(Socket::Udp));
@@ -45,7 +47,8 @@ mod tests {
 
     #[test]
     fn a_listener_and_a_datagram_socket_are_found_with_their_ports() {
-        let (tcp, udp) = (TcpListener::bind("127.0.0.1:0").unwrap(), UdpSocket::bind("127.0.0.1:0").unwrap());
+        let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
+        let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
         let found = of(std::process::id()).unwrap();
         assert!(found.contains(&Socket::Tcp(tcp.local_addr().unwrap().port())), "{found:?}");
         assert!(found.contains(&Socket::Udp(udp.local_addr().unwrap().port())), "{found:?}");

@@ -18,14 +18,17 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
     let (fast, _link) = Peer::behind_proxy(&plan.dir.join("fast"), Role::Direct, LATENCY)?;
     let (slow, link) = Peer::behind_proxy(&plan.dir.join("slow"), Role::Direct, LATENCY)?;
     link.limit(Direction::Down, SLOW_KIB << 10);
-    let (path, mib) = (plan.dir.join("file"), plan.sizes.file_mib);
+    let path = plan.dir.join("file");
+    let mib = plan.sizes.file_mib;
     write_random(&path, u64::from(mib) << 20)?;
     let add = ["add", "--quieter", &path.to_string_lossy()];
     let cid = fast.ipfs(&add)?;
     slow.ipfs(&add)?;
 
-    let (sources, mut order): ([&[&Peer]; 2], _) = ([&[&fast], &[&slow, &fast]], [0, 1]);
-    let (mut pair, mut ratios) = ([Duration::ZERO; 2], Vec::new());
+    let sources: [&[&Peer]; 2] = [&[&fast], &[&slow, &fast]];
+    let mut order = [0, 1];
+    let mut pair = [Duration::ZERO; 2];
+    let mut ratios = Vec::new();
     for _ in 0..pairs {
         let before = link.counts();
         for side in order {

@@ -66,7 +66,8 @@ impl Data {
             drop(input);
             sent
         })?;
-        let (mut errors, mut responses) = (Vec::new(), 0);
+        let mut errors = Vec::new();
+        let mut responses = 0;
         for line in fs::read_to_string(lines)?.lines() {
             let put: Put = serde_json::from_str(line).with_context(|| format!("can't understand {line}"))?;
             responses += 1;
@@ -99,7 +100,8 @@ impl Data {
                 }
                 Ok(count)
             })?;
-            let (count, said) = (compared?, fs::read_to_string(complaints)?);
+            let count = compared?;
+            let said = fs::read_to_string(complaints)?;
             ensure!(!said.lines().any(|line| line.ends_with(": absent")), "a block is absent: {}", gist(&said));
             if !status.success() {
                 return Ok(Got::Failure(gist(&said)));
@@ -111,14 +113,16 @@ impl Data {
 
     /// Fails unless the node at `index` itself returns every byte of the first `count` blocks. Returns the cold reads.
     pub(crate) fn read_through(&self, index: usize, count: usize) -> Result<u64> {
-        let (node, numbers) = (index + 1, self.live.keys().copied().take(count).collect::<Vec<_>>());
+        let node = index + 1;
+        let numbers = self.live.keys().copied().take(count).collect::<Vec<_>>();
         let before = self.tenant.status(index)?.traffic;
         if let Got::Failure(said) = self.get(&format!("--node {node}"), &numbers)? {
             bail!("a read through node {node} failed: {said}");
         }
         // A client turns to another node after a failure.
         let after = self.tenant.status(index)?.traffic;
-        let (reads, failed) = (after.reads - before.reads, after.failed_reads - before.failed_reads);
+        let reads = after.reads - before.reads;
+        let failed = after.failed_reads - before.failed_reads;
         ensure!(
             numbers.len() as u64 <= reads && failed == 0,
             "node {node} was asked for {reads} of {} blocks, and {failed} cold reads failed",

@@ -17,7 +17,8 @@ use crate::s3::content::BLOCK_BYTES;
 /// Kills the leader in the middle of a command, several times. No put may fail.
 pub(crate) fn under_kills(fixture: &mut BucketFixture<'_>, blocks: u64) -> Result<()> {
     for _ in 0..KILLS {
-        let (numbers, begun) = (next(fixture, blocks / KILLS), Instant::now());
+        let numbers = next(fixture, blocks / KILLS);
+        let begun = Instant::now();
         let leader = fixture.members.leader(LEVEL_TIME_MAX)?;
         let moment = numbers.start + blocks / KILLS / 4 + fixture.rng.below(blocks / KILLS / 2);
         let kills = numbers.clone().inspect(|number| {
@@ -41,7 +42,9 @@ pub(crate) fn beside_laggard(fixture: &mut BucketFixture<'_>, blocks: u64) -> Re
     fixture.members.stop(laggard)?;
     let log = fixture.members.log(laggard);
     let snapshots = || fs::read_to_string(&log).map(|log| log.matches("installed_snapshot").count());
-    let (before, numbers, begun) = (snapshots()?, next(fixture, blocks), Instant::now());
+    let before = snapshots()?;
+    let numbers = next(fixture, blocks);
+    let begun = Instant::now();
     let moment = numbers.end - blocks / 8;
     fixture.data.put(numbers.start..moment).context("while a member was stopped")?;
     fixture.members.start(laggard)?;
@@ -56,11 +59,13 @@ pub(crate) fn beside_laggard(fixture: &mut BucketFixture<'_>, blocks: u64) -> Re
 
 /// Cuts the bucket off for `time`, under puts and reads. Then puts all of the `blocks` that are still missing.
 pub(crate) fn through_outage(fixture: &mut BucketFixture<'_>, blocks: u64, time: Duration) -> Result<()> {
-    let (numbers, known) = (next(fixture, blocks), fixture.data.clone());
+    let numbers = next(fixture, blocks);
+    let known = fixture.data.clone();
     if fixture.control == Some(BucketControl::DeletedBlock) {
         fixture.data.delete(&[0])?;
     }
-    let (proxy, end) = (fixture.proxy, Instant::now() + time);
+    let proxy = fixture.proxy;
+    let end = Instant::now() + time;
     proxy.fail_after(0, Outage::Cut);
     let (errors, reads) = thread::scope(|scope| {
         let reader = scope.spawn(|| {
@@ -71,7 +76,8 @@ pub(crate) fn through_outage(fixture: &mut BucketFixture<'_>, blocks: u64, time:
         let errors = fixture.data.offer(IMPATIENT, numbers.clone().take_while(|_| Instant::now() < end));
         (errors, reader.join())
     });
-    let (errors, failed_reads) = (errors?, reads.ok().context("lost track of the reader")?.context(Check::Outage)?);
+    let errors = errors?;
+    let failed_reads = reads.ok().context("lost track of the reader")?.context(Check::Outage)?;
     if let Some(error) = errors.iter().find(|error| !LACK_OF_SPACE.iter().any(|words| error.contains(words))) {
         bail!("a put failed during the outage, and not for lack of room: {error}");
     }
@@ -95,7 +101,8 @@ pub(crate) fn through_outage(fixture: &mut BucketFixture<'_>, blocks: u64, time:
 /// Asks for all blocks, and gets the oldest and the newest until `end`. Returns the number of failed gets.
 fn read_without_bucket(known: &Data, end: Instant) -> Result<u64> {
     known.find_all()?;
-    let (numbers, mut failed) = (known.live.keys().copied().collect::<Vec<_>>(), 0);
+    let numbers = known.live.keys().copied().collect::<Vec<_>>();
+    let mut failed = 0;
     for (node, age) in (1..=3).cycle().zip(0..numbers.len()) {
         let flags = format!("--node {node} --timeout 3");
         for number in [numbers[age], numbers[numbers.len() - 1 - age]] {

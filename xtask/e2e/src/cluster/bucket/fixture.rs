@@ -69,7 +69,8 @@ impl BucketFixture<'_> {
     /// Waits until the cluster's folder has stayed the same for longer than the delay of removal.
     pub(crate) fn rest(&self) -> Result<Listing> {
         self.data.tenant.drain()?;
-        let (dir, end) = (self.data.tenant.prefix()?, Instant::now() + REST_TIME_MAX);
+        let dir = self.data.tenant.prefix()?;
+        let end = Instant::now() + REST_TIME_MAX;
         let mut listing = self.objects.list(&dir)?;
         loop {
             wait::pause(Duration::from_secs(REMOVAL_SECONDS + 4));

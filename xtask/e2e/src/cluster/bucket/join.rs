@@ -12,12 +12,14 @@ use crate::cluster::bucket::fixture::{BucketFixture, LEVEL_TIME_MAX};
 /// Fails unless a new voter has taken less than a twentieth of the data. All writes of the process count, also those to
 /// log and catalog, and all reads from the bucket.
 pub(crate) fn check(fixture: &mut BucketFixture<'_>) -> Result<()> {
-    let (index, begun) = (fixture.members.join()?, Instant::now());
+    let index = fixture.members.join()?;
+    let begun = Instant::now();
     fixture.launch(index)?;
     fixture.members.promote(index, LEVEL_TIME_MAX)?;
     fixture.members.level(LEVEL_TIME_MAX)?;
     let id = fixture.members.node(index).map(|node| node.id()).context("the new node doesn't run")?;
-    let (written, read) = (bytes_written(id)?, fixture.data.tenant.status(index)?.traffic.read_bytes);
+    let written = bytes_written(id)?;
+    let read = fixture.data.tenant.status(index)?.traffic.read_bytes;
     let percent = 100.0 * (written + read) as f64 / fixture.data.bytes() as f64;
     fixture.passed(&format!(
         "node {} became a voter in {}: wrote {} and read {} from the bucket, {percent:.2} % of the data",

@@ -15,8 +15,10 @@ use crate::s3::tenant::{give_keys, target};
 pub(crate) fn check(fixture: &mut BucketFixture<'_>) -> Result<()> {
     let original = fixture.data.tenant.clone();
     original.work("bucket checkpoint")?;
-    let (before, begun) = (fixture.rest()?, Instant::now());
-    let (dir, address) = (fixture.members.dir().join("restored"), free_address()?);
+    let before = fixture.rest()?;
+    let begun = Instant::now();
+    let dir = fixture.members.dir().join("restored");
+    let address = free_address()?;
     let mut restore = original.command(&format!("backup restore {0} --bucket {0} --address {address}", target()));
     process::capture(restore.arg("--data").arg(&dir))?;
     let took = number_format::time(begun.elapsed());

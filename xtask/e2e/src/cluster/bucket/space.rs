@@ -24,7 +24,8 @@ pub(crate) fn check(fixture: &mut BucketFixture<'_>) -> Result<()> {
     let listing = fixture.rest()?;
     let retained: Vec<_> = checkpoints.iter().filter(|(key, _)| listing.contains_key(*key)).collect();
     let needed: BTreeSet<_> = retained.iter().flat_map(|(_, blocks)| *blocks).chain(fixture.data.live.keys()).collect();
-    let (held, needed) = (listing.values().map(|object| object.bytes).sum(), needed.len() as u64 * BLOCK_BYTES);
+    let held = listing.values().map(|object| object.bytes).sum();
+    let needed = needed.len() as u64 * BLOCK_BYTES;
     let ratio = held as f64 / needed as f64;
     fixture.passed(&format!(
         "the folder lists {} in {} objects: {ratio:.2} times the {} of blocks that are live ({}) or in the {} retained \

@@ -27,7 +27,8 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    let (target, dag) = (case.run_state.bucket(), Dag::oldest());
+    let target = case.run_state.bucket();
+    let dag = Dag::oldest();
     if case.run_state.tenant.bucket.is_none() {
         fs::create_dir(&target)?;
     }
@@ -83,7 +84,8 @@ fn finish(run_state: &RunState, members: &mut Members) -> Result<()> {
 /// Sets a pin right before each of two stops, and deletes the first in between. Returns the moment of the first stop, and
 /// the time of its point.
 fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, String)> {
-    let (run_state, indices) = (case.run_state, members.present());
+    let run_state = case.run_state;
+    let indices = members.present();
     let [undone, last] = ["undone", "last before the stop"].map(Dag::leaf);
     let pinned = case.pin(&undone, "");
     case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &undone.car()))?;
@@ -114,7 +116,8 @@ fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, St
 /// Starts the members during a takeover. They look for its call at their start, and otherwise only twice a minute.
 fn refuse_takeover(run_state: &RunState, members: &mut Members) -> Result<()> {
     let wait = if run_state.control == Some(Control::UnheardOriginal) { 0 } else { TIME_MAX.as_secs() };
-    let (at, target) = (run_state.any()?, run_state.bucket());
+    let at = run_state.any()?;
+    let target = run_state.bucket();
     let line = format!("backup restore --data ../refused --address 127.0.0.1:0 --take-over --wait {wait}");
     let takeover = thread::spawn(move || at.run(&line, &[&target]));
     wait::pause(CALL_TIME.min(Duration::from_secs(wait)));

@@ -47,7 +47,8 @@ fn written(case: &mut Case<'_>) -> Result<()> {
 fn linked(case: &mut Case<'_>) -> Result<()> {
     let [path, other] = paths(case);
     let [one, two] = [case.shared_number(), case.shared_number()].map(Dag::shared_leaf);
-    let (added, copied) = (file(&path, one.bytes()), file(&other, two.bytes()));
+    let added = file(&path, one.bytes());
+    let copied = file(&other, two.bytes());
     let add = format!("add?pin=false&cid-version=1&to-files={path}");
     case.change(&add, &[&added], |at| at.upload(&add, one.bytes()))?;
     let copy = format!("files/cp?arg=/ipfs/{}&arg={other}", two.root);

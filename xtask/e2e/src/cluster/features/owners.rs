@@ -27,9 +27,13 @@ pub(crate) const FEATURE: Feature = Feature {
 
 /// Two owners pin one root under one name, and neither reaches the other's pins.
 fn apart(case: &mut Case<'_>) -> Result<()> {
-    let (ann, bob) = (User::new(case, "ann", " --quota 1GiB")?, User::new(case, "bob", "")?);
-    let (dag, name) = (case.dag("common"), case.name.clone());
-    let (plain, ordered, twin) = (ann.pin(case, &dag, ""), ann.pin(case, &dag, &name), bob.pin(case, &dag, &name));
+    let ann = User::new(case, "ann", " --quota 1GiB")?;
+    let bob = User::new(case, "bob", "")?;
+    let dag = case.dag("common");
+    let name = case.name.clone();
+    let plain = ann.pin(case, &dag, "");
+    let ordered = ann.pin(case, &dag, &name);
+    let twin = bob.pin(case, &dag, &name);
     ann.add(case, "dag/import", &dag.car(), &[&plain])?;
     case.allow(&[&plain, &ordered]);
     let pin_request = json!({ "cid": dag.root.to_string(), "name": name }).to_string();
@@ -51,13 +55,16 @@ fn apart(case: &mut Case<'_>) -> Result<()> {
 
 /// A pin goes after its time, and another owner's pin of the root stays.
 fn expiring(case: &mut Case<'_>) -> Result<()> {
-    let (ann, bob) = (User::new(case, "ann", "")?, User::new(case, "bob", " --quota 1GiB")?);
+    let ann = User::new(case, "ann", "")?;
+    let bob = User::new(case, "bob", " --quota 1GiB")?;
     let dag = case.dag("expiring");
-    let (lasting, brief) = (ann.pin(case, &dag, ""), bob.pin(case, &dag, ""));
+    let lasting = ann.pin(case, &dag, "");
+    let brief = bob.pin(case, &dag, "");
     ann.add(case, "dag/import?expire-at=2200-01-01T00:00:00Z", &dag.car(), &[&lasting])?;
     bob.add(case, "dag/import", &dag.car(), &[&lasting, &brief])?;
     case.allow(&[&lasting]);
-    let (begun, expire) = (Instant::now(), format!("pin expire {}s {} --owner {}", LIFE.as_secs(), dag.root, bob.name));
+    let begun = Instant::now();
+    let expire = format!("pin expire {}s {} --owner {}", LIFE.as_secs(), dag.root, bob.name);
     case.ask(&expire, |at| at.cli(&expire))?;
     poll("an expired pin stays", || Ok(!bob.has_pins(case)?))?;
     ensure!(begun.elapsed() >= LIFE, "a pin expired early");
@@ -84,8 +91,9 @@ fn limited(case: &mut Case<'_>) -> Result<()> {
 fn nearly_full(case: &mut Case<'_>) -> Result<()> {
     let ann = User::new(case, "ann", " --quota 100000")?;
     let [large, small] = [90, 9].map(|count| Dag::leaf(format!("{:1000}", case.name).repeat(count)));
-    let (plain, named, last) =
-        (ann.pin(case, &large, ""), ann.pin(case, &large, &case.name), ann.pin(case, &small, ""));
+    let plain = ann.pin(case, &large, "");
+    let named = ann.pin(case, &large, &case.name);
+    let last = ann.pin(case, &small, "");
     ann.add(case, ADD, large.bytes(), &[&plain])?;
     ann.request_pin(case, &large, &[&plain, &named])?;
     ann.renew(case)?;
@@ -100,9 +108,11 @@ fn nearly_full(case: &mut Case<'_>) -> Result<()> {
 
 /// One owner's uploads without a pin succeed. Those of another are refused midway, unless a fault interrupts them first.
 fn unpinned(case: &mut Case<'_>) -> Result<()> {
-    let (ann, bob) = (User::new(case, REFUSED_OWNER, " --quota 10000")?, User::new(case, "bob", " --quota 1GiB")?);
+    let ann = User::new(case, REFUSED_OWNER, " --quota 10000")?;
+    let bob = User::new(case, "bob", " --quota 1GiB")?;
     let leaves = Vec::from_iter((0..400).map(|leaf| Dag::leaf(format!("{leaf:4}{:27};", case.name))));
-    let (car, import) = (Dag::above(&case.name, &leaves).car(), "dag/import?pin-roots=false");
+    let car = Dag::above(&case.name, &leaves).car();
+    let import = "dag/import?pin-roots=false";
     case.run_state.records().owners.insert(ann.name.clone(), car.len());
     ensure!(unless(&["quota"], ann.upload(case, import, &car))?.is_none(), "the quota doesn't hold");
     ann.exceed_quota(case, &format!("{ADD}&pin=false"))?;
@@ -116,7 +126,8 @@ fn before_upgrade(case: &mut Case<'_>) -> Result<()> {
     }
     let ann = User::new(case, "early", " --quota 30000")?;
     let file = Dag::leaf(format!("{:10000}", case.name));
-    let (plain, named) = (ann.pin(case, &file, ""), ann.pin(case, &file, &case.name));
+    let plain = ann.pin(case, &file, "");
+    let named = ann.pin(case, &file, &case.name);
     ann.add(case, ADD, file.bytes(), &[&plain])?;
     ann.request_pin(case, &file, &[&plain, &named])?;
     ann.exceed_quota(case, ADD)?;
@@ -142,7 +153,8 @@ fn deployed(case: &mut Case<'_>) -> Result<()> {
     let mut state: Vec<Fact> = Vec::new();
     for label in ["first", "second", "third"] {
         let dag = case.dag(label);
-        let (root, version) = (dag.root, ann.pin(case, &dag, &format!("blockraft/ref/{site}")));
+        let root = dag.root;
+        let version = ann.pin(case, &dag, &format!("blockraft/ref/{site}"));
         case.allow(&state.iter().chain([&version]).collect::<Vec<_>>());
         let before = state.first().map_or("none", |(_, target)| target.as_str());
         let deploy = format!("PUT /references/{site}?cid={root}&expect={before}");
@@ -188,12 +200,15 @@ fn check(run_state: &RunState, facts: &Facts) -> Result<()> {
 /// Compares each usage with the sizes of the clients' own graphs, of which each counts once per owner. All garbage is
 /// collected, so only a broken upload may still be charged.
 fn recount(run_state: &RunState, at: &Endpoint, facts: &Facts) -> Result<()> {
-    let (owners, records) = (at.cli("owner ls")?, run_state.records());
+    let owners = at.cli("owner ls")?;
+    let records = run_state.records();
     for name in records.owners.keys() {
         ensure!(owners.iter().any(|owner| text(&owner["name"]) == name), "the owner {name} is lost");
     }
     for owner in &owners {
-        let (name, mut pins, mut bytes) = (text(&owner["name"]), 0_usize, 0_usize);
+        let name = text(&owner["name"]);
+        let mut pins = 0_usize;
+        let mut bytes = 0_usize;
         let mut roots = BTreeSet::new();
         for [root, ..] in facts.keys().filter(|key| pin::owner(key) == Some(name)).filter_map(|key| pin::parts(key)) {
             pins += 1;

@@ -98,8 +98,8 @@ fn pinned(case: &mut Case<'_>) -> Result<(String, Fact)> {
 }
 
 fn request_pin(case: &mut Case<'_>, path: &str, dag: &Dag) -> Result<String> {
-    let (request, body) =
-        (format!("POST {path}"), json!({ "cid": dag.root.to_string(), "name": case.name }).to_string());
+    let request = format!("POST {path}");
+    let body = json!({ "cid": dag.root.to_string(), "name": case.name }).to_string();
     let told = case.ask(&format!("{request} {body}"), |at| at.expect(202, &request, body.as_bytes()))?;
     Ok(format!("/pins/{}", text(&serde_json::from_slice::<Value>(&told)?["requestid"])))
 }
@@ -110,7 +110,8 @@ fn complete(case: &mut Case<'_>, path: &str, dag: &Dag) -> Result<()> {
     let size = [lengths.len(), lengths.values().sum()].map(|number| number.to_string());
     poll("the order stays incomplete", || {
         let told = status(case, path)?;
-        let (info, is_pinned) = (&told["info"], told["status"] == "pinned");
+        let info = &told["info"];
+        let is_pinned = told["status"] == "pinned";
         if told["status"] == "failed" {
             case.ask("store the blocks", |at| at.store(dag))?;
         } else if is_pinned && info["status_details"].is_null() {

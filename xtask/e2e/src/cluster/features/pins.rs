@@ -15,8 +15,10 @@ pub(crate) const FEATURE: Feature =
     Feature { name: "pins", scripts: &[updated, named, over_rpc, race::race], ..Feature::EMPTY };
 
 fn updated(case: &mut Case<'_>) -> Result<()> {
-    let (old, new) = (case.dag("old"), case.dag("new"));
-    let (before, after) = (case.pin(&old, ""), case.pin(&new, ""));
+    let old = case.dag("old");
+    let new = case.dag("new");
+    let before = case.pin(&old, "");
+    let after = case.pin(&new, "");
     case.change("dag/import", &[&before], |at| at.upload("dag/import", &old.car()))?;
     protected(case, &old)?;
     case.allow(&[&before, &after]);
@@ -39,7 +41,8 @@ fn named(case: &mut Case<'_>) -> Result<()> {
 }
 
 fn over_rpc(case: &mut Case<'_>) -> Result<()> {
-    let (dag, is_recursive) = (case.dag("root"), case.rng.below(3) != 0);
+    let dag = case.dag("root");
+    let is_recursive = case.rng.below(3) != 0;
     let pinned = if is_recursive { case.pin(&dag, &case.name) } else { pin::fact(&dag.root, "direct", &case.name) };
     let add = format!("pin/add?arg={}&recursive={is_recursive}&name={}", dag.root, case.name);
     for _ in 0..2 {

@@ -24,9 +24,11 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn published(case: &mut Case<'_>) -> Result<()> {
-    let (name, dag) = (case.name.clone(), case.dag("site"));
+    let name = case.name.clone();
+    let dag = case.dag("site");
     let target = |dag: &Dag| (format!("reference {name}"), dag.root.to_string());
-    let (pinned, root) = (case.pin(&dag, ""), dag.root);
+    let pinned = case.pin(&dag, "");
+    let root = dag.root;
     case.allow(&[&pinned]);
     case.change_with(&dag, "ref set", &[&pinned, &target(&dag)], |at| at.cli(&format!("ref set {name} {root}")))?;
 

@@ -23,7 +23,8 @@ pub(crate) const FEATURE: Feature = Feature {
 
 fn replaced(case: &mut Case<'_>) -> Result<()> {
     let run_state = case.run_state;
-    let (begun, path) = (Instant::now(), format!("/ipfs/{}", Dag::leaf(case.name.as_str()).root));
+    let begun = Instant::now();
+    let path = format!("/ipfs/{}", Dag::leaf(case.name.as_str()).root);
     // The comment spreads the list over several entries of the log.
     fs::write(run_state.dir.join("denied.txt"), format!("# {}\n{path}\n", case.name.repeat(100)))?;
     let is_under_load = case.is_under_load;

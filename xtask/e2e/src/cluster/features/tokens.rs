@@ -16,7 +16,8 @@ fn used(case: &mut Case<'_>) -> Result<()> {
     let made =
         case.change("token add", &[&token], |at| at.cli(&format!("token add {name} --scope write --quota 16KiB")))?;
     let headers = format!("Authorization: Bearer {}", text(&first(made)["token"]));
-    let (add, file) = (format!("add?cid-version=1 | {headers}"), Dag::leaf(name.as_str()));
+    let add = format!("add?cid-version=1 | {headers}");
+    let file = Dag::leaf(name.as_str());
     let pinned = case.pin(&file, "");
     case.change("add", &[&token, &pinned], |at| at.upload(&add, file.bytes()))?;
     let unpin = format!("POST /api/v0/pin/rm?arg={} | {headers}", file.root);

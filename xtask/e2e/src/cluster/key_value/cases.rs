@@ -92,7 +92,8 @@ pub(crate) fn wiped(group: &mut Group) -> Result<String> {
 
 /// Member 4 replaces member 2. Its file `snapshot` appears before `App::restore`, and the event comes afterwards.
 pub(crate) fn installation(group: &mut Group) -> Result<String> {
-    let (add, file) = (format!("add 4 {}", group.address(4, Direct)), group.directory(4).join("snapshot"));
+    let add = format!("add 4 {}", group.address(4, Direct));
+    let file = group.directory(4).join("snapshot");
     group.start(&[4], LATER, Direct)?;
     group[1].send(&add)?;
     let begun = Instant::now();
@@ -121,7 +122,9 @@ pub(crate) fn join(group: &mut Group, mib: u64) -> Result<String> {
     group.members.values().try_for_each(|member| forget_resident_bytes_max(member.process_id()))?;
     group.start(&[5], &[LATER, &[5]].concat(), Direct)?;
     group[1].send(&format!("add 5 {}", group.address(5, Direct)))?;
-    let (begun, mut writes, mut slowest) = (Instant::now(), 0, Duration::ZERO);
+    let begun = Instant::now();
+    let mut writes = 0;
+    let mut slowest = Duration::ZERO;
     let reply = loop {
         let sent = Instant::now();
         writes += 1;

@@ -44,7 +44,8 @@ struct Span {
 
 /// Takes the chain of `head` out of `finders`.
 fn follow(head: Operation, finders: &mut BTreeMap<u64, Vec<Operation>>) -> Result<Span> {
-    let (mut span, mut value) = (Span { first_return: head.returned, last_call: head.invoked }, head.written);
+    let mut span = Span { first_return: head.returned, last_call: head.invoked };
+    let mut value = head.written;
     while let Some(mut operations) = value.take().and_then(|value| finders.remove(&value)) {
         operations.sort_by_key(|operation| (operation.written, operation.invoked));
         for operation in operations {
@@ -74,10 +75,12 @@ pub(crate) mod tests {
 
     #[test]
     fn the_checker_agrees_with_a_search_through_all_orders() {
-        let (mut rng, mut verdicts) = (SeededRng::new(1), [0; 2]);
+        let mut rng = SeededRng::new(1);
+        let mut verdicts = [0; 2];
         for _ in 0..20_000 {
             let history = [1, 2, 3, 4, 5].map(|number| {
-                let (invoked, found) = (2 * (number + rng.below(4)), (rng.below(3) > 0).then(|| rng.below(4)));
+                let invoked = 2 * (number + rng.below(4));
+                let found = (rng.below(3) > 0).then(|| rng.below(4));
                 let returned = found.map_or(u64::MAX, |_| invoked + 1 + 2 * rng.below(3));
                 Operation { invoked, returned, written: (rng.below(5) + 2 > number).then_some(number), found }
             });

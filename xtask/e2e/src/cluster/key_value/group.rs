@@ -56,7 +56,9 @@ pub(crate) enum Route {
 impl Group {
     pub(crate) fn new(program: &Path, dir: PathBuf) -> Result<Self> {
         fs::create_dir(&dir)?;
-        let (mut links, mut addresses, mut secret) = (Links::default(), BTreeMap::new(), [0; 16]);
+        let mut links = Links::default();
+        let mut addresses = BTreeMap::new();
+        let mut secret = [0; 16];
         for (id, own) in (1..).zip(free_addresses(IDS)?) {
             let relay = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
             addresses.insert(id, [own, relay.local_addr()?]);

@@ -27,9 +27,11 @@ impl Member {
         let events = File::options().create(true).append(true).open(&log)?;
         let log_start = events.metadata()?.len() as usize;
         let mut process = Daemon::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(events))?;
-        let (output, (sender, responses)) = (process.child.stdout.take().context("no output")?, mpsc::sync_channel(1));
+        let output = process.child.stdout.take().context("no output")?;
+        let (sender, responses) = mpsc::sync_channel(1);
         thread::spawn(move || {
-            let (mut output, mut line) = (BufReader::new(output), String::new());
+            let mut output = BufReader::new(output);
+            let mut line = String::new();
             // A kill may cut the last line short.
             while output.read_line(&mut line).is_ok() && line.pop() == Some('\n') {
                 let _unwanted = sender.send(std::mem::take(&mut line));
@@ -63,14 +65,16 @@ impl Member {
 
     /// Fails unless the answer begins with `expected`.
     pub(crate) fn check(&self, line: &str, expected: &str) -> Result<()> {
-        let (response, log) = (self.ask(line)?, self.log.display());
+        let response = self.ask(line)?;
+        let log = self.log.display();
         ensure!(response.starts_with(expected), "`{line:.40}` got `{response:.300}`, not `{expected:.40}`; see {log}");
         Ok(())
     }
 
     /// Numbers from one answer to `stats`.
     pub(crate) fn stats<const N: usize>(&self, names: [&str; N]) -> Result<[u64; N]> {
-        let (stats, mut numbers) = (self.ask("stats")?, [0; N]);
+        let stats = self.ask("stats")?;
+        let mut numbers = [0; N];
         for (name, number) in names.iter().zip(&mut numbers) {
             let field = stats.split(',').find(|field| field.contains(name)).unwrap_or_default();
             let digits = field.trim_matches(|letter: char| !letter.is_ascii_digit());

@@ -13,7 +13,8 @@ pub(crate) fn check(history: &[Operation]) -> Result<()> {
     let times = |(at, operation): (usize, &Operation)| [(operation.invoked, false, at), (operation.returned, true, at)];
     let events: BTreeSet<_> = history.iter().enumerate().flat_map(times).collect();
     let mut states = States::from([((0, BTreeSet::new()), [0; 2])]);
-    let (mut open, mut pending) = (BTreeMap::new(), [0; 2]);
+    let mut open = BTreeMap::new();
+    let mut pending = [0; 2];
     for (_, is_return, at) in events {
         let operation = history[at];
         match (operation.found, is_return) {
@@ -39,7 +40,8 @@ type States = BTreeMap<(u64, BTreeSet<usize>), [usize; 2]>;
 
 /// All states that `open` operations and `pending` writes can lead to.
 fn explore(states: States, open: &BTreeMap<usize, Operation>, pending: [usize; 2]) -> States {
-    let (mut reached, mut queue) = (States::new(), Vec::from_iter(states));
+    let mut reached = States::new();
+    let mut queue = Vec::from_iter(states);
     while let Some((state, used)) = queue.pop() {
         if reached.get(&state).is_some_and(|fewest| *fewest <= used) {
             continue;
@@ -48,7 +50,8 @@ fn explore(states: States, open: &BTreeMap<usize, Operation>, pending: [usize; 2
         for (at, operation) in open.iter().filter(|(at, next)| !done.contains(at) && next.found == Some(*value)) {
             queue.push(((operation.written.unwrap_or(*value), done.iter().chain([at]).copied().collect()), used));
         }
-        let (other, mut more) = (1 - *value as usize, used);
+        let other = 1 - *value as usize;
+        let mut more = used;
         more[other] += 1;
         queue.extend((more[other] <= pending[other]).then(|| ((other as u64, done.clone()), more)));
         reached.insert(state, used);
@@ -64,10 +67,12 @@ mod tests {
 
     #[test]
     fn the_checker_agrees_with_a_search_through_all_orders() {
-        let (mut rng, mut verdicts) = (SeededRng::new(1), [0; 2]);
+        let mut rng = SeededRng::new(1);
+        let mut verdicts = [0; 2];
         for _ in 0..4_000 {
             let history = [1, 2, 3, 4, 5, 6].map(|number| {
-                let (invoked, found) = (2 * (number + rng.below(4)), (rng.below(4) > 0).then(|| rng.below(2)));
+                let invoked = 2 * (number + rng.below(4));
+                let found = (rng.below(4) > 0).then(|| rng.below(2));
                 let returned = found.map_or(u64::MAX, |_| invoked + 1 + 2 * rng.below(3));
                 Operation { invoked, returned, written: (rng.below(3) > 0).then(|| rng.below(2)), found }
             });

@@ -104,8 +104,10 @@ impl Protocol {
         for &key in &contents.inserted {
             // The store comes first, because a read repairs it.
             let own = (self == Self::Blocks).then(|| member.ask(&stored(key))).transpose()?;
-            let (request, value) = (self.get(key), self.value(key));
-            let (response, is_stored) = (member.ask(&request)?, own.is_none_or(|own| own == value));
+            let request = self.get(key);
+            let value = self.value(key);
+            let response = member.ask(&request)?;
+            let is_stored = own.is_none_or(|own| own == value);
             ensure!(!is_stored || Failure::parse(&response).is_none(), "a read failed without a fault: {response}");
             ensure!(response == value, LostWrite { id, request, response });
             ensure!(is_stored, "the store of member {id} had no intact copy of {} before a read", cid(key));

@@ -26,8 +26,11 @@ pub(crate) fn under_faults(
     seed: u64,
     time: Duration,
 ) -> Result<String> {
-    let (clients, mut rng, mut history) = (Clients::of(group), SeededRng::new(seed), Vec::new());
-    let (begun, mut count) = (Instant::now(), 0);
+    let clients = Clients::of(group);
+    let mut rng = SeededRng::new(seed);
+    let mut history = Vec::new();
+    let begun = Instant::now();
+    let mut count = 0;
     while count < faults.len() || begun.elapsed() < time {
         let fault = faults[count % faults.len()];
         history.extend(under_fault(group, &clients, fault, route, &mut rng).with_context(|| format!("{fault:?}"))?);
@@ -60,7 +63,8 @@ fn under_fault(
     route: Route,
     rng: &mut SeededRng,
 ) -> Result<Vec<Operation>> {
-    let (ids, leader) = (group.ids(), group.leader()?);
+    let ids = group.ids();
+    let leader = group.leader()?;
     let mut followers: Vec<usize> = ids.iter().copied().filter(|id| *id != leader).collect();
     followers.rotate_left(rng.below(2) as usize);
     let [follower, bystander] = followers[..] else { bail!("the group must have three members") };
@@ -178,7 +182,9 @@ fn change_members(member: &Member, line: &str, expected: &str) -> Result<()> {
 /// Two members that each bootstrap a group are two leaders that commit without a link. The checks have to notice both.
 pub(crate) fn control(mut group: Group) -> Result<String> {
     (1..=2).try_for_each(|id| group.start(&[id], &[id], Route::Direct))?;
-    let (clients, mut rng, mut history) = (Clients::of(&group), SeededRng::new(0), Vec::new());
+    let clients = Clients::of(&group);
+    let mut rng = SeededRng::new(0);
+    let mut history = Vec::new();
     let leak = || wait::until(TIMEOUT, || (clients.leaks.load(SeqCst) > 0).then_some(())).context("no response");
     let strike = || {
         let is_noticed = clients.while_isolated(1, &|| leak().or(Ok(()))).is_err();
@@ -332,7 +338,8 @@ impl Clients {
             Some(failure) if failure.is_refusal() => self.contents().refused.push(key),
             Some(_unknown_outcome) => {}
         }
-        let (mut rng, mut contents) = (SeededRng::new(key), self.contents());
+        let mut rng = SeededRng::new(key);
+        let mut contents = self.contents();
         if self.protocol == Protocol::Blocks && rng.below(3) == 0 && !contents.inserted.is_empty() {
             let at = rng.below(contents.inserted.len() as u64) as usize;
             let key = contents.inserted.swap_remove(at);
@@ -350,7 +357,8 @@ impl Clients {
 
     fn ask(&self, (id, member): (usize, &Member), line: &str) -> Result<String> {
         let is_isolated = || self.isolated.load(SeqCst) == id;
-        let (was_isolated, reply) = (is_isolated(), member.ask(line)?);
+        let was_isolated = is_isolated();
+        let reply = member.ask(line)?;
         if Failure::parse(&reply).is_some() {
             self.errors.fetch_add(1, SeqCst);
         } else if was_isolated && is_isolated() {

@@ -69,16 +69,21 @@ struct Relay {
 
 impl Relay {
     fn start(target: SocketAddr) -> Result<Self> {
-        let (address, gates) = (free_address()?, <[Arc<Gate>; 2]>::default());
-        let (listener, [there, back]) = (TcpListener::bind(address)?, gates.each_ref().map(Arc::downgrade));
+        let address = free_address()?;
+        let gates = <[Arc<Gate>; 2]>::default();
+        let listener = TcpListener::bind(address)?;
+        let [there, back] = gates.each_ref().map(Arc::downgrade);
         nat::start(UdpSocket::bind(address)?, target, there.clone(), back.clone())?;
         thread::spawn(move || {
             for caller in listener.incoming().take_while(|_| there.strong_count() > 0).flatten() {
                 // If the target is down, the caller sees a closed connection.
                 let Ok(callee) = TcpStream::connect(target) else { continue };
-                let (caller, callee) = (Arc::new(caller), Arc::new(callee));
+                let caller = Arc::new(caller);
+                let callee = Arc::new(callee);
                 for (from, to, gate) in [(&caller, &callee, &there), (&callee, &caller, &back)] {
-                    let (from, to, gate) = (Arc::clone(from), Arc::clone(to), gate.clone());
+                    let from = Arc::clone(from);
+                    let to = Arc::clone(to);
+                    let gate = gate.clone();
                     thread::spawn(move || forward(&from, &to, &gate).or_else(|_| to.shutdown(Shutdown::Both)));
                 }
             }
@@ -159,9 +164,11 @@ mod tests {
 
     #[test]
     fn a_cut_holds_back_one_direction_of_a_connection_until_it_is_healed() {
-        let (mut pairs, listener) = (Pairs::default(), TcpListener::bind("127.0.0.1:0").unwrap());
+        let mut pairs = Pairs::default();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut one = TcpStream::connect(pairs.address([1, 2], listener.local_addr().unwrap()).unwrap()).unwrap();
-        let (mut two, mut byte) = (listener.accept().unwrap().0, [0]);
+        let mut two = listener.accept().unwrap().0;
+        let mut byte = [0];
         pairs.cut([2, 1]);
         two.write_all(b"2").unwrap();
         one.write_all(b"1").unwrap();
@@ -177,7 +184,8 @@ mod tests {
 
     #[test]
     fn a_cut_drops_datagrams_from_any_socket() {
-        let ([one, two], mut pairs) = ([(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap()), Pairs::default());
+        let [one, two] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
+        let mut pairs = Pairs::default();
         let relay = pairs.address([1, 2], two.local_addr().unwrap()).unwrap();
         pairs.cut([1, 2]);
         one.send_to(b"1", relay).unwrap();

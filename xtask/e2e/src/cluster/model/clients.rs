@@ -47,9 +47,12 @@ impl Clients {
     }
 
     fn spawn(&mut self, count: u32, scripts: &[(&'static str, Script)], pause: Duration) {
-        let (counter, end) = (Arc::new(AtomicUsize::new(0)), self.end);
+        let counter = Arc::new(AtomicUsize::new(0));
+        let end = self.end;
         for _ in (0..count).filter(|_| !scripts.is_empty()) {
-            let (run_state, scripts, counter) = (Arc::clone(&self.run_state), scripts.to_vec(), Arc::clone(&counter));
+            let run_state = Arc::clone(&self.run_state);
+            let scripts = scripts.to_vec();
+            let counter = Arc::clone(&counter);
             self.threads.push(thread::spawn(move || {
                 while wait::until(pause, || (!run_state.records().is_under_load).then_some(())).is_none() {
                     let next = counter.fetch_add(1, Ordering::Relaxed) % scripts.len();

@@ -117,7 +117,8 @@ pub(crate) fn restore(run_state: &RunState, name: &str, source: &[&str]) -> Resu
 
 /// The second half of [`restored`].
 pub(crate) fn serve(run_state: &RunState, name: &str, check: impl FnOnce(&Endpoint) -> Result<()>) -> Result<()> {
-    let (dir, api) = (run_state.dir.join(name), free_address()?);
+    let dir = run_state.dir.join(name);
+    let api = free_address()?;
     let tenant = Tenant { client: dir.join("client"), ..run_state.tenant.clone() };
     let at = Endpoint { node: 1, api, tenant };
     let log = run_state.dir.join(format!("logs/{name}.log"));

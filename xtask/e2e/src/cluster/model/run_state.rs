@@ -185,7 +185,8 @@ impl RunState {
 
     /// Pins a new block for the rest of the run. Returns it if the node at `index` has acknowledged and applied the pin.
     pub(crate) fn pin_marker(&self, index: usize) -> Option<Dag> {
-        let (at, mut marker) = (self.endpoints().into_iter().find(|at| at.node == index + 1)?, None);
+        let at = self.endpoints().into_iter().find(|at| at.node == index + 1)?;
+        let mut marker = None;
         self.play("a fault", |case| {
             let dag = Dag::leaf(format!("the marker of {};", case.name));
             let pinned = case.pin(&dag, "");
@@ -227,9 +228,12 @@ impl RunState {
     pub(crate) fn play(&self, feature: &'static str, script: impl FnOnce(&mut Case<'_>) -> Result<()>) {
         let mut records = self.records();
         records.cases += 1;
-        let (number, is_under_load, excuses) = (records.cases, records.is_under_load, records.excuses);
+        let number = records.cases;
+        let is_under_load = records.is_under_load;
+        let excuses = records.excuses;
         drop(records);
-        let (name, rng) = (format!("case-{number}"), SeededRng::new(self.seed << 32 ^ number));
+        let name = format!("case-{number}");
+        let rng = SeededRng::new(self.seed << 32 ^ number);
         let history = History::new(format!("{name} of {feature}"));
         let mut case = Case { run_state: self, rng, name, history, is_under_load, number, feature };
         let error = script(&mut case).err().filter(|error| !error.is::<Left>());
@@ -276,7 +280,8 @@ impl Case<'_> {
     }
 
     fn ask_at<T>(&mut self, at: &Endpoint, what: &str, request: impl FnOnce(&Endpoint) -> Result<T>) -> Result<T> {
-        let (begun, time) = (Instant::now(), unix_ms() % 86_400_000);
+        let begun = Instant::now();
+        let time = unix_ms() % 86_400_000;
         self.run_state.records().requests.insert(self.number, begun);
         let result = request(at);
         self.run_state.records().requests.remove(&self.number);

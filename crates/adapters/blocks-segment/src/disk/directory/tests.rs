@@ -14,7 +14,8 @@ fn a_lock_ends_with_its_value_even_if_a_child_process_got_a_copy_of_the_file() {
 fn a_stream_of_long_and_short_writes_is_read_back_from_a_new_handle() {
     let dir = tempfile::tempdir().expect("a folder");
     let disk = DirectoryDisk::open(dir.path()).expect("nobody has it");
-    let (file, mut written) = (disk.create("stream").expect("a new name"), Vec::new());
+    let file = disk.create("stream").expect("a new name");
+    let mut written = Vec::new();
     file.allocate(0, 8 << 20).ok();
     for (byte, length) in (1..).zip([5 << 20, 700_001, 72, 4096, 1 << 20, 100_003, 9 << 20, 8]) {
         let parts: [&[u8]; 3] = [&[0; 72], &vec![byte; length], &[0xff; 5]];

@@ -35,7 +35,8 @@ fn a_stored_authority_of_any_key_type_issues_and_gets_a_successor() {
             let key = KeyPair::generate_for(algorithm).unwrap();
             Authority::with_key(CLUSTER, key, Validity::starting_now(AUTHORITY_DAYS)).unwrap()
         };
-        let (stored, other) = (generate(), generate());
+        let stored = generate();
+        let other = generate();
         let old = Authority::from_pem(CLUSTER, stored.certificate_pem(), &stored.key_pem()).unwrap();
         assert!(old.has_certificate(), "{algorithm:?}");
         assert!(!Authority::from_pem(CLUSTER, other.certificate_pem(), &stored.key_pem()).unwrap().has_certificate());

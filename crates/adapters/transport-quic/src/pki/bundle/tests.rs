@@ -11,7 +11,8 @@ fn pem() -> String {
 
 #[test]
 fn all_certificates_are_found_however_their_texts_were_put_together() {
-    let (one, two) = (pem(), pem());
+    let one = pem();
+    let two = pem();
     let expected = certificates(&format!("{one}{two}")).unwrap();
     assert_eq!(expected.len(), 2);
     for text in [
@@ -26,7 +27,8 @@ fn all_certificates_are_found_however_their_texts_were_put_together() {
 
 #[test]
 fn a_certificate_that_was_cut_short_isnt_left_out_in_silence() {
-    let (one, two) = (pem(), pem());
+    let one = pem();
+    let two = pem();
     for cut in [two.len() / 2, two.len() - 10] {
         assert!(certificates(&format!("{one}{}", &two[..cut])).is_err(), "{cut}");
         assert!(certificates(&format!("{}{one}", &two[..cut])).is_err(), "{cut}");

@@ -46,7 +46,8 @@ fn each_lane_counts_for_itself_whatever_the_others_hold() {
 
 #[test]
 fn beside_sha_instructions_only_well_filled_lanes_of_avx_512_pay() {
-    let (long, short): (&[u8], &[u8]) = (&[0; 4_096], &[0; 64]);
+    let long: &[u8] = &[0; 4_096];
+    let short: &[u8] = &[0; 64];
     for lanes in SimdSupport::available() {
         assert!(lanes.pays(&[long; 4], ScalarHasher::InSoftware) && !lanes.pays(&[long; 4], ScalarHasher::InHardware));
         assert_eq!(lanes.pays(&[long; 8], ScalarHasher::InHardware), matches!(lanes, SimdSupport::Avx512(_)));

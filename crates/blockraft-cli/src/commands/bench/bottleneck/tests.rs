@@ -21,8 +21,8 @@ fn the_longest_stage_and_the_write_that_it_waits_for_are_named() {
     let put = Duration::from_millis(110);
     let copies: &[_] = &[("put", 100), ("copies", 80), ("entry", 10), ("block_write", 8)];
     let entry: &[_] = &[("put", 100), ("copies", 10), ("entry", 80), ("log_write", 4)];
-    let (fast, slow): (&[_], &[_]) =
-        (&[("block_write", 9), ("log_write", 9)], &[("block_write", 60), ("log_write", 60)]);
+    let fast: &[_] = &[("block_write", 9), ("log_write", 9)];
+    let slow: &[_] = &[("block_write", 60), ("log_write", 60)];
     let cases = [
         (nodes([&[("put", 10), ("entry", 9)], fast, fast]), Bottleneck::Client),
         (nodes([&[("put", 100), ("room", 70), ("copies", 20), ("entry", 10)], fast, fast]), Bottleneck::Capacity),

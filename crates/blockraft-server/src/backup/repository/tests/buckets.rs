@@ -55,7 +55,8 @@ impl ObjectStore for Living {
 
 /// A folder with two checkpoints. Returns the newer one, and the objects that it doesn't need.
 async fn prefix() -> (MemoryObjects, BackupManifest, Vec<String>) {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(1..4));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(1..4);
     repository(&store).create(&mut cluster).await.unwrap();
     let mut doomed: Vec<String> = objects(&store, "").await.into_keys().collect();
     cluster.delete(1..4);
@@ -82,7 +83,8 @@ async fn no_writer_enters_the_prefix_of_a_cluster() {
     taken.delete(CLUSTER_MARKER).await.unwrap();
     for store in [prefix().await.0, unmarked, taken] {
         let living = Living { store, doomed: Vec::new(), reads_left: Mutex::new(0) };
-        let (repository, rule) = (Repository::new(Arc::new(living)), RetentionPolicy::default().keep_last(1));
+        let repository = Repository::new(Arc::new(living));
+        let rule = RetentionPolicy::default().keep_last(1);
         for refused in [
             repository.create(&mut Cluster::with([9])).await.map(drop),
             repository.prune(&rule).await.map(drop),
@@ -99,7 +101,8 @@ async fn objects_that_the_cluster_removes_at_any_moment_are_no_damage() {
     let (store, newer, doomed) = prefix().await;
     for depth in [Some(VerifyDepth::Names), Some(VerifyDepth::Blocks), None] {
         for reads in 0.. {
-            let (store, doomed) = (copy_of(&store).await, doomed.clone());
+            let store = copy_of(&store).await;
+            let doomed = doomed.clone();
             let living = Arc::new(Living { store, doomed, reads_left: Mutex::new(reads) });
             let repository = Repository::new(Arc::<Living>::clone(&living));
             if let Some(depth) = depth {

@@ -94,7 +94,8 @@ impl Cluster {
     }
 
     fn apply(&mut self, command: Command) {
-        let (state, body) = (self.catalog.state(), batch::encode([command], BatchLimits::default()).unwrap());
+        let state = self.catalog.state();
+        let body = batch::encode([command], BatchLimits::default()).unwrap();
         let position = Position { term: Term(1), index: state.position.index.next() };
         let head =
             EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
@@ -146,7 +147,8 @@ pub(super) async fn restored(
     store: &MemoryObjects,
     BackupManifest { id, .. }: &BackupManifest,
 ) -> Result<Vec<Multihash>, BackupError> {
-    let (repository, blocks) = (repository(store), StoreAccess(Arc::new(MemoryStore::new())));
+    let repository = repository(store);
+    let blocks = StoreAccess(Arc::new(MemoryStore::new()));
     repository.restore_blocks(&repository.find(Some(id)).await?, &blocks, OnMissingBlocks::Fail).await?;
     let page = BlockStore::list(&*blocks.0, None, 1_000).await.unwrap();
     Ok(page.entries.iter().map(|listed| listed.multihash).collect())

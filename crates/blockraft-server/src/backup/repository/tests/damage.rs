@@ -20,7 +20,8 @@ fn flipped(bytes: &[u8]) -> Bytes {
 
 #[tokio::test]
 async fn verify_foresees_each_restore_and_the_next_backup_heals_packs_and_indexes() {
-    let (intact, mut cluster) = (MemoryObjects::new(), Cluster::with(0..20));
+    let intact = MemoryObjects::new();
+    let mut cluster = Cluster::with(0..20);
     let first = repository(&intact).create(&mut cluster).await.unwrap().backup;
     let other = repository(&intact).create(&mut cluster).await.unwrap().backup;
     for (key, bytes) in objects(&intact, "").await.into_iter().filter(|(key, _)| !key.contains(&other.id)) {
@@ -46,7 +47,8 @@ async fn verify_foresees_each_restore_and_the_next_backup_heals_packs_and_indexe
 
 #[tokio::test]
 async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
-    let (intact, mut cluster) = (MemoryObjects::new(), Cluster::with([1]));
+    let intact = MemoryObjects::new();
+    let mut cluster = Cluster::with([1]);
     let first = repository(&intact).create(&mut cluster).await.unwrap().backup;
     let older = objects(&intact, "").await;
     cluster.put([2]);
@@ -55,7 +57,8 @@ async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
     {
         let store = copy_of(&intact).await;
         store.put(key, "?".into()).await.unwrap();
-        let (before, rule) = (objects(&store, "").await, RetentionPolicy::default().keep_last(1));
+        let before = objects(&store, "").await;
+        let rule = RetentionPolicy::default().keep_last(1);
         assert!(repository(&store).preview_prune(&rule).await.is_err(), "{key}");
         assert!(repository(&store).prune(&rule).await.is_err(), "{key}");
         assert_eq!(objects(&store, "").await, before);
@@ -67,7 +70,8 @@ async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
 #[tokio::test]
 async fn of_two_copies_the_intact_one_is_read_and_kept() {
     for twin in [PackId(0), PackId(u128::MAX)] {
-        let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(1..4));
+        let store = MemoryObjects::new();
+        let mut cluster = Cluster::with(1..4);
         let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
         let (key, pack) = objects(&store, "packs").await.pop_first().unwrap();
         store.put(&key, flipped(&pack)).await.unwrap();
@@ -86,7 +90,8 @@ async fn of_two_copies_the_intact_one_is_read_and_kept() {
 
 #[tokio::test]
 async fn a_repair_finds_the_blocks_of_a_pack_that_was_put_back() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(1..4));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(1..4);
     let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
     let (key, pack) = objects(&store, "packs").await.pop_first().unwrap();
     let mut without_length = pack.to_vec();

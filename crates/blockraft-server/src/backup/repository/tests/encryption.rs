@@ -26,7 +26,8 @@ async fn restores(repository: &Repository, id: &str, cluster: &Cluster) -> bool 
     };
     let is_restored = result.await.is_ok();
     let page = BlockStore::list(&*blocks.0, None, 1_000).await.unwrap();
-    let (names, expected) = (Vec::from_iter(page.entries.iter().map(|listed| listed.multihash)), cluster.names());
+    let names = Vec::from_iter(page.entries.iter().map(|listed| listed.multihash));
+    let expected = cluster.names();
     assert!(names.iter().all(|name| expected.contains(name)));
     assert_eq!(is_restored, names == expected);
     is_restored
@@ -40,7 +41,9 @@ fn flipped(bytes: &[u8], index: usize) -> Bytes {
 
 #[tokio::test]
 async fn verify_and_restore_agree_after_each_encrypted_object_is_deleted_swapped_or_altered() {
-    let (intact, key, mut cluster) = (MemoryObjects::new(), EncryptionKey::generate(), Cluster::with(8..16));
+    let intact = MemoryObjects::new();
+    let key = EncryptionKey::generate();
+    let mut cluster = Cluster::with(8..16);
     let id = opened(&intact, &key).await.create(&mut cluster).await.unwrap().backup.id;
     let all = Vec::from_iter(objects(&intact, "").await);
     assert!(all.iter().any(|(name, _)| name.contains(".keys.")));
@@ -80,7 +83,9 @@ async fn verify_and_restore_agree_after_each_encrypted_object_is_deleted_swapped
 
 #[tokio::test]
 async fn encrypted_backups_are_incremental_and_can_be_repaired_and_pruned() {
-    let (store, key, mut cluster) = (MemoryObjects::new(), EncryptionKey::generate(), Cluster::with(1..6));
+    let store = MemoryObjects::new();
+    let key = EncryptionKey::generate();
+    let mut cluster = Cluster::with(1..6);
     opened(&store, &key).await.create(&mut cluster).await.unwrap();
     let (name, pack) = objects(&store, "packs").await.pop_first().unwrap();
     cluster.put([8]);
@@ -99,8 +104,11 @@ async fn encrypted_backups_are_incremental_and_can_be_repaired_and_pruned() {
 
 #[tokio::test]
 async fn a_wrong_missing_or_needless_key_is_refused() {
-    let (clear, encrypted, mut cluster) = (MemoryObjects::new(), MemoryObjects::new(), Cluster::with([1]));
-    let (key, other) = (EncryptionKey::generate(), EncryptionKey::generate());
+    let clear = MemoryObjects::new();
+    let encrypted = MemoryObjects::new();
+    let mut cluster = Cluster::with([1]);
+    let key = EncryptionKey::generate();
+    let other = EncryptionKey::generate();
     repository(&clear).with_key(None).await.unwrap().create(&mut cluster).await.unwrap();
     opened(&encrypted, &key).await.create(&mut cluster).await.unwrap();
     assert!(matches!(repository(&clear).with_key(Some(key.clone())).await, Err(BackupError::NotEncrypted)));
@@ -130,7 +138,8 @@ async fn a_wrong_missing_or_needless_key_is_refused() {
 
 #[tokio::test]
 async fn the_chunks_before_a_damaged_one_are_still_read() {
-    let (inner, chunk) = (MemoryObjects::new(), 64_usize << 10);
+    let inner = MemoryObjects::new();
+    let chunk = 64_usize << 10;
     let store = EncryptedObjects::new(Arc::new(inner.clone()), EncryptionKey::generate());
     store.put("pack", vec![0; chunk + 5].into()).await.unwrap();
     let (name, stored) = objects(&inner, "").await.pop_first().unwrap();

@@ -11,7 +11,8 @@ use crate::backup::repository::{BackupError, RetentionPolicy};
 
 #[tokio::test]
 async fn packs_are_car_files() {
-    let (store, mut blocks) = (MemoryObjects::new(), 0);
+    let store = MemoryObjects::new();
+    let mut blocks = 0;
     repository(&store).create(&mut Cluster::with(0..20)).await.unwrap();
     for pack in objects(&store, "packs").await.values() {
         blocks += import(&HashOnly, &pack[..], CarOptions::default(), &|_| ()).await.unwrap().written.blocks();

@@ -11,12 +11,14 @@ use crate::backup::repository::{IntactSearchOptions, VerifyDepth};
 /// A prefix with a state for each time and epoch, and a notice for each continued state and new epoch. States with even
 /// times are checkpoints, and the others are restore points.
 async fn prefix(states: &[(u64, u32)], forks: &[((u64, u32), u32)]) -> MemoryObjects {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with([1]));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with([1]);
     let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
     store.delete(&manifest::key(&backup.id)).await.unwrap();
     for &(time, epoch) in states {
         let mut state = store_catalog(&store, &mut cluster, &backup, id(time, epoch)).await;
-        (state.is_checkpoint, state.time) = (true, time);
+        state.is_checkpoint = true;
+        state.time = time;
         let key = if time % 2 == 0 { manifest::key(&state.id) } else { manifest::point_key(&state.id) };
         store.put(&key, state.encode()).await.unwrap();
     }

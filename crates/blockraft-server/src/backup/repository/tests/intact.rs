@@ -17,9 +17,11 @@ pub(super) async fn store_catalog(
     id: String,
 ) -> BackupManifest {
     let mut state = like.clone();
-    (state.id, state.chunks) = (id, Vec::new());
+    state.id = id;
+    state.chunks = Vec::new();
     while let SourcePage::Next(page) = cluster.page(state.chunks.len() as u64).await.unwrap() {
-        let (key, bytes) = (chunk::key(&state.id, state.chunks.len()), chunk::frame(&page));
+        let key = chunk::key(&state.id, state.chunks.len());
+        let bytes = chunk::frame(&page);
         state.chunks.push((bytes.len() as u64, manifest::digest(&bytes)));
         store.put(&key, bytes.into()).await.unwrap();
     }
@@ -28,7 +30,8 @@ pub(super) async fn store_catalog(
 
 #[tokio::test]
 async fn a_catalog_that_a_restore_rejects_fails_create_verify_and_prune() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with([1]));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with([1]);
     let repository = repository(&store);
     repository.create(&mut cluster).await.unwrap();
     cluster.put([2]);
@@ -48,7 +51,9 @@ async fn a_catalog_that_a_restore_rejects_fails_create_verify_and_prune() {
 
 #[tokio::test]
 async fn a_search_skips_exactly_the_points_that_need_a_corrupted_block() {
-    let (store, mut cluster, mut points) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with([]);
+    let mut points = Vec::new();
     let repository = repository(&store);
     for number in 1..=4 {
         cluster.put([number]);

@@ -36,8 +36,10 @@ async fn copies(store: &MemoryObjects) -> u64 {
 
 #[tokio::test]
 async fn a_killed_backup_leaves_earlier_ones_whole_and_the_next_copies_nothing_twice() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..15));
-    let (first, names) = (repository(&store).create(&mut cluster).await.unwrap().backup, cluster.names());
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(0..15);
+    let first = repository(&store).create(&mut cluster).await.unwrap().backup;
+    let names = cluster.names();
     cluster.delete(0..5);
     cluster.put(15..35);
     for store in after_each_cut(&store, async |cut| drop(cut.create(&mut cluster).await)).await {
@@ -50,7 +52,8 @@ async fn a_killed_backup_leaves_earlier_ones_whole_and_the_next_copies_nothing_t
 
 #[tokio::test]
 async fn a_killed_prune_leaves_kept_backups_whole_and_the_next_frees_all_space() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..40));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(0..40);
     repository(&store).create(&mut cluster).await.unwrap();
     cluster.delete((0..40).filter(|number| number % 4 != 0 || *number > 30));
     let kept = repository(&store).create(&mut cluster).await.unwrap().backup;

@@ -9,7 +9,8 @@ use crate::backup::repository::{BackupError, OnMissingBlocks, RetentionPolicy, V
 
 #[tokio::test]
 async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_cluster() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..20));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(0..20);
     let repository = repository(&store);
     cluster.lose(4);
     assert!(matches!(repository.create(&mut cluster).await, Err(BackupError::Lost { blocks: 1, .. })));
@@ -32,8 +33,11 @@ async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_clust
 
 #[tokio::test]
 async fn backups_with_lost_blocks_expire_but_never_push_out_the_last_whole_one() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..5));
-    let (repository, names, retention) = (repository(&store), cluster.names(), RetentionPolicy::default().keep_last(1));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(0..5);
+    let repository = repository(&store);
+    let names = cluster.names();
+    let retention = RetentionPolicy::default().keep_last(1);
     let whole = repository.create(&mut cluster).await.unwrap().backup;
     cluster.lose(1);
     let mut ids = Vec::new();

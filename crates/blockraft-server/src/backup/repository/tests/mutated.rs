@@ -23,7 +23,9 @@ fn mutated_manifests_round_trip() {
     let mut dump = BackupManifest::new(ID.to_owned(), "cluster".to_owned(), 300, Position::ZERO, (2, 9));
     dump.chunks = vec![(7, manifest::digest(b"chunk"))];
     let mut point = dump.clone();
-    (point.formation, point.is_checkpoint, point.lost_blocks) = (Some(5), true, 1);
+    point.formation = Some(5);
+    point.is_checkpoint = true;
+    point.lost_blocks = 1;
     point.build_on(&dump);
     let line = |backup: BackupManifest| str::from_utf8(&backup.encode()).unwrap().lines().next().unwrap().to_owned();
     check_parser(&[dump, point].map(line), |line| {
@@ -99,7 +101,8 @@ fn mutated_keys_of_locks_and_checkpoints_are_reported_as_they_are_stored() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     let samples = ["locks/prune-300-0123456789abcdef".to_owned(), format!("ab-0123456789abcdef/points/{ID}")];
     check_parser(&samples, |bytes| {
-        let (store, key) = (MemoryObjects::new(), String::from_utf8_lossy(bytes));
+        let store = MemoryObjects::new();
+        let key = String::from_utf8_lossy(bytes);
         runtime.block_on(async {
             if store.put(&key, "\n".into()).await.is_err() {
                 return false;

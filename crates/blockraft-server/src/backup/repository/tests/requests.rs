@@ -19,8 +19,12 @@ use crate::backup::repository::{BackupError, OutageRetry, Repository, RetentionP
 #[tokio::test(start_paused = true)]
 async fn jobs_and_their_locks_outlast_an_outage_at_any_request_and_say_so() {
     for first in 0.. {
-        let (store, mut cluster, reports) = (MemoryObjects::new(), Cluster::with(0..3), Arc::new(Mutex::new(0)));
-        let (mut numbers, mut since, said) = (0.., None, Arc::clone(&reports));
+        let store = MemoryObjects::new();
+        let mut cluster = Cluster::with(0..3);
+        let reports = Arc::new(Mutex::new(0));
+        let mut numbers = 0..;
+        let mut since = None;
+        let said = Arc::clone(&reports);
         let line = line(&store, move |_, _| {
             let is_out = Some(first) <= numbers.next() && since.get_or_insert_with(Instant::now).elapsed() < 5 * MINUTE;
             is_out.then(|| ObjectError::outage("busy"))
@@ -52,7 +56,8 @@ async fn only_an_outage_is_waited_for_and_only_until_the_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn a_listing_that_begins_again_shows_each_object_once() {
-    let (store, mut numbers) = (MemoryObjects::new(), 0..);
+    let store = MemoryObjects::new();
+    let mut numbers = 0..;
     for key in ["a", "b", "c"] {
         store.put(key, "1".into()).await.unwrap();
     }
@@ -63,7 +68,8 @@ async fn a_listing_that_begins_again_shows_each_object_once() {
 
 #[tokio::test(start_paused = true)]
 async fn a_prune_that_loses_its_lock_in_an_outage_repeats_no_delete() {
-    let (store, mut is_broken) = (MemoryObjects::new(), false);
+    let store = MemoryObjects::new();
+    let mut is_broken = false;
     let id = repository(&store).create(&mut Cluster::with([1])).await.unwrap().backup.id;
     let line = line(&store, move |verb, key| match verb {
         "delete" if !std::mem::replace(&mut is_broken, true) => Some(ObjectError::outage("busy")),
@@ -77,7 +83,8 @@ async fn a_prune_that_loses_its_lock_in_an_outage_repeats_no_delete() {
 
 #[tokio::test(start_paused = true)]
 async fn a_long_backup_needs_no_right_to_delete() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..10));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(0..10);
     *cluster.meanwhile.lock() = Some(advance(2 * MINUTE).then(|()| advance(2 * MINUTE)).boxed());
     let line = line(&store, |verb, _| (verb == "delete").then(|| ObjectError::new(ErrorKind::Refused, "denied")));
     Repository::new(line).create(&mut cluster).await.unwrap();

@@ -79,7 +79,9 @@ async fn a_restored_cluster_continues_its_ancestors_unless_the_history_has_a_for
 
 #[tokio::test]
 async fn the_last_backup_with_a_key_stays_until_a_later_one_lacks_no_key() {
-    let (store, mut cluster, mut ids) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with([]);
+    let mut ids = Vec::new();
     let repository = repository(&store).with_key(Some(EncryptionKey::generate())).await.unwrap();
     // The keys of each backup, whether it misses any, and the earlier backups that stay.
     let steps: [(&[u8], bool, &[usize]); 7] = [
@@ -109,7 +111,9 @@ async fn the_last_backup_with_a_key_stays_until_a_later_one_lacks_no_key() {
 
 #[tokio::test]
 async fn a_key_that_a_restore_left_out_does_not_count_as_deleted() {
-    let (store, mut cluster, mut backups) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with([]);
+    let mut backups = Vec::new();
     let repository = repository(&store).with_key(Some(EncryptionKey::generate())).await.unwrap();
     let steps: [(&str, &[u8]); 4] = [("a", &[1, 2, 3]), ("a", &[1, 2]), ("b", &[1, 4]), ("b", &[1])];
     for (number, (name, keys)) in (10..).zip(steps) {

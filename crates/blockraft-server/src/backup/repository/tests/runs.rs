@@ -11,8 +11,10 @@ use crate::backup::repository::{BackupError, RetentionPolicy};
 
 #[tokio::test]
 async fn a_backup_copies_only_new_blocks_and_each_backup_keeps_its_state() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..40));
-    let (first, before) = (repository(&store).create(&mut cluster).await.unwrap(), cluster.names());
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(0..40);
+    let first = repository(&store).create(&mut cluster).await.unwrap();
+    let before = cluster.names();
     cluster.delete(5..25);
     cluster.put(40..42);
     let second = repository(&store).create(&mut cluster).await.unwrap();
@@ -28,8 +30,10 @@ async fn a_backup_copies_only_new_blocks_and_each_backup_keeps_its_state() {
 
 #[tokio::test]
 async fn a_lost_dump_or_a_vanished_block_leads_to_a_newer_state_without_second_copies() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..20));
-    (cluster.dumps_to_lose, cluster.doomed) = (1, vec![3, 4]);
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(0..20);
+    cluster.dumps_to_lose = 1;
+    cluster.doomed = vec![3, 4];
     let created = repository(&store).create(&mut cluster).await.unwrap();
     assert_eq!(created.new_blocks, 18);
     assert_eq!(restored(&store, &created.backup).await.unwrap(), cluster.names());
@@ -40,7 +44,9 @@ async fn a_lost_dump_or_a_vanished_block_leads_to_a_newer_state_without_second_c
 #[tokio::test]
 async fn backups_have_the_time_of_the_cluster_and_a_wrong_clock_prunes_none_early() {
     const DAY: u64 = 86_400;
-    let (store, mut cluster, mut ids) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with([]);
+    let mut ids = Vec::new();
     for day in [90, 100, 105, 108, 110] {
         cluster.time = Some(u64::from(day) * DAY);
         cluster.put([day]);
@@ -57,7 +63,8 @@ async fn backups_have_the_time_of_the_cluster_and_a_wrong_clock_prunes_none_earl
 
 #[tokio::test]
 async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects() {
-    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with([]));
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with([]);
     let mut ids = Vec::new();
     for (number, id) in [(1, 1), (2, 2), (3, 2), (4, 2)] {
         cluster.id = id;
@@ -65,7 +72,8 @@ async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects(
         ids.push(repository(&store).create(&mut cluster).await.unwrap().backup.id);
     }
     assert!(matches!(repository(&store).find(None).await, Err(BackupError::Ambiguous)));
-    let (day, all) = (Duration::from_hours(24), RetentionPolicy::default);
+    let day = Duration::from_hours(24);
+    let all = RetentionPolicy::default;
     let rules = [
         (all(), vec![]),
         (all().keep_last(2), vec![1]),
@@ -94,7 +102,8 @@ async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects(
 #[tokio::test(start_paused = true)]
 async fn a_prune_yields_to_a_backup_and_a_backup_with_a_broken_lock_leaves_no_manifest() {
     for (breaks, renewals) in [(false, 0), (false, 3), (true, 0), (true, 3)] {
-        let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..10));
+        let store = MemoryObjects::new();
+        let mut cluster = Cluster::with(0..10);
         let first = repository(&store).create(&mut cluster).await.unwrap().backup;
         let pruner = if breaks { repository(&store).breaking_locks() } else { repository(&store) };
         let prune = async move {
@@ -158,11 +167,14 @@ async fn a_new_bootstrap_neither_prunes_nor_hides_the_backups_before_it() {
         (None, Some(101), true),
         (None, Some(1 << 52), false),
     ] {
-        let (store, mut cluster, mut ids) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
+        let store = MemoryObjects::new();
+        let mut cluster = Cluster::with([]);
+        let mut ids = Vec::new();
         for (time, bootstrap) in [(100, old), (101, new), (102, new)] {
             cluster.put([time]);
             let mut backup = repository(&store).create(&mut cluster).await.unwrap().backup;
-            (backup.time, backup.formation) = (time.into(), bootstrap);
+            backup.time = time.into();
+            backup.formation = bootstrap;
             store.put(&blockraft_node_core::packs::manifest::key(&backup.id), backup.encode()).await.unwrap();
             ids.push(backup.id);
         }

@@ -369,7 +369,8 @@ impl CarDecoder {
                 }
                 DecoderState::Frame { start } => {
                     let Some(frame) = self.input.take(FRAME_BYTES) else { return Ok(None) };
-                    let (data_start, size) = (little_endian(&frame, 16), little_endian(&frame, 24));
+                    let data_start = little_endian(&frame, 16);
+                    let size = little_endian(&frame, 24);
                     let data_end =
                         data_start.checked_add(size).filter(|_| self.input.offset() <= data_start && size != 0);
                     self.data_end = Some(data_end.ok_or(at(start, CarProblem::Frame { start: data_start, size }))?);

@@ -26,7 +26,8 @@ pub struct VerifySectionError {
 ///
 /// [`VerifySectionError`] of the first section with wrong bytes.
 pub fn verify_sections(sections: Vec<CarSection>) -> Result<Vec<(Cid, Block)>, VerifySectionError> {
-    let (mut names, mut said) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut said = Vec::new();
     let mut wrong_inline = None;
     for CarSection { cid, bytes, offset } in sections {
         match cid.target() {

@@ -166,12 +166,15 @@ impl DirectoryEdit {
     /// are as the builder would leave them, and the directory surely stays plain.
     fn copy_plain(&self, old: &[u8], metadata: Metadata) -> Option<BuiltNode> {
         let mut writer = NodeWriter::with_capacity(old.len() + self.name.len() + SPARE_BYTES);
-        let (mut links, mut below) = (0, 0_u64);
+        let mut links = 0;
+        let mut below = 0_u64;
         let mut push = |cid: &[u8], name: &[u8], size: u64| {
             writer.push(cid, Some(name), Some(size));
             (links, below) = (links + 1, below.saturating_add(size));
         };
-        let (mut pending, mut previous, mut is_usual) = (self.entry.as_ref(), None, true);
+        let mut pending = self.entry.as_ref();
+        let mut previous = None;
+        let mut is_usual = true;
         let visited = visit_links(old, |link| {
             let name = link.name.unwrap_or_default();
             is_usual &= link.size.is_some() && is_safe_name(name) && previous < link.name;

@@ -65,7 +65,8 @@ impl DirectoryIndex {
                 (DecodedDirectory::Plain(_), metadata) => (None, metadata),
             },
         };
-        let (mut bytes, mut links) = (Vec::with_capacity(block.len()), Vec::new());
+        let mut bytes = Vec::with_capacity(block.len());
+        let mut links = Vec::new();
         let mut push = |bucket: usize, name: &[u8], cid: &[u8]| {
             let name_from = bytes.len() as u32;
             bytes.extend_from_slice(name);

@@ -105,7 +105,8 @@ impl DirectoryLookup {
             };
             match found {
                 Some(HamtBucket::Shard(cid, position)) => {
-                    (self.node, self.position) = (WantedBlock::new(cid), position)
+                    self.node = WantedBlock::new(cid);
+                    self.position = position;
                 }
                 Some(HamtBucket::Entry(entry)) => {
                     return Ok(Step::Ready(Some(entry).filter(|it| it.name == self.name)));

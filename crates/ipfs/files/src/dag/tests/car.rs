@@ -13,7 +13,8 @@ const V2: &[u8] = include_bytes!("../../../golden/carv2-basic.car");
 
 /// Reads `file` in pieces that end at `cuts`.
 fn read(file: &[u8], cuts: &[usize], options: CarOptions) -> Result<Vec<CarItem>, CarError> {
-    let (mut decoder, mut items) = (CarDecoder::new(options), Vec::new());
+    let mut decoder = CarDecoder::new(options);
+    let mut items = Vec::new();
     let mut cuts: Vec<usize> = cuts.iter().map(|cut| cut % (file.len() + 1)).chain([0, file.len()]).collect();
     cuts.sort_unstable();
     for piece in cuts.windows(2) {

@@ -113,7 +113,8 @@ fn the_last_entry_of_a_name_stays() {
 #[test]
 fn of_a_repeated_name_from_outside_the_first_counts() {
     let mut store = Store::default();
-    let (first, second) = (store.put_raw(b"1"), store.put_raw(b"2"));
+    let first = store.put_raw(b"1");
+    let second = store.put_raw(b"2");
     let links = vec![link("a", &first), link("a", &second), link("b", &second)];
     let cid = store.put(&UnixFs::new(UnixFsKind::Directory), links);
     let names: Vec<(Bytes, Cid)> = list(&mut store, &cid, 1).unwrap().into_iter().map(|it| (it.name, it.cid)).collect();
@@ -243,7 +244,8 @@ fn colliding_names() -> [Bytes; 2] {
         let both = u128::from_le_bytes(*text);
         (both as u64, (both >> 64) as u64)
     };
-    let (first, second) = (b"the first half, ", b"the second half.");
+    let first = b"the first half, ";
+    let second = b"the second half.";
     let state = mix(mix((0, 0), words(first)), words(second));
     let others = (0..100).map(|number| {
         let half = format!("other half no {number:02}");

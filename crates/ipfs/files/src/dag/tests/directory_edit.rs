@@ -44,7 +44,8 @@ proptest! {
     ) {
         let mut unixfs_options = UnixFsOptions { shard_fanout: 8, ..UnixFsOptions::default() };
         unixfs_options.profile.directory_bytes_max = 850;
-        let (mut entries, mut directory) = (BTreeMap::new(), build(unixfs_options, []));
+        let mut entries = BTreeMap::new();
+        let mut directory = build(unixfs_options, []);
         let mut store = Store::of(directory.blocks.clone());
         for (name, content) in changes {
             let edit = match content {
@@ -61,7 +62,8 @@ proptest! {
 
 #[test]
 fn a_change_of_a_large_directory_reads_and_makes_only_the_shards_on_its_way() {
-    let (unixfs_options, all) = (UnixFsOptions::default(), || (0..60_000).map(|name| entry(name, 1)));
+    let unixfs_options = UnixFsOptions::default();
+    let all = || (0..60_000).map(|name| entry(name, 1));
     let large = build(unixfs_options, all());
     assert!(large.blocks.len() > 10_000);
     let mut store = Store::of(large.blocks);

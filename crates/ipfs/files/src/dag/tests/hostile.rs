@@ -25,7 +25,9 @@ fn message() -> impl Strategy<Value = UnixFs> {
     let fanout = prop::sample::select(vec![0, 1, 8, 16, 256, 1024, 2048, u64::MAX]);
     let parts = (prop::sample::select(kinds.to_vec()), "[a-c]{0,2}", size.clone(), prop::collection::vec(size, 0..4));
     (parts, fanout).prop_map(|((kind, data, file_size, block_sizes), fanout)| {
-        let (data, file_size, fanout) = (Some(data.into()), Some(file_size), Some(fanout));
+        let data = Some(data.into());
+        let file_size = Some(file_size);
+        let fanout = Some(fanout);
         UnixFs { data, file_size, block_sizes, fanout, hash_type: Some(0x22), ..UnixFs::new(kind) }
     })
 }

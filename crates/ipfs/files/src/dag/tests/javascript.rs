@@ -63,7 +63,8 @@ fn car_files_have_the_same_bytes() {
         let Some(CarItem::Header(header)) = decoder.next_item().unwrap() else { panic!("no header") };
         assert_eq!(header.roots, cids(&fixture, "roots"));
         let (mut encoder, start) = CarEncoder::begin(&header.roots);
-        let (mut written, mut sections) = (start.to_vec(), Vec::new());
+        let mut written = start.to_vec();
+        let mut sections = Vec::new();
         while let Some(CarItem::Section(section)) = decoder.next_item().unwrap() {
             written.extend(encoder.section(&section.cid, section.bytes.clone()).concat());
             sections.push(section);

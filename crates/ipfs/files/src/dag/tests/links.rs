@@ -94,7 +94,8 @@ fn identity_cids_give_way_to_their_links_unless_the_codec_is_unknown() {
         let bytes = [vec![1, codec, 0, length + 5, 0xd8, 42, 0x58, length + 1, 0], link].concat();
         blockraft_blocks::Cid::from_bytes(&bytes).unwrap()
     };
-    let (limits, unknown) = (LinksLimits::default(), around(0x78, first.to_bytes()));
+    let limits = LinksLimits::default();
+    let unknown = around(0x78, first.to_bytes());
     assert!(matches!(stored(vec![unknown], limits), Err(LinksError::UnknownCodec { .. })));
     let nested = around(0x71, around(0x71, first.to_bytes()).to_bytes());
     let raw = around(0x55, first.to_bytes());

@@ -201,7 +201,8 @@ fn read<M, T, E>(
 ) -> Option<Vec<T>> {
     let root = Block::hash(HashCode::Sha2_256, root.to_vec());
     let root_cid = root.cid(Codec::DAG_PB);
-    let (mut reader, mut items) = (new(root_cid.clone()), Vec::new());
+    let mut reader = new(root_cid.clone());
+    let mut items = Vec::new();
     loop {
         match step(&mut reader).ok()? {
             Step::Need(cids) => {

@@ -36,7 +36,8 @@ fn versions_of_a_file_share_their_blocks_only_if_cut_by_content() {
     for (chunker, shares) in [("buzhash", true), ("rabin", true), ("size-262144", false)] {
         let builder = FileBuilder::with_unixfs_options(with_chunker(chunker).unwrap());
         let cids = |content| build(builder.clone(), content, 1 << 20).blocks.into_iter().map(|named| named.cid);
-        let (old, new): (HashSet<_>, HashSet<_>) = (cids(&old).collect(), cids(&new).collect());
+        let old: HashSet<_> = cids(&old).collect();
+        let new: HashSet<_> = cids(&new).collect();
         let fresh = new.difference(&old).count();
         assert_eq!(fresh * 5 <= new.len(), shares, "{chunker}: {fresh} of {} blocks are new", new.len());
     }
@@ -92,7 +93,8 @@ proptest! {
     ) {
         let mut unixfs_options = UnixFsOptions { layout, inline_bytes_max, ..with_chunker(chunker).unwrap() };
         unixfs_options.set_file_links(links).unwrap();
-        let (content, builder) = (noise(length), FileBuilder::with_unixfs_options(unixfs_options).with_metadata(Metadata::new(mode, None)));
+        let content = noise(length);
+        let builder = FileBuilder::with_unixfs_options(unixfs_options).with_metadata(Metadata::new(mode, None));
         let file = build(builder.clone().with_batches_of(batch), &content, piece_bytes);
         prop_assert_eq!(&file, &build(builder, &content, usize::MAX));
         prop_assert!(file.blocks.iter().all(|named| named.cid.multihash().is_some()));
@@ -101,7 +103,9 @@ proptest! {
             let stored = node.and_then(|node| node.unwrap().message.mode);
             prop_assert_eq!(stored, mode.filter(|_| named.cid == file.cid), "the root alone has the mode");
         }
-        let (mut store, mut reader, mut read) = (Store::of(file.blocks), FileReader::new(file.cid, 0..u64::MAX), Vec::new());
+        let mut store = Store::of(file.blocks);
+        let mut reader = FileReader::new(file.cid, 0..u64::MAX);
+        let mut read = Vec::new();
         while let Some(piece) = store.drive(&mut reader, FileReader::step, FileReader::give).unwrap() {
             read.extend_from_slice(&piece);
         }

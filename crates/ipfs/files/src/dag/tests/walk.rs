@@ -26,7 +26,8 @@ fn node(store: &mut Store, name: u8, children: &[Cid]) -> Cid {
 /// Walks with answers in an order of chance: `schedule` tells which of the outstanding blocks comes next.
 fn walk(store: &Store, roots: &[Cid], options: WalkOptions, schedule: &[usize]) -> Result<Vec<Cid>, WalkError> {
     let mut walk = DagWalk::new(roots.to_vec(), options);
-    let (mut outstanding, mut visited) = (Vec::new(), Vec::new());
+    let mut outstanding = Vec::new();
+    let mut visited = Vec::new();
     let mut schedule = schedule.iter().copied().cycle();
     while !walk.is_done() {
         outstanding.extend(walk.wanted());
@@ -74,7 +75,8 @@ proptest! {
         parallel in 1..8usize,
         ahead_bytes in 0..2000usize,
     ) {
-        let (mut store, mut nodes) = (Store::new(), Vec::<Cid>::new());
+        let mut store = Store::new();
+        let mut nodes = Vec::<Cid>::new();
         for (name, links) in graph.iter().enumerate() {
             let children: Vec<Cid> = links.iter().filter(|_| !nodes.is_empty()).map(|link| link.get(&nodes).clone()).collect();
             nodes.push(node(&mut store, name as u8, &children));

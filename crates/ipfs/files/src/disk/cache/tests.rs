@@ -12,7 +12,8 @@ use crate::add::AddedFile;
 fn mutated_cache_files_yield_only_cids_that_they_contain() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let cache = |known| FileCache { path: file.path().into(), known, added: Vec::new(), opened: 0, reused: (0, 0) };
-    let (keys, mut sample) = ([digest(b"a"), digest(b"b")], cache(read(file.path()).unwrap()));
+    let keys = [digest(b"a"), digest(b"b")];
+    let mut sample = cache(read(file.path()).unwrap());
     for key in &keys {
         let added = AddedFile { cid: Cid::v1(Codec::RAW, *key), file_size: 1, total_size: 1 };
         sample.remember(key, &added, &keys);

@@ -11,7 +11,8 @@ use crate::tests::site::Site;
 
 #[tokio::test]
 async fn a_new_pin_request_is_queued_for_some_seconds_on_a_node_that_fetches() {
-    let (site, body) = (Site::new().await, json!({ "cid": remote("far").to_string() }).to_string());
+    let site = Site::new().await;
+    let body = json!({ "cid": remote("far").to_string() }).to_string();
     let node = &site.access.node;
     let id = node
         .pin_set()

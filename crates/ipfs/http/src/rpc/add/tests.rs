@@ -19,7 +19,8 @@ use crate::tests::site::Site;
 
 #[tokio::test]
 async fn reported_files_do_not_become_garbage_when_the_response_breaks_off() {
-    let (site, owner) = (Site::new().await, Owner::new("alice").unwrap());
+    let site = Site::new().await;
+    let owner = Owner::new("alice").unwrap();
     let node = &site.access.node;
     node.set_owner(None, owner.clone(), OwnerUpdate::default()).await.unwrap();
     let upload_factory =

@@ -20,13 +20,16 @@ use crate::rpc::part_headers::PartKind;
 use crate::token::TokenScope;
 
 pub(crate) async fn mkdir(call: RpcCall) -> Result<Response, RpcError> {
-    let (path, parents) = (path_at(&call.query, 0)?, call.query.flag("parents", false)?);
+    let path = path_at(&call.query, 0)?;
+    let parents = call.query.flag("parents", false)?;
     apply(&call, Change::MakeDirectory { path, parents, cid_format: naming(&call.query)? }).await
 }
 
 pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
-    let (source, mut to) = (path_at(&call.query, 0)?, path_at(&call.query, 1)?);
-    let (parents, force) = (call.query.flag("parents", false)?, call.query.flag("force", false)?);
+    let source = path_at(&call.query, 0)?;
+    let mut to = path_at(&call.query, 1)?;
+    let parents = call.query.flag("parents", false)?;
+    let force = call.query.flag("force", false)?;
     let unread = |failure: RpcError| failure.about(&format!("cp: cannot get node from path {source}"));
     let from = match stored_content(&call).await.map_err(unread)? {
         Some(cid) => {
@@ -38,7 +41,8 @@ pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
         }
         None => CopySource::Path(source.clone()),
     };
-    let (editor, is_inside) = (MfsEditor::of(&call), matches!(from, CopySource::Path(_)));
+    let editor = MfsEditor::of(&call);
+    let is_inside = matches!(from, CopySource::Path(_));
     match editor.change(&Change::Copy { from, to: to.clone(), parents, force }).await {
         Ok(()) => call.stream(StreamFormat::Lines, |_| async { Ok(()) }).await,
         Err(NodeMfsError::Change(error @ (MfsError::Absent | MfsError::Taken))) => {
@@ -90,9 +94,11 @@ pub(crate) async fn touch(call: RpcCall) -> Result<Response, RpcError> {
 
 /// Each path is a change of its own, and a failure doesn't stop the others.
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
-    let (recursive, force) = (call.query.flag("recursive", false)?, call.query.flag("force", false)?);
+    let recursive = call.query.flag("recursive", false)?;
+    let force = call.query.flag("force", false)?;
     call.query.some_arguments()?;
-    let (editor, mut failures) = (MfsEditor::of(&call), Vec::new());
+    let editor = MfsEditor::of(&call);
+    let mut failures = Vec::new();
     for text in call.query.bytes("arg") {
         let removed = match MfsPath::parse(text) {
             Ok(path) => editor.change(&Change::Remove { path, recursive, force }).await.map_err(unremoved),
@@ -126,19 +132,23 @@ fn unremoved(error: NodeMfsError) -> RpcError {
 }
 
 pub(crate) async fn write(call: RpcCall) -> Result<Response, RpcError> {
-    let (query, mut options) = (&call.query, WriteOptions::default());
-    let (path, count) = (path_at(query, 0)?, query.number("count")?.unwrap_or(u64::MAX));
+    let query = &call.query;
+    let mut options = WriteOptions::default();
+    let path = path_at(query, 0)?;
+    let count = query.number("count")?.unwrap_or(u64::MAX);
     options.offset = query.number("offset")?.unwrap_or(0);
     options.create = query.flag("create", false)?;
     options.parents = query.flag("parents", false)?;
     options.truncate = query.flag("truncate", false)?;
     options.raw_leaves = query.text("raw-leaves").map(|_| query.flag("raw-leaves", false)).transpose()?;
-    (options.cid_format, options.now) = (naming(query)?, Some(now()));
+    options.cid_format = naming(query)?;
+    options.now = Some(now());
     let editor = MfsEditor::of(&call);
     call.receive(|mut upload, _| async move {
         let one_file = || RpcError::bad_request("the command needs an upload of exactly one file");
         let part = upload.next().await?.filter(|part| part.kind == PartKind::File).ok_or_else(one_file)?;
-        let (mut input, mut head) = (part.into_read(|_| {}).take(count), Vec::new());
+        let mut input = part.into_read(|_| {}).take(count);
+        let mut head = Vec::new();
         (&mut input).take(SHORT_BYTES_MAX + 1).read_to_end(&mut head).await.map_err(MfsError::Input)?;
         if head.len() as u64 <= SHORT_BYTES_MAX {
             drop(input);
@@ -147,7 +157,8 @@ pub(crate) async fn write(call: RpcCall) -> Result<Response, RpcError> {
             }
             return editor.mfs().write(&editor.access, path, options, head.into()).await.map_err(failure);
         }
-        let (mfs, input) = (editor.open().await.map_err(failure)?, head.as_slice().chain(input));
+        let mfs = editor.open().await.map_err(failure)?;
+        let input = head.as_slice().chain(input);
         let written = mfs.draft(&editor.access).await?.write(path, options, input).await.map_err(with_advice)?;
         if count == u64::MAX && upload.next().await?.is_some() {
             return Err(one_file());
@@ -167,7 +178,8 @@ pub(crate) async fn chroot(call: RpcCall) -> Result<Response, RpcError> {
             "the current MFS content could be garbage collected; add the option confirm",
         ));
     }
-    let (editor, text) = (MfsEditor::of(&call), call.cid_text()?);
+    let editor = MfsEditor::of(&call);
+    let text = call.cid_text()?;
     let replaced = editor.mfs().replace_root(&editor.access, root).await;
     let root = replaced.map_err(|error| match error {
         NodeMfsError::Change(error) => refusal(error),

@@ -19,7 +19,8 @@ pub(crate) struct MfsEditor {
 impl MfsEditor {
     /// Only a caller that may remove pins may replace or remove what is in the folders.
     pub(crate) fn of(call: &RpcCall) -> Self {
-        let (node, has_quota) = (call.node().clone(), call.account.is_some());
+        let node = call.node().clone();
+        let has_quota = call.account.is_some();
         Self { access: call.unpinned_upload(), node, has_quota, only_adds: !call.caller.may(TokenScope::Pin) }
     }
 

@@ -25,7 +25,8 @@ use crate::rpc::link_walk::{is_leaf, push_links};
 use crate::rpc::output::StreamFormat;
 
 pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
-    let (path, text) = (path_at(&call.query, 0)?, call.cid_text()?);
+    let path = path_at(&call.query, 0)?;
+    let text = call.cid_text()?;
     let is_formatted = call.query.text("format").is_some_and(|format| !format.starts_with(DEFAULT_FORMAT_START));
     let forms = [call.query.flag("hash", false)?, call.query.flag("size", false)?, is_formatted];
     if forms.into_iter().filter(|is_chosen| *is_chosen).count() > 1 {
@@ -69,7 +70,9 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
 
 /// The bytes below `root`, where a block counts once for each path to it, as in Kubo. Each block is read once.
 async fn bytes_on_all_paths(node: &Node, root: &Cid) -> Result<u64, RpcError> {
-    let (mut pending, mut sums, mut sum) = (LinkStack::default(), CidMap::new(node.memory_budget()), 0_u64);
+    let mut pending = LinkStack::default();
+    let mut sums = CidMap::new(node.memory_budget());
+    let mut sum = 0_u64;
     pending.push(root, &[], 0)?;
     while let Some((cid, mark, outer_sum)) = pending.pop()? {
         consume_budget().await;
@@ -95,7 +98,8 @@ pub(crate) async fn flush(call: RpcCall) -> Result<Response, RpcError> {
 }
 
 pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
-    let (path, text) = (path_or_root(&call.query)?, call.cid_text()?);
+    let path = path_or_root(&call.query)?;
+    let text = call.cid_text()?;
     let long = call.query.flag("long", false)?.then_some(text);
     let access = call.access();
     let entries = latest(&call, &access, |draft| listed(draft, &access, &path, long).boxed()).await?;
@@ -149,7 +153,8 @@ async fn line(access: &ReadAccess, name: Bytes, cid: Cid, long: Option<CidText>)
 
 pub(crate) async fn read(call: RpcCall) -> Result<Response, RpcError> {
     let path = path_at(&call.query, 0)?;
-    let (offset, count) = (call.query.number("offset")?.unwrap_or(0), call.query.number("count")?.unwrap_or(u64::MAX));
+    let offset = call.query.number("offset")?.unwrap_or(0);
+    let count = call.query.number("count")?.unwrap_or(u64::MAX);
     let access = call.access();
     let opened = latest(&call, &access, |draft| {
         async {

@@ -22,8 +22,8 @@ async fn all_options_give_the_cids_of_kubo() {
 #[tokio::test]
 async fn defaults_give_the_cids_of_a_kubo_with_that_import_section() {
     let node = serve().await.node;
-    let (plain, sharded) =
-        ("Qmf85VM2AaPpoFFjihFQDbwfdM9H1kMGgHQ6oQVDU3gNQY", "QmPYpEmHDEDkvtQj5GNCgAeaSCczaC4zxwK4mzoCfBF9eq");
+    let plain = "Qmf85VM2AaPpoFFjihFQDbwfdM9H1kMGgHQ6oQVDU3gNQY";
+    let sharded = "QmPYpEmHDEDkvtQj5GNCgAeaSCczaC4zxwK4mzoCfBF9eq";
     for (settings, options, cid) in [
         ("Import.CidVersion=1", "", "bafybeihrxq4f76sdtfor5ujkukyjwybqh3ex5ixe62dcptuykavkn64f6e"),
         ("CidVersion=1", "cid-version=0", plain),
@@ -109,7 +109,8 @@ async fn listings_have_modes_times_link_sizes_and_chunks() {
         let row = |link: &Value| fields.iter().map(|field| link[field].clone()).collect::<Value>();
         response["Objects"][0]["Links"].as_array().unwrap().iter().map(row).collect::<Value>()
     };
-    let (all, never) = (["Name", "Type", "Size", "Mode", "ModTime"], "0001-01-01T00:00:00Z");
+    let all = ["Name", "Type", "Size", "Mode", "ModTime"];
+    let never = "0001-01-01T00:00:00Z";
     assert_eq!(
         list("preserve-mode&preserve-mtime&max-directory-links=2", "tree", "", &all).await,
         json!([

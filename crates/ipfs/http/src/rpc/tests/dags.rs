@@ -84,7 +84,8 @@ async fn a_block_that_is_met_again_nearer_to_the_root_leads_further() {
 
 #[tokio::test]
 async fn dags_leave_and_come_back_as_car_files() {
-    let (here, there) = (serve().await, serve().await);
+    let here = serve().await;
+    let there = serve().await;
     let leaf = put(&here, &json!("leaf")).await;
     let root = put(&here, &json!({ "leaf": { "/": leaf } })).await;
     let car = here.post(&format!("dag/export?arg={root}")).await;
@@ -110,7 +111,8 @@ async fn dags_leave_and_come_back_as_car_files() {
 
 #[tokio::test]
 async fn an_import_without_all_blocks_tells_what_is_missing() {
-    let (here, there) = (serve().await, serve().await);
+    let here = serve().await;
+    let there = serve().await;
     let leaf = put(&here, &json!("leaf")).await;
     let root = put(&here, &json!({ "leaf": { "/": leaf } })).await;
     let car = here.post(&format!("dag/export?arg={root}")).await.body;
@@ -128,7 +130,8 @@ async fn an_import_without_all_blocks_tells_what_is_missing() {
 #[tokio::test]
 async fn a_broken_export_has_all_blocks_in_front_of_the_gap() {
     let served = serve().await;
-    let (first, last) = (put(&served, &json!("first")).await, put(&served, &json!("last")).await);
+    let first = put(&served, &json!("first")).await;
+    let last = put(&served, &json!("last")).await;
     let root = put(&served, &json!([{ "/": first }, { "/": last }])).await;
     let whole = served.post(&format!("dag/export?arg={root}")).await.body;
     assert_eq!(served.post(&format!("block/rm?arg={last}")).await.status, 200);
@@ -156,7 +159,8 @@ async fn the_local_size_counts_every_path_without_following_each() {
     let (mut root, mut bytes) = put_directory(&served, &[]).await;
     for _ in 0..40 {
         let (cid, own) = put_directory(&served, &["a", "b"].map(|name| (name.to_owned(), root.clone()))).await;
-        (root, bytes) = (cid, own + 2 * bytes);
+        bytes = own + 2 * bytes;
+        root = cid;
     }
     let stat = served.post(&format!("files/stat?arg=/ipfs/{root}&with-local=true")).await.json();
     assert_eq!(stat["SizeLocal"], bytes);
@@ -165,7 +169,9 @@ async fn the_local_size_counts_every_path_without_following_each() {
 #[tokio::test]
 async fn nested_directories_keep_their_order_with_and_without_spare_memory() {
     let served = serve().await;
-    let (mut root, mut paths, mut edges) = (INLINED.to_owned(), Vec::<String>::new(), Vec::<String>::new());
+    let mut root = INLINED.to_owned();
+    let mut paths = Vec::<String>::new();
+    let mut edges = Vec::<String>::new();
     for _ in 0..3 {
         // Long names, so that the waiting entries reach the temporary file.
         let files = (0..60).map(|number| (format!("f{number:02}{}", "x".repeat(3_000)), INLINED.to_owned()));

@@ -44,7 +44,8 @@ async fn a_part_of_some_files_is_read() {
         let added = served.upload("add?chunker=size-4", &[("", bytes)]).await.json();
         added["Hash"].as_str().unwrap().to_owned()
     };
-    let (first, second) = (add(b"0123456789").await, add(b"abcdef").await);
+    let first = add(b"0123456789").await;
+    let second = add(b"abcdef").await;
     let read = async |options: &str| served.post(&format!("cat?arg={first}&arg={second}{options}")).await.text();
     assert_eq!(read("").await, "0123456789abcdef");
     assert_eq!(read("&offset=3&length=4").await, "3456");

@@ -95,7 +95,8 @@ async fn content_stays_without_a_pin_and_goes_with_its_last_path() {
 async fn a_refused_command_says_why_and_changes_nothing() {
     let served = serve().await;
     write(&served, "/d/f&create&parents", b"x").await;
-    let (root, file) = (hash(&served, "/").await, hash(&served, "/d/f").await);
+    let root = hash(&served, "/").await;
+    let file = hash(&served, "/d/f").await;
     let partial = served.upload("add?pin=false", &[("p/", b""), ("p/gone", b"gone")]).await.lines();
     served.post(&format!("block/rm?arg={}", partial[0]["Hash"].as_str().unwrap())).await.json();
     for (command, words) in [
@@ -163,7 +164,8 @@ async fn a_small_change_takes_at_most_four_entries_and_leaves_one_pin() {
         assert!(entries(&served, change(&served, command)).await <= 4, "{command}");
         assert_eq!(served.node.all_pins(None, 9, Consistency::Linearizable).await.unwrap().value.items.len(), 1);
     }
-    let (mfs, blocks) = (served.node.open_mfs().await.unwrap(), access(&served));
+    let mfs = served.node.open_mfs().await.unwrap();
+    let blocks = access(&served);
     assert!(entries(&served, mfs.change(&blocks, &make("/library")).map(Result::unwrap)).await <= 4);
     mfs.close().await;
     // The control: a write beyond the short cut.
@@ -177,7 +179,8 @@ async fn concurrent_changes_share_a_commit_and_each_has_its_own_result() {
     let served = serve().await;
     change(&served, "mkdir?arg=/first").await;
     let changes = ["/a", "/a", "/a/b", "/none/c", "/d", "/e", "/f", "/g"].map(make);
-    let (mfs, blocks) = (served.node.folders().sharing_commits(true), access(&served));
+    let mfs = served.node.folders().sharing_commits(true);
+    let blocks = access(&served);
     let all = async {
         assert!(mfs.change(&blocks, &make("/cancelled")).now_or_never().is_none());
         let results = join_all(changes.iter().map(|change| mfs.change(&blocks, change))).await;
@@ -194,7 +197,8 @@ async fn concurrent_changes_share_a_commit_and_each_has_its_own_result() {
 #[tokio::test]
 async fn changes_go_on_after_the_runtime_of_a_caller_has_ended() {
     let served = serve().await;
-    let (mfs, blocks) = (served.node.folders().sharing_commits(true), access(&served));
+    let mfs = served.node.folders().sharing_commits(true);
+    let blocks = access(&served);
     let runtime = Builder::new_current_thread().build().unwrap();
     let entered = runtime.enter();
     assert!(mfs.change(&blocks, &make("/a")).now_or_never().is_none());
@@ -208,7 +212,8 @@ async fn chroot_replaces_a_lost_root() {
     let blocks = Arc::new(MemoryStore::new());
     let served = serve_from(Arc::clone(&blocks)).await;
     write(&served, "/old&create", b"old").await;
-    let (earlier, file) = (hash(&served, "/").await, hash(&served, "/old").await);
+    let earlier = hash(&served, "/").await;
+    let file = hash(&served, "/old").await;
     // The log has a copy of a short root.
     for number in 0..16 {
         change(&served, &format!("mkdir?arg=/{number:0250}")).await;

@@ -39,7 +39,8 @@ async fn until_ordered(served: &Served, root: &Cid) {
 #[tokio::test]
 async fn pins_fetch_their_blocks_unless_the_client_is_offline() {
     let served = serve().await;
-    let (swarm, [one, two]) = (FakeSwarm::attach(&served.node), ["one", "two"].map(remote));
+    let swarm = FakeSwarm::attach(&served.node);
+    let [one, two] = ["one", "two"].map(remote);
     swarm.supply("one");
     swarm.supply("two");
     assert!(served.post(&format!("pin/add?arg={one}&offline=true")).await.failure().contains("could not find"));
@@ -54,7 +55,8 @@ async fn pins_fetch_their_blocks_unless_the_client_is_offline() {
 #[tokio::test]
 async fn a_fetched_recursive_pin_replaces_the_direct_one() {
     let served = serve().await;
-    let (swarm, leaf) = (FakeSwarm::attach(&served.node), remote("leaf"));
+    let swarm = FakeSwarm::attach(&served.node);
+    let leaf = remote("leaf");
     swarm.supply("leaf");
     let put = served.upload("dag/put", &[("", json!({ "/": leaf.to_string() }).to_string().as_bytes())]).await.json();
     let root = put["Cid"]["/"].as_str().unwrap();
@@ -67,7 +69,8 @@ async fn a_fetched_recursive_pin_replaces_the_direct_one() {
 
 #[tokio::test]
 async fn a_failed_fetch_names_the_block_and_who_was_asked() {
-    let (served, cid) = (serve().await, remote("far"));
+    let served = serve().await;
+    let cid = remote("far");
     // Shorter than the timeout of the node's requests, which must not expire with it.
     let fetch_timeout = WATCHDOG / 2;
     let swarm = FakeSwarm::attach_with(&served.node, |config| config.fetch_timeout = fetch_timeout);
@@ -82,7 +85,8 @@ async fn a_failed_fetch_names_the_block_and_who_was_asked() {
 
 #[tokio::test]
 async fn a_timeout_says_that_the_fetch_goes_on() {
-    let (served, cid) = (serve().await, remote("far"));
+    let served = serve().await;
+    let cid = remote("far");
     let swarm = FakeSwarm::attach(&served.node);
     let command = format!("pin/add?arg={cid}&timeout={}s", WATCHDOG.as_secs());
     let expire = async {
@@ -98,16 +102,20 @@ async fn a_timeout_says_that_the_fetch_goes_on() {
 
 #[tokio::test]
 async fn a_dropped_pin_request_still_gets_its_fetch() {
-    let (served, cid) = (serve().await, remote("far"));
-    let (_swarm, pins) = (FakeSwarm::attach(&served.node), served.node.pin_set());
+    let served = serve().await;
+    let cid = remote("far");
+    let _swarm = FakeSwarm::attach(&served.node);
+    let pins = served.node.pin_set();
     assert!(pins.request_fetch(&cid, &PinOptions::default(), FetchRequest::default()).now_or_never().is_none());
     until_ordered(&served, &cid).await;
 }
 
 #[tokio::test]
 async fn a_stopping_node_says_that_the_fetch_goes_on() {
-    let (served, cid) = (serve().await, remote("far"));
-    let (_swarm, command) = (FakeSwarm::attach(&served.node), format!("pin/add?arg={cid}"));
+    let served = serve().await;
+    let cid = remote("far");
+    let _swarm = FakeSwarm::attach(&served.node);
+    let command = format!("pin/add?arg={cid}");
     let stop = async {
         until_ordered(&served, &cid).await;
         served.node.finish(Duration::ZERO).await;
@@ -126,7 +134,8 @@ async fn the_node_tells_its_peer_and_changes_its_connections() {
     assert_eq!((&id["ID"], &id["PublicKey"]), (&json!("Own"), &json!("CAE=")));
     assert_eq!(id["Addresses"], json!(["/ip4/192.0.2.1/tcp/4002/p2p/Own"]));
 
-    let (tcp, quic) = ("arg=/ip4/192.0.2.7/tcp/1/p2p/Alice", "arg=/ip4/192.0.2.7/udp/1/quic-v1/p2p/Alice");
+    let tcp = "arg=/ip4/192.0.2.7/tcp/1/p2p/Alice";
+    let quic = "arg=/ip4/192.0.2.7/udp/1/quic-v1/p2p/Alice";
     let refused = served.post(&format!("swarm/connect?{quic}")).await;
     assert!(refused.status == 400 && refused.failure().starts_with("connect Alice failure: "), "{refused:?}");
     assert_eq!(
@@ -156,7 +165,8 @@ async fn keys_are_made_and_listed_in_the_chosen_base() {
 
 #[tokio::test]
 async fn publishing_sets_the_keys_reference_and_a_refusal_moves_none() {
-    let (served, absent) = (serve().await, remote("far").to_string());
+    let served = serve().await;
+    let absent = remote("far").to_string();
     let swarm = FakeSwarm::attach(&served.node);
     let told = served.post("name/publish?arg=/ipfs/bafkqaaa&lifetime=1h0m0s&ttl=7s&sequence=9").await.json();
     assert_eq!(told, json!({ "Name": key("self").id, "Value": "/ipfs/bafkqaaa" }));
@@ -197,8 +207,12 @@ async fn no_name_is_published_as_the_value_of_another() {
 #[tokio::test]
 async fn a_key_keeps_its_reference_and_takes_none_of_another_key() {
     let served = serve().await;
-    let (swarm, mut site, mut foreign) = (FakeSwarm::attach(&served.node), key("site"), key("foreign"));
-    (site.reference, foreign.reference, foreign.name) = (Some("www".into()), Some("ipns/self".into()), None);
+    let swarm = FakeSwarm::attach(&served.node);
+    let mut site = key("site");
+    let mut foreign = key("foreign");
+    site.reference = Some("www".into());
+    foreign.reference = Some("ipns/self".into());
+    foreign.name = None;
     swarm.state.lock().keys.extend([site, foreign]);
     for (name, reference) in [("site", "www".to_owned()), ("self", format!("ipns/{}", key("self").id))] {
         served.post(&format!("name/publish?arg=bafkqaaa&key={name}")).await.json();

@@ -72,7 +72,8 @@ async fn listings_tell_names_modes_and_times() {
         block.cid(Codec::DAG_PB)
     };
     let mut private = UnixFs::new(UnixFsKind::Directory);
-    (private.mode, private.modified) = (Some(0o700), Some(UnixFsTime { seconds: 60, nanoseconds: 0 }));
+    private.mode = Some(0o700);
+    private.modified = Some(UnixFsTime { seconds: 60, nanoseconds: 0 });
     let inner = put(Vec::new(), private).await;
     let links = ["a", "b"].map(|name| PbLink { name: Some(name.into()), cid: inner.clone(), size: Some(0) });
     let root = put(links.to_vec(), UnixFs::new(UnixFsKind::Directory)).await;

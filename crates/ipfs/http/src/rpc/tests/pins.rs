@@ -161,7 +161,8 @@ async fn a_pin_moves_to_and_from_identity_roots() {
         Cid::from_bytes(&[vec![1, 0x71, 0, length + 5, 0xd8, 42, 0x58, length + 1, 0], link].concat()).unwrap()
     };
     let inline = around(&root.parse().unwrap());
-    let (outer, inner) = (around(&inline).to_string(), inline.to_string());
+    let outer = around(&inline).to_string();
+    let inner = inline.to_string();
     served.post(&format!("pin/update?arg={root}&arg={inner}")).await.json();
     served.post(&format!("pin/update?arg={inner}&arg={outer}")).await.json();
     let all = served.post("pin/ls").await.json();
@@ -239,7 +240,8 @@ async fn arguments_are_listed_as_by_kubo() {
 #[tokio::test]
 async fn names_move_with_their_pins() {
     let served = serve().await;
-    let (old, new) = (add(&served, b"the old file, long").await.0, add(&served, b"the new file, long").await.0);
+    let old = add(&served, b"the old file, long").await.0;
+    let new = add(&served, b"the new file, long").await.0;
     for name in ["b", "", "a"] {
         served.post(&format!("pin/add?arg={old}&name={name}")).await.json();
     }

@@ -79,7 +79,8 @@ async fn paths_lead_and_fail_as_in_kubo() {
 #[tokio::test]
 async fn a_pin_above_a_signature_keeps_the_payload() {
     let served = serve().await;
-    let (signed, loose) = (put(&served, "", json!({ "a": 1 })).await, put(&served, "", json!(2)).await);
+    let signed = put(&served, "", json!({ "a": 1 })).await;
+    let loose = put(&served, "", json!(2)).await;
     let payload = Base::Base64Url.encode(multibase::decode(&signed).unwrap().1);
     let jws = put(&served, "store-codec=dag-jose", json!({ "payload": payload, "signature": "AAAA" })).await;
     let root = put(&served, "pin", json!([{ "/": jws }])).await;

@@ -9,7 +9,8 @@ use crate::rpc::tests::client::{serve, serve_from};
 
 #[tokio::test]
 async fn verify_names_a_block_without_a_good_copy_until_the_block_is_put_again() {
-    let (store, block) = (Arc::new(MemoryStore::new()), Block::hash(HashCode::Sha2_256, vec![7; 50_000]));
+    let store = Arc::new(MemoryStore::new());
+    let block = Block::hash(HashCode::Sha2_256, vec![7; 50_000]);
     let served = serve_from(Arc::clone(&store)).await;
     served.upload("block/put", &[("", &block.bytes()[..])]).await;
     assert!(store.damage(block.multihash()));

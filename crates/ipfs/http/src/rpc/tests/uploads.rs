@@ -35,7 +35,8 @@ async fn names_are_bytes_in_every_notation() {
 #[tokio::test]
 async fn trees_have_the_roots_of_kubo() {
     let served = serve().await;
-    let (skip, skip_and_wrap) = ("empty-dirs=false", "empty-dirs=false&wrap-with-directory");
+    let skip = "empty-dirs=false";
+    let skip_and_wrap = "empty-dirs=false&wrap-with-directory";
     for (options, parts, cid) in [
         ("", vec![directory("d"), file("d%2Fcaf%E9")], LATIN),
         ("", vec![directory("d"), file("d/a"), directory("d/e")], WITH_A_AND_E),

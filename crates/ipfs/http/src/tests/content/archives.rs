@@ -19,7 +19,8 @@ fn unpack(bytes: &[u8], top: &Cid) -> Vec<Unpacked> {
     let mut archive = tar::Archive::new(bytes);
     let entries = archive.entries().unwrap().map(Result::unwrap).map(|mut entry| {
         let path = entry.path().unwrap().to_str().unwrap().strip_prefix(&top.to_string()).unwrap().to_owned();
-        let (mode, seconds) = (entry.header().mode().unwrap(), entry.header().mtime().unwrap());
+        let mode = entry.header().mode().unwrap();
+        let seconds = entry.header().mtime().unwrap();
         let exact = entry.pax_extensions().unwrap().map(|mut lines| lines.next().unwrap().unwrap());
         let time = exact.map_or(seconds.to_string(), |line| line.value().unwrap().to_owned());
         let target = entry.link_name().unwrap().map(|target| target.to_str().unwrap().to_owned());
@@ -85,7 +86,8 @@ async fn get_compresses_a_file_or_an_archive() {
     let site = Site::new().await;
     let text = "hello ".repeat(20_000);
     let cid = site.add_block(Codec::RAW, text.clone()).await;
-    let (fast, best) = (get(&site, &cid, "&C=true&l=1").await, get(&site, &cid, "&C=true&l=9").await);
+    let fast = get(&site, &cid, "&C=true&l=1").await;
+    let best = get(&site, &cid, "&C=true&l=9").await;
     best.assert_headers(&[("content-type", "application/gzip")]);
     assert_eq!(read_to_string(GzDecoder::new(best.body.as_slice())).unwrap(), text);
     assert!(best.body.len() < fast.body.len());
@@ -126,7 +128,8 @@ async fn no_directory_climbs_onto_a_symbolic_link() {
 async fn the_denylist_holds_inside_of_an_archive() {
     let inline: Cid = "bafkqabtimvwgy3yk".parse().unwrap();
     let fill = async |site: &Site, bytes: usize| {
-        let (first, text) = (site.add_block(Codec::RAW, vec![7; bytes]).await, add(site, file("secret"), &[]).await);
+        let first = site.add_block(Codec::RAW, vec![7; bytes]).await;
+        let text = add(site, file("secret"), &[]).await;
         let inner = add(site, DIRECTORY, &[("inline", &inline), ("text", &text)]).await;
         let middle = add(site, DIRECTORY, &[("a", &first), ("in", &inner)]).await;
         (add(site, DIRECTORY, &[("middle", &middle)]).await, text)

@@ -7,7 +7,8 @@ use crate::tests::site::Site;
 #[tokio::test]
 async fn json_is_shown_and_cbor_is_saved() {
     let site = Site::new().await;
-    let (json, cbor) = (site.add_block(Codec::DAG_JSON, "{}").await, site.add_block(Codec::DAG_CBOR, [0xa0]).await);
+    let json = site.add_block(Codec::DAG_JSON, "{}").await;
+    let cbor = site.add_block(Codec::DAG_CBOR, [0xa0]).await;
     for (cid, query, treatment, name, form) in [
         (&json, "", "inline", format!("{json}.json"), "dag-json"),
         (&json, "?format=json&filename=a", "inline", "a".to_owned(), "json"),

@@ -75,7 +75,8 @@ fn entries_are_applied_while_rows_are_looked_up() {
     let told = Arc::new(told);
     let mut machine =
         CatalogMachine::new(catalog, Arc::new(InlinePending::new(1_000)), Arc::clone(&told), Arc::default());
-    let (name, ticket) = (Multihash::of(HashCode::Sha2_256, b"a block"), CheckTicket(1));
+    let name = Multihash::of(HashCode::Sha2_256, b"a block");
+    let ticket = CheckTicket(1);
 
     thread::scope(|scope| {
         let (begun, has_begun) = blocking::channel();

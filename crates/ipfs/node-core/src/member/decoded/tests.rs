@@ -21,7 +21,8 @@ fn entry(index: u64, body: Bytes) -> Entry {
 
 #[test]
 fn a_body_is_decoded_once_until_its_entry_is_applied() {
-    let (bodies, body) = (DecodedBodies::default(), body(1));
+    let bodies = DecodedBodies::default();
+    let body = body(1);
     let first = bodies.decode(&body);
     let entry = entry(1, body);
     assert!(Arc::ptr_eq(&first, &bodies.of(&entry)));
@@ -68,7 +69,8 @@ fn false_body() -> Bytes {
 
 #[test]
 fn a_follower_takes_the_checksums_of_inlined_blocks_and_trusts_the_leaders_hash() {
-    let (bodies, entry) = (DecodedBodies::default(), entry(1, false_body()));
+    let bodies = DecodedBodies::default();
+    let entry = entry(1, false_body());
     bodies.receive(&entry.head, &entry.body);
     let decoded = bodies.of(&entry);
     assert!(decoded.is_true());
@@ -77,7 +79,8 @@ fn a_follower_takes_the_checksums_of_inlined_blocks_and_trusts_the_leaders_hash(
 
 #[test]
 fn a_received_body_with_another_digest_is_trusted_under_neither_digest() {
-    let (bodies, sent) = (DecodedBodies::default(), entry(1, body(1)));
+    let bodies = DecodedBodies::default();
+    let sent = entry(1, body(1));
     bodies.receive(&sent.head, &false_body());
     assert!(!bodies.kept().bodies.contains_key(&sent.head.body_digest));
     assert!(!bodies.decode(&false_body()).is_true());

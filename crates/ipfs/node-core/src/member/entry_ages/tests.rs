@@ -13,7 +13,8 @@ const fn at(seconds: u64) -> MonotonicTime {
 
 #[test]
 fn an_entry_is_old_a_little_too_late_and_never_too_early() {
-    let (mut ages, age) = (EntryAges::default(), Duration::from_secs(320));
+    let mut ages = EntryAges::default();
+    let age = Duration::from_secs(320);
     // One entry a second, from the start on.
     for second in 0..5_000 {
         ages.note(at(second), LogIndex(second), age);

@@ -43,7 +43,9 @@ fn filled(blocks: u32, references: u32) -> Catalog<Arc<dyn Table>> {
     let put = |number| Command::Put { multihash: leaf(number).multihash, length: 4, inline: None }.into();
     apply(&mut catalog, (0..blocks).map(put).chain([Command::Noop.into()]));
     for number in 0..blocks {
-        let (mode, name, notes) = (PinMode::Direct, Label::default(), Notes::default());
+        let mode = PinMode::Direct;
+        let name = Label::default();
+        let notes = Notes::default();
         apply(&mut catalog, [DagCommand::OpenPin { root: leaf(number), mode, name, notes }.into()]);
         let pin = PinId { opened: catalog.state().position.index, number: 0 };
         apply(&mut catalog, [DagCommand::AdvancePin { pin }.into()]);
@@ -68,7 +70,8 @@ fn carry(
     let reader = source.reader();
     let export = reader.export().unwrap();
     let mut chunks = ExportReader::new(&export).unwrap();
-    let (mut after, mut sizes) = (None, Vec::new());
+    let mut after = None;
+    let mut sizes = Vec::new();
     loop {
         let chunk = chunks.chunk(after, rows_max, u64::MAX).unwrap().unwrap();
         assert_eq!(chunks.chunk(after, rows_max, u64::MAX).unwrap().as_ref(), Some(&chunk), "it was lost on the way");
@@ -104,7 +107,8 @@ fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
     assert_eq!((sizes, sealed), (vec![(6, 20), (6, 20), (6, 20), (2, 6)], SealOutcome::Whole));
     let state = source.state();
     target.install(state.position, state.chain).unwrap();
-    let (source, target) = (source.reader(), target.reader());
+    let source = source.reader();
+    let target = target.reader();
     assert_eq!(source.pins(None, 100).unwrap(), target.pins(None, 100).unwrap());
     let references = target.references("", None, 100).unwrap();
     assert_eq!(references.value.references.len(), 5);

@@ -54,7 +54,8 @@ fn the_end_of_the_loop_ends_the_wait_for_space() {
     let inline = Arc::new(InlinePending::new(0));
     let block = Block::hash(HashCode::Sha2_256, vec![7; 100]);
     inline.add(LogIndex(1), &block.clone().into());
-    let (apply, gate) = (Arc::clone(&inline), gate(&inline));
+    let apply = Arc::clone(&inline);
+    let gate = gate(&inline);
     let (done, went_on) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         apply.wait_for_space();
@@ -68,7 +69,8 @@ fn the_end_of_the_loop_ends_the_wait_for_space() {
 fn an_old_leaders_entry_is_dropped_without_the_one_that_took_its_place() {
     let mut gate = gate(&Arc::new(InlinePending::new(1_000)));
     let block = Block::hash(HashCode::Sha2_256, vec![7; 10_000]);
-    let (name, length) = (*block.multihash(), 10_000);
+    let name = *block.multihash();
+    let length = 10_000;
     gate.exchange.step(ExchangeInput::InlineApplied { index: LogIndex(1), payload: BlockPayload(block) });
     gate.exchange.step(ExchangeInput::Stored { name, result: Ok(()) });
     let put = Command::Put { multihash: name, length, inline: None };
@@ -109,7 +111,8 @@ fn entry_of(index: u64, command: Command) -> Entry {
 
 fn entry_with(index: u64, body: Bytes) -> Entry {
     let position = Position { term: Term(1), index: LogIndex(index) };
-    let (chain, digest) = (blockraft_types::ChainDigest::from_bytes([0; 16]), BodyDigest::of(&body));
+    let chain = blockraft_types::ChainDigest::from_bytes([0; 16]);
+    let digest = BodyDigest::of(&body);
     let head = blockraft_types::EntryHead::chained(chain, position, EntryKind::Command, body.len() as u32, digest);
     Entry { head, body }
 }
@@ -143,7 +146,8 @@ fn a_leader_whose_store_is_full_refuses_small_puts_and_takes_deletes() {
 #[test]
 fn a_follower_whose_store_is_full_lets_bodies_wait_in_front_of_its_log() {
     let (mut gate, name) = full_gate(&Arc::new(InlinePending::new(1_000)), 50);
-    let (delete, put) = (entry_of(5, Command::Delete { multihash: name }), entry_of(6, put(2).1));
+    let delete = entry_of(5, Command::Delete { multihash: name });
+    let put = entry_of(6, put(2).1);
     assert_eq!(gate.admit(&[delete, put.clone()]), 1);
     assert_eq!(gate.tick().held, HeldChange::Unchanged);
     (0..100).for_each(|_| drop(gate.tick()));
@@ -230,7 +234,8 @@ fn a_group_of_events_has_the_effects_and_the_changes_of_all_its_members() {
     let mut gate = gate(&Arc::new(InlinePending::new(1_000)));
     let blocks = [1, 2].map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 100]));
     let names = blocks.each_ref().map(|block| *block.multihash());
-    let (index, mut effects) = (LogIndex(4), Vec::new());
+    let index = LogIndex(4);
+    let mut effects = Vec::new();
     let inlined = blocks.into_iter().map(|block| ExchangeInput::InlineApplied { index, payload: BlockPayload(block) });
     let applied = ExchangeInput::Applied { index, created: names.to_vec(), deleted: vec![] };
     assert_eq!(gate.handle_all(inlined.chain([applied]), |effect| effects.push(effect)), GateChanges::default());

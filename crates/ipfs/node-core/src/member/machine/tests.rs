@@ -33,7 +33,8 @@ fn entry(machine: &CatalogMachine, commands: impl IntoIterator<Item = Command>) 
 #[test]
 fn a_background_flush_confirms_only_earlier_entries() {
     let mut machine = machine();
-    let (before, early) = (machine.applied(), machine.background_flush().unwrap());
+    let before = machine.applied();
+    let early = machine.background_flush().unwrap();
     machine.apply(&[entry(&machine, [put(0)])]).unwrap();
     assert_eq!(machine.background_flush().unwrap()().unwrap(), machine.applied());
     assert_eq!(machine.flusher.flushed(), machine.applied().position);

@@ -59,7 +59,9 @@ impl RoundSchedule {
     /// Begins a round with so many writes.
     pub const fn begin(&mut self, MonotonicTime(now): MonotonicTime, writes: usize) -> OpenWrites {
         self.open += writes;
-        (self.begun, self.writes, self.expected) = (now, self.open, None);
+        self.begun = now;
+        self.writes = self.open;
+        self.expected = None;
         OpenWrites { epoch: self.epoch, writes }
     }
 

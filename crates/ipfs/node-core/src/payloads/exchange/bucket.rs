@@ -14,7 +14,8 @@ impl<P: Payload> Exchange<P> {
     /// Lets snapshots do without the payload of each row whose [bond](crate::payloads::ManifestRow::block_refs) passes `is_left_out`. A
     /// full store even drops the payload if the bond passes `is_dispensable`.
     pub(crate) fn leave_out_payloads(&mut self, is_left_out: fn(&[u8]) -> bool, is_dispensable: fn(&[u8]) -> bool) {
-        (self.is_left_out, self.is_dispensable) = (is_left_out, is_dispensable);
+        self.is_left_out = is_left_out;
+        self.is_dispensable = is_dispensable;
     }
 
     /// Begins an eviction of these blocks, and ends any earlier one. Look at the catalog only after this call, and

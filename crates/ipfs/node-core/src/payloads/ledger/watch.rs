@@ -22,7 +22,8 @@ impl<P: Payload> BlockLedger<P> {
 
     /// Deletes the copy unless it is in use, or an entry of the log names it. Tells whether the deletion has begun.
     pub(crate) fn drop_copy(&mut self, name: Multihash, out: &mut Vec<ExchangeEffect<P>>) -> bool {
-        let (is_logged, before) = (self.records.get(&name).is_some_and(|record| record.log_entries > 0), out.len());
+        let is_logged = self.records.get(&name).is_some_and(|record| record.log_entries > 0);
+        let before = out.len();
         if !is_logged {
             self.shed(name, out);
         }

@@ -14,7 +14,8 @@ impl Fixture {
             self.step(ExchangeInput::Message { from, message });
         }
         for &(from, ticket, name) in asked.iter().take(served_max) {
-            let (header, payload) = (BulkHeader::Fetched { ticket, name }, BlockDescriptor { name, length: 100 });
+            let header = BulkHeader::Fetched { ticket, name };
+            let payload = BlockDescriptor { name, length: 100 };
             self.step(ExchangeInput::Arrived { from, header, payload });
         }
         asked.iter().take(served_max).for_each(|&(_, _, name)| self.stored(BlockDescriptor { name, length: 100 }));
@@ -36,7 +37,8 @@ fn prompt_responses_double_the_fetches_of_each_round_trip() {
 
 #[test]
 fn late_responses_and_time_outs_narrow_the_window() {
-    let (mut fixture, late) = (behind(1_000), config().fetch_ticks_max - 1);
+    let mut fixture = behind(1_000);
+    let late = config().fetch_ticks_max - 1;
     assert_eq!([1, 1, late, late, 1, 1].map(|ticks| fixture.round_trip(ticks, usize::MAX)), [16, 32, 64, 16, 16, 32]);
     assert_eq!(fetches(&fixture.effects()).len(), 64);
     fixture.ticks(config().fetch_ticks_max);
@@ -65,7 +67,8 @@ fn a_busy_peer_is_not_flooded() {
 
 #[test]
 fn the_widest_windows_of_two_peers_are_served() {
-    let (mut fixture, window) = (Fixture::led_by(B), config().gate_fetches_max);
+    let mut fixture = Fixture::led_by(B);
+    let window = config().gate_fetches_max;
     for (from, number) in (0..window as u64).flat_map(|number| [(B, number), (C, number)]) {
         let fetch = PayloadRequest { ticket: ticket_of(from, number), name: block(number).name, length: 100 };
         fixture.step(ExchangeInput::Message { from, message: ExchangeMessage::Fetch(fetch) });

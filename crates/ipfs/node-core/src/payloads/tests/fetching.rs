@@ -320,7 +320,8 @@ fn what_the_gate_waits_for_may_use_the_reserve_once_it_found_no_space() {
 
 #[test]
 fn entries_that_complete_one_by_one_cause_no_new_search_for_the_later_blocks() {
-    let (mut fixture, blocks): (_, Vec<BlockDescriptor>) = (Fixture::led_by(B), (1..=100).map(block).collect());
+    let mut fixture = Fixture::led_by(B);
+    let blocks: Vec<BlockDescriptor> = (1..=100).map(block).collect();
     blocks.iter().for_each(|block| fixture.announced(B, *block));
     assert_eq!(fixture.offer(1, &blocks), 0);
     assert_eq!(fetches(&fixture.store_knows_nothing()), []);
@@ -337,7 +338,8 @@ fn entries_that_complete_one_by_one_cause_no_new_search_for_the_later_blocks() {
 #[test]
 fn the_search_for_fetches_grows_no_faster_than_the_entry() {
     for is_pushed in [true, false] {
-        let (mut fixture, blocks): (_, Vec<BlockDescriptor>) = (Fixture::led_by(B), (1..=500).map(block).collect());
+        let mut fixture = Fixture::led_by(B);
+        let blocks: Vec<BlockDescriptor> = (1..=500).map(block).collect();
         if is_pushed {
             blocks.iter().for_each(|block| fixture.announced(B, *block));
         }

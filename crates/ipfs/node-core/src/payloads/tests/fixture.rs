@@ -92,7 +92,8 @@ impl Fixture {
 
     pub(super) fn applied(&mut self, index: u64, created: &[BlockDescriptor], deleted: &[BlockDescriptor]) {
         let names = |blocks: &[BlockDescriptor]| blocks.iter().map(|block| block.name).collect();
-        let (created, deleted) = (names(created), names(deleted));
+        let created = names(created);
+        let deleted = names(deleted);
         self.step(ExchangeInput::Applied { index: LogIndex(index), created, deleted });
     }
 

@@ -31,7 +31,8 @@ fn a_put_goes_to_the_store_and_to_every_member_at_once() {
 fn a_put_is_ready_only_with_a_quorum_that_includes_the_leader() {
     let mut fixture = Fixture::led_by(B);
     let effects = put(&mut fixture, 1, block(1));
-    let (to_b, to_c) = (pushes(&effects, B)[0].0, pushes(&effects, C)[0].0);
+    let to_b = pushes(&effects, B)[0].0;
+    let to_c = pushes(&effects, C)[0].0;
     fixture.stored(block(1));
     fixture.receipt(C, to_c, block(1), PushVerdict::Durable);
     assert!(!is_ready(&fixture.effects(), 1), "two of three have it, the leader not");
@@ -70,7 +71,8 @@ fn the_leader_may_change_while_a_put_waits() {
 
 #[test]
 fn a_joint_configuration_needs_both_majorities() {
-    let (d, e) = (NodeId(4), NodeId(5));
+    let d = NodeId(4);
+    let e = NodeId(5);
     let mut fixture = Fixture::led_by(ME);
     let mut joint = voters(&[ME, B, C]);
     joint.outgoing = voters(&[ME, d, e]).voters;

@@ -187,7 +187,8 @@ fn a_name_with_another_length_than_its_block_never_enters() {
 
 #[test]
 fn a_waiting_proposal_is_refused_once_a_block_shows_a_wrong_length() {
-    let (ticket, length) = (ProposalTicket(1), block(2).length);
+    let ticket = ProposalTicket(1);
+    let length = block(2).length;
     for claimed in [length - 1, length, length + 1] {
         let mut fixture = Fixture::led_by(ME);
         let names = [block(3), block(2), block(1), BlockDescriptor { length: claimed, ..block(2) }];

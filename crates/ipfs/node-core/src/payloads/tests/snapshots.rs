@@ -218,7 +218,9 @@ fn all_peers_are_asked_for_payloads_within_bounds_of_number_bytes_and_rate() {
         ExchangeConfig { snapshot_fetches_max: 8, snapshot_tick_bytes_max: 200, snapshot_names_max: 40, ..config() };
     let mut fixture = pulling(&blocks, bounds);
     fixture.chunk(B, 1, chunk(None, &blocks, MoreRows::Nothing));
-    let (mut peers, mut bytes, mut ticks) = (std::collections::BTreeMap::new(), 0_u64, 0_u64);
+    let mut peers = std::collections::BTreeMap::new();
+    let mut bytes = 0_u64;
+    let mut ticks = 0_u64;
     while fixture.exchange.status().wanted > 0 {
         for (from, ticket, named) in fetches(&fixture.store_knows_nothing()) {
             let status = fixture.exchange.status();

@@ -63,7 +63,8 @@ impl CheckpointSurvey {
             return Ok(());
         }
 
-        let (prefix, states) = (round.prefix().await?, read_states(round, newest).await?);
+        let prefix = round.prefix().await?;
+        let states = read_states(round, newest).await?;
         if hashes {
             let readable: Vec<_> = states.iter().filter_map(|state| state.manifest.as_ref()).collect();
             chunks.hash_sample(round, &readable).await?;
@@ -76,7 +77,8 @@ impl CheckpointSurvey {
         if now.saved() != tier.saved() || !now.published().eq(tier.published()) {
             return Err(ColdError::Outdated);
         }
-        (self.found, self.damage) = (Vec::new(), None);
+        self.found = Vec::new();
+        self.damage = None;
         for SurveyTarget { checkpoint, key, manifest } in states {
             let lost = manifest.as_ref().map_or_else(|| Some(key.clone()), |it| it.missing_chunk(&listing));
             if let Some(lost) = lost.as_ref().filter(|_| checkpoint.is_none_or(|it| it.epoch == tier.epoch)) {
@@ -90,7 +92,8 @@ impl CheckpointSurvey {
             self.found.extend(checkpoint.map(|checkpoint| SurveyedCheckpoint { checkpoint, base, has_gaps }));
         }
         if hashes {
-            (self.hashed_at, self.occasion) = (Some(round.host.now()), occasion);
+            self.hashed_at = Some(round.host.now());
+            self.occasion = occasion;
         }
         Ok(())
     }
@@ -122,7 +125,8 @@ impl CheckpointSurvey {
         let intact = self.found.iter().find(|found| found.base.is_some());
         // An unreadable checkpoint may or may not lack blocks, so it neither is dropped nor displaces a readable one.
         let mut gapless = self.found.iter().filter(|it| !it.has_gaps && round.tier.purge_wanted <= round.tier.purged);
-        let (newest, complete) = (gapless.clone().next(), gapless.find(|found| found.base.is_some()));
+        let newest = gapless.clone().next();
+        let complete = gapless.find(|found| found.base.is_some());
         [intact, self.spare(round), newest, complete].into_iter().flatten().any(|found| found.checkpoint.begun == begun)
     }
 
@@ -153,7 +157,9 @@ struct SurveyTarget {
 
 /// The published checkpoints, newest first, and the newest restore point if it is later than all of them.
 async fn read_states(round: &TaskRound<'_>, newest: &Checkpoint) -> Result<Vec<SurveyTarget>, ColdError> {
-    let (tier, prefix, mut states) = (&round.tier, round.prefix().await?, Vec::new());
+    let tier = &round.tier;
+    let prefix = round.prefix().await?;
+    let mut states = Vec::new();
     let lengths = prefix.list(MANIFESTS, manifest::parse_id).await?;
     for checkpoint in tier.published().rev().copied().collect::<Vec<_>>() {
         let id = checkpoint_id(&checkpoint);

@@ -60,7 +60,8 @@ fn only_small_blocks_outside_the_reserve_share_a_write() {
 
 #[test]
 fn no_payload_is_kept_without_a_receiver() {
-    let ((mut sender, receiver), bytes) = (new(), Bytes::from(vec![0; 10]));
+    let (mut sender, receiver) = new();
+    let bytes = Bytes::from(vec![0; 10]);
     sender.send(|push| push(store(bytes.clone(), WriteSpace::Common)));
     assert!(!bytes.is_unique());
     drop(receiver);

@@ -42,7 +42,8 @@ async fn the_check_of_a_long_log_lets_other_tasks_run() {
     node.put(block(1)).await.expect("put");
     let named = BlockDescriptor { name: leaf(2).multihash, length: 300 };
     let gone = ReferencedBlock { named, index: node.status().last_applied().index };
-    let (mut check, mut polls) = (pin!(repair_of(&node).run(vec![gone; 5 * CHECKED_AT_ONCE])), 0);
+    let mut check = pin!(repair_of(&node).run(vec![gone; 5 * CHECKED_AT_ONCE]));
+    let mut polls = 0;
     poll_fn(|context| {
         polls += 1;
         check.as_mut().poll(context)

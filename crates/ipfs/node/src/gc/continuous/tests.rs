@@ -285,7 +285,8 @@ async fn a_dag_stays_whose_links_are_read_for_a_pin() {
 
 #[test]
 fn a_long_pause_is_reported_once_in_each_period() {
-    let (mut pause, begun) = (GcPause::default(), Instant::now());
+    let mut pause = GcPause::default();
+    let begun = Instant::now();
     let reported = [0_u32, 1, 2, 3, 4].map(|halves| pause.overdue(begun + LONG_PAUSE / 2 * halves));
     assert_eq!(reported, [None, None, Some(LONG_PAUSE), None, Some(LONG_PAUSE * 2)]);
 }

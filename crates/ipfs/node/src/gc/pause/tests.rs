@@ -40,8 +40,10 @@ async fn put_parent(node: &Node, child: DagNodeId) -> DagNodeId {
 
 #[tokio::test(crate = "virtual_time")]
 async fn garbage_goes_beside_uploads_and_failing_pin_requests_and_old_blocks_of_a_pin_stay() {
-    let (node, is_over) = (&node_with_block().await, &AtomicBool::new(false));
-    let (pins, (old_root, old_blocks)) = (&node.pin_set(), file());
+    let node = &node_with_block().await;
+    let is_over = &AtomicBool::new(false);
+    let pins = &node.pin_set();
+    let (old_root, old_blocks) = file();
     node.collect(None, 1_000).await.expect("the first collection");
     for block in old_blocks {
         node.put(block).await.expect("put");
@@ -76,7 +78,8 @@ async fn garbage_goes_beside_uploads_and_failing_pin_requests_and_old_blocks_of_
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_gc_deletes_the_blocks_of_a_pin_whose_release_was_interrupted() {
-    let (node, (root, blocks)) = (node_with_block().await, file());
+    let node = node_with_block().await;
+    let (root, blocks) = file();
     for uses_sweep in [false, true] {
         for block in blocks.clone() {
             node.put(block).await.expect("put");
@@ -121,7 +124,8 @@ async fn large_pin_in(node: &Node, pins: &PinSet, name: Label) -> PinId {
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
-    let (node, alice) = (node_with_block().await, "alice".parse::<Owner>().expect("a name"));
+    let node = node_with_block().await;
+    let alice = "alice".parse::<Owner>().expect("a name");
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.expect("set");
     large_pin_in(&node, &node.pin_set().of_owner(alice), Label::default()).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
@@ -175,10 +179,12 @@ impl KeeperReplica for At {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
-    let (node, guard) = (node_with_block().await, GcGuard::default());
+    let node = node_with_block().await;
+    let guard = GcGuard::default();
     let pin = node.pin_set().submit_pin_request(pin_request(root())).await.expect("placed");
     let pause = async |seconds| {
-        let (replica, mut garbage) = (At(node.shared.reader.rows.clone(), seconds), [leaf(1).multihash].into());
+        let replica = At(node.shared.reader.rows.clone(), seconds);
+        let mut garbage = [leaf(1).multihash].into();
         guard.spare(&replica, &mut garbage).await.expect("readable").map(|pause| pause.pin)
     };
     assert_eq!([pause(0).await, pause(119).await, pause(120).await], [Some(pin), Some(pin), None]);

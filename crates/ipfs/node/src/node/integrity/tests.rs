@@ -18,7 +18,8 @@ use crate::testing::virtual_time;
 #[tokio::test(crate = "virtual_time")]
 async fn a_lost_block_fails_only_its_own_pins_and_replaces_no_pin() {
     let (nodes, stores) = cluster(1, 1).await;
-    let (node, (root, blocks)) = (&nodes[0], file());
+    let node = &nodes[0];
+    let (root, blocks) = file();
     let lost = blocks[0].clone();
     for content in blocks.into_iter().chain([block(1)]) {
         node.put(content).await.unwrap();

@@ -49,7 +49,8 @@ async fn the_pin_of_a_chain_reads_each_block_once_and_takes_few_entries() {
     let node = single_node(HOUR).await;
     // After a garbage collection, an open import makes ordinary reads renew their blocks.
     node.collect(None, 100).await.expect("collected");
-    let (mut blocks, mut links) = (Vec::new(), Vec::new());
+    let mut blocks = Vec::new();
+    let mut links = Vec::new();
     for _ in 0..2_000 {
         let block = list(&links);
         links = vec![dag_node(Codec::DAG_CBOR, &block)];
@@ -69,7 +70,8 @@ async fn the_pin_of_a_chain_reads_each_block_once_and_takes_few_entries() {
 async fn the_pin_of_an_upload_reads_no_leaf_even_beyond_the_limit_of_a_walk() {
     let node = single_node(HOUR).await;
     let profile = Profile { chunk_bytes: 4, leaves: LeafFormat::DagPb, ..Profile::default() };
-    let (mut builder, leaves) = (FileBuilder::new(profile), DAG_NODES_MAX as u32 + 100);
+    let mut builder = FileBuilder::new(profile);
+    let leaves = DAG_NODES_MAX as u32 + 100;
     let mut blocks = builder.push((0..leaves).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
     let built = builder.finish();
     blocks.extend(built.blocks);
@@ -83,7 +85,8 @@ async fn the_pin_of_an_upload_reads_no_leaf_even_beyond_the_limit_of_a_walk() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_remembered_leaf_that_was_deleted_is_missing() {
-    let (node, leaf) = (single_node(HOUR).await, dag_node(Codec::DAG_PB, &pb_leaf(0)));
+    let node = single_node(HOUR).await;
+    let leaf = dag_node(Codec::DAG_PB, &pb_leaf(0));
     let parent = list(&[leaf]);
     upload(&node, vec![pb_leaf(0), parent.clone()]).await;
     node.delete(leaf.multihash).await.expect("deleted");
@@ -98,7 +101,8 @@ async fn a_remembered_leaf_that_was_deleted_is_missing() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_malformed_block_is_reported_only_when_the_pin_reaches_it() {
-    let (node, block) = (single_node(HOUR).await, Block::hash(HashCode::Sha2_256, vec![0x0a, 9]));
+    let node = single_node(HOUR).await;
+    let block = Block::hash(HashCode::Sha2_256, vec![0x0a, 9]);
     let malformed = dag_node(Codec::DAG_PB, &block);
     let root = dag_node(Codec::DAG_CBOR, &list(&[malformed]));
     upload(&node, vec![block, list(&[malformed])]).await;
@@ -110,7 +114,8 @@ async fn a_malformed_block_is_reported_only_when_the_pin_reaches_it() {
 
 #[test]
 fn only_dag_pb_without_links_counts_as_a_leaf() {
-    let (recent, leaf) = (RecentLeaves::default(), pb_leaf(0));
+    let recent = RecentLeaves::default();
+    let leaf = pb_leaf(0);
     let link = PbLink { cid: cid(dag_node(Codec::RAW, &leaf)), name: None, size: None };
     let links = PbNode { links: vec![link], data: None }.encode();
     let data_first = Block::hash(HashCode::Sha2_256, [&leaf.bytes()[..], &links].concat());

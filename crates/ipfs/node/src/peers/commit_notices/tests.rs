@@ -45,7 +45,8 @@ impl Leader {
 }
 
 fn heartbeat(round: u64, commit: u64) -> Message {
-    let (round, commit) = (ReadRound(round), LogIndex(commit));
+    let round = ReadRound(round);
+    let commit = LogIndex(commit);
     Message::Heartbeat(Heartbeat { term: Term(1), round, commit, held_by_all: LogIndex::ZERO })
 }
 
@@ -70,7 +71,8 @@ async fn an_append_or_a_new_round_replaces_a_held_notice() {
 
 #[tokio::test(start_paused = true)]
 async fn the_last_notice_leaves_in_bounded_time_and_the_next_at_once() {
-    let (mut leader, begun) = (Leader::busy(), Instant::now());
+    let mut leader = Leader::busy();
+    let begun = Instant::now();
     assert_eq!(leader.send(&[heartbeat(1, 2)]), []);
     assert_eq!(leader.sent.recv().await, Some(heartbeat(1, 2)));
     assert!(begun.elapsed() <= 2 * HOLD);

@@ -177,7 +177,8 @@ async fn a_large_dag_is_pinned_and_released_in_steps() {
     blocks.extend(built.blocks);
     let root = DagNodeId::of(&built.cid).expect("a file of many chunks is no inline CID");
     let blocks: Vec<Block> = blocks.into_iter().map(|named| named.block).collect();
-    let (leaf, count) = (*blocks.first().expect("a leaf").multihash(), blocks.len() as u64);
+    let leaf = *blocks.first().expect("a leaf").multihash();
+    let count = blocks.len() as u64;
     assert!(count > 70_000);
     for written in node.put_many(blocks).await {
         written.expect("put");
@@ -299,8 +300,8 @@ async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_a
     let import = node.open_import().await.expect("opened");
     node.put(block(1)).await.expect("put");
     let opened = open(&node, leaf(1), PinMode::Direct, Label::default()).await;
-    let (name, target) =
-        (Label::new("latest").expect("short"), ReferenceTarget(Cid::v1(Codec::RAW, leaf(1).multihash)));
+    let name = Label::new("latest").expect("short");
+    let target = ReferenceTarget(Cid::v1(Codec::RAW, leaf(1).multihash));
     let change = |expected: &Option<ReferenceTarget>, target: &Option<ReferenceTarget>| ReferenceChange {
         name: name.clone(),
         expected: expected.clone(),
@@ -370,7 +371,8 @@ async fn a_block_that_its_codec_does_not_explain_is_named() {
 async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_expires() {
     let node = single_node(Duration::from_secs(1)).await;
     node.put(block(1)).await.expect("put");
-    let (kept, dropped) = (node.open_import().await.expect("opened"), node.open_import().await.expect("opened"));
+    let kept = node.open_import().await.expect("opened");
+    let dropped = node.open_import().await.expect("opened");
     drop(dropped);
     let imports = || node.shared.rows.imports().expect("readable").value;
     until(async || imports().len() == 1).await;

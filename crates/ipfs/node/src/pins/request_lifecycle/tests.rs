@@ -63,8 +63,10 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
         ("refused order", [false, false]),
     ] {
         let node = node_with_block().await;
-        let ([first, second, third], pins) = (chain(&node).await, node.pin_set());
-        let (root, named) = (cid(leaf(0)), PinOptions::default().named("site"));
+        let [first, second, third] = chain(&node).await;
+        let pins = node.pin_set();
+        let root = cid(leaf(0));
+        let named = PinOptions::default().named("site");
         match request {
             "add" => drop(pins.add(&root, &named).await.expect("pinned")),
             "upload" => assert!(pins.try_put_leaf(block(0), &root, &named).await.expect("pinned")),

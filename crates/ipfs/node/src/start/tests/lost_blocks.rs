@@ -38,7 +38,8 @@ async fn a_node_lacks_copies_until_the_blocks_lost_while_it_was_down_are_back() 
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_block_that_no_member_has_is_reported_until_it_is_deleted() {
-    let (pair, lost) = (Pair::filled().await, *block(0).multihash());
+    let pair = Pair::filled().await;
+    let lost = *block(0).multihash();
     for kept in &pair.kept {
         kept.blocks.delete(lost).await.expect("deleted");
     }
@@ -78,7 +79,8 @@ async fn missing_once_the_node_reports_none() -> usize {
     let nodes = join_all([0, 1].map(|index| pair.start(index, 2))).await;
     until(async || !nodes[0].health().await.lacks_copies).await;
     let missing = pair.kept[0].blocks.has_many(&lost).await.expect("read").iter().filter(|has| !**has).count();
-    let (status, found) = (nodes[0].scrub_status(), (lost.len() - missing) as u64);
+    let status = nodes[0].scrub_status();
+    let found = (lost.len() - missing) as u64;
     assert_eq!((status.damaged, status.repaired, nodes[1].scrub_status().damaged), (found, found, 0));
     join_all(nodes.iter().map(Node::shutdown)).await;
     missing
@@ -97,7 +99,8 @@ impl Pair {
         let pair = Self { network: Network::new(), kept: [Kept::nothing(), Kept::nothing()], reads: Arc::default() };
         let nodes = join_all([0, 1].map(|index| pair.start(index, 1))).await;
         assert!(nodes[0].put_many_once((0..BLOCKS).map(block).collect()).await.iter().all(Result::is_ok));
-        let (filled, mut next) = (nodes[0].status().commit_index().0, BLOCKS);
+        let filled = nodes[0].status().commit_index().0;
+        let mut next = BLOCKS;
         until(async || {
             next += 1;
             nodes[0].put(block(next)).await.expect("put");
@@ -111,9 +114,14 @@ impl Pair {
     }
 
     async fn start(&self, index: usize, boot: u64) -> Node {
-        let (kept, ids, mut identity) = (&self.kept[index], [NodeId(1), NodeId(2)], single_node_config(1, 1).identity);
-        let (node, incarnation, boot) = (ids[index], identity.incarnation, BootNonce(boot));
-        (identity.node, identity.boot) = (node, boot);
+        let kept = &self.kept[index];
+        let ids = [NodeId(1), NodeId(2)];
+        let mut identity = single_node_config(1, 1).identity;
+        let node = ids[index];
+        let incarnation = identity.incarnation;
+        let boot = BootNonce(boot);
+        identity.node = node;
+        identity.boot = boot;
         let mut config = NodeConfig::new(identity, Membership::of_voters(ids.map(|id| (id, incarnation))));
         // A start reads the copies of the blocks that are inlined in its log.
         config.limits.inline_bytes_max = 0;

@@ -114,14 +114,17 @@ fn content(range: Range<u64>) -> Bytes {
 }
 
 fn packs() -> Vec<PackRecord> {
-    let (genesis, mut batch) = (ChainDigest::from_bytes([0; 16]), BatchBuilder::new(BatchLimits::default()));
-    let (length, written) = (PACK_BYTES as u32, BlockTotals::default());
+    let genesis = ChainDigest::from_bytes([0; 16]);
+    let mut batch = BatchBuilder::new(BatchLimits::default());
+    let length = PACK_BYTES as u32;
+    let written = BlockTotals::default();
     let reserve = ColdChange::Reserve { nonce: 0, length, written, seen: CommandPosition::ZERO, time: 0 };
     let attach = [ColdChange::Propose(Label::default()), ColdChange::Attach(CommandPosition::of(LogIndex(1), 0))];
     for change in attach.into_iter().chain(vec![reserve; 4]) {
         batch.push(DagCommand::Cold(ColdCommand { tier: 0, change })).unwrap();
     }
-    let (body, position) = (batch.finish(), Position { term: Term(1), index: LogIndex(1) });
+    let body = batch.finish();
+    let position = Position { term: Term(1), index: LogIndex(1) };
     let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
     let mut catalog = Catalog::open(MemoryTable::new(), GroupId(0), genesis).unwrap();
     catalog.apply(&[Entry { head, body }], |_| None).unwrap();
@@ -146,7 +149,8 @@ async fn the_neighbour_of_an_earlier_read_is_fetched_alone_and_once() {
 
 #[tokio::test(start_paused = true)]
 async fn reads_outlast_a_slow_line_and_their_wait_for_a_permit_but_not_a_standstill() {
-    let (bench, begun) = (Bench::new(1_000).await, Instant::now());
+    let bench = Bench::new(1_000).await;
+    let begun = Instant::now();
     assert!(bench.read((0..400).step_by(4)).await && begun.elapsed() > 10 * TEST_TIMEOUT);
     assert!(bench.read_ahead(500..516).is_none(), "awaited blocks get the whole of a slow line");
 

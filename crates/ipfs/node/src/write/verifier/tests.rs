@@ -16,7 +16,8 @@ fn said(seed: u8, length: usize) -> ClaimedBlock {
 async fn everybody_gets_their_own_blocks_however_many_ask_at_once() {
     let verifier = HashVerifier::new();
     let ask = async |seed: u8| {
-        let (first, mut second) = (said(seed, APART_IN_HARDWARE_BYTES_MIN), said(seed, 100));
+        let first = said(seed, APART_IN_HARDWARE_BYTES_MIN);
+        let mut second = said(seed, 100);
         second.1 = Bytes::from_static(b"other");
         let verified = verifier.verify(vec![first.clone(), second]).await.unwrap();
         assert_eq!(verified[0].as_ref().unwrap().multihash(), &first.0);
@@ -53,8 +54,10 @@ fn only_a_hash_in_hardware_makes_a_whole_chunk_quick() {
 
 #[test]
 fn only_a_short_request_after_a_pause_is_isolated() {
-    let (mut queue, begun) = (VerifyQueue::default(), Instant::now());
-    let (short, long) = ([said(1, ISOLATED_BYTES_MAX)], [said(1, ISOLATED_BYTES_MAX + 1)]);
+    let mut queue = VerifyQueue::default();
+    let begun = Instant::now();
+    let short = [said(1, ISOLATED_BYTES_MAX)];
+    let long = [said(1, ISOLATED_BYTES_MAX + 1)];
     assert!(queue.is_isolated(&short, begun));
     assert!(!queue.is_isolated(&short, begun + ISOLATED_PAUSE / 2));
     assert!(!queue.is_isolated(&short, begun + ISOLATED_PAUSE));

@@ -27,10 +27,12 @@ impl CommandWriter {
         let now = self.now();
         // If the queue is too full, each command waits for its own slot.
         let mut slots = self.commands.try_reserve_many(commands.len()).ok();
-        let (mut begun, mut ready) = (Vec::with_capacity(commands.len()), Vec::with_capacity(commands.len()));
+        let mut begun = Vec::with_capacity(commands.len());
+        let mut ready = Vec::with_capacity(commands.len());
         for command in commands {
             let (mut machine, _admit) = WriteMachine::command(None, command.clone(), &self.limits);
-            let (step, mut outcome) = (machine.admitted(now), None);
+            let step = machine.admitted(now);
+            let mut outcome = None;
             if let WriteStep::Submit(request) = &step
                 && let Some(slot) = slots.as_mut().and_then(Iterator::next)
             {

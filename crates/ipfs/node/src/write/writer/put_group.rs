@@ -142,8 +142,10 @@ impl CommandWriter {
             Err(error) => return refused(&items, &error),
         };
         self.put_timer.permit_wait.end_many(waiting_since, items.len());
-        let (now, mut copies) = (self.now(), copies.into_iter());
-        let (mut direct, mut spreading) = (AdmittedPuts::default(), AdmittedPuts::default());
+        let now = self.now();
+        let mut copies = copies.into_iter();
+        let mut direct = AdmittedPuts::default();
+        let mut spreading = AdmittedPuts::default();
         for item in items {
             let copy = copies.next();
             let (mut machine, _step) =

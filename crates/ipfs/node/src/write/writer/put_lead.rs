@@ -29,7 +29,8 @@ impl CommandWriter {
     ) -> BoxFuture<'a, PutsAndCommand> {
         Box::pin(async move {
             let signals: Vec<Notify> = blocks.iter().map(|_| Notify::new()).collect();
-            let (mut puts, mut request_id) = (Vec::new(), request_id);
+            let mut puts = Vec::new();
+            let mut request_id = request_id;
             for (block, signal) in blocks.iter().zip(&signals) {
                 // The command would find a present block even after a failed put, and the copies may be damaged.
                 let queued = (!reader.sees(block.multihash())).then_some(signal);

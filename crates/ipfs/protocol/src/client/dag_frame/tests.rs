@@ -64,7 +64,8 @@ fn requests_are_read_by_their_own_type_alone() {
 
 #[test]
 fn changes_in_a_session_are_written_as_ever() {
-    let (import, root) = (ImportId { opened: LogIndex(7), number: 2 }, Cid::from_bytes(&[1, 0x55, 0, 0]).unwrap());
+    let import = ImportId { opened: LogIndex(7), number: 2 };
+    let root = Cid::from_bytes(&[1, 0x55, 0, 0]).unwrap();
     let deletion = ReferenceChange { target: None, ..change("r") };
     let pin = PinOptions::default().named("n").with_meta("k", "v").exclusive();
     let unpin = UnpinOptions::new(UnpinExtents::Both).named("n").exact_cid().if_pinned(root.clone());

@@ -28,7 +28,8 @@ fn fetch_request(origins: Vec<String>) -> SwarmOperation {
 
 #[test]
 fn requests_have_golden_bytes() {
-    let (lifetime_seconds, ttl_seconds) = (Some(9), None);
+    let lifetime_seconds = Some(9);
+    let ttl_seconds = None;
     for (request, golden) in [
         (fetch_request(vec!["o".into()]), &[0, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o'][..]),
         (SwarmOperation::Fetch(PIN), &[1, 7, 8]),

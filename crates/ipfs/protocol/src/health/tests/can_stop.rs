@@ -88,7 +88,9 @@ fn a_shared_problem_hides_no_other() {
     let mut seen = cluster(&[Voter; 3]);
     for node in 1..=3 {
         let own = health(&mut seen, node);
-        (own.store, own.unrepairable, own.unrepairable_digest) = (StoreHealth::Full, 1, Some(7));
+        own.store = StoreHealth::Full;
+        own.unrepairable = 1;
+        own.unrepairable_digest = Some(7);
     }
     assert_eq!(allowed(&seen), [1, 2, 3]);
     group(&mut seen, 3).last_applied.index = LogIndex(29);
@@ -108,7 +110,9 @@ fn lost_blocks_allow_a_stop_only_if_all_voters_lack_the_same() {
         let mut seen = cluster(&[Voter; 3]);
         for (node, digest) in (1..).zip(digests) {
             let own = health(&mut seen, node);
-            (own.unrepairable, own.lacks_copies, own.unrepairable_digest) = (1, true, digest);
+            own.unrepairable = 1;
+            own.lacks_copies = true;
+            own.unrepairable_digest = digest;
         }
         assert_eq!(allowed(&seen), expected, "{digests:?}");
     }

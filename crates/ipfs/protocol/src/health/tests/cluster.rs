@@ -42,13 +42,19 @@ pub(super) fn cluster(kinds: &[MemberKind]) -> ClusterObservations {
         };
         let peers =
             group.members.iter().map(|it| PeerReport::new(it.node, Some(&format!("db-{}:4001", it.node)), None));
-        let (node, peers, mut health) = (NodeId(own), peers.collect(), NodeHealth::default());
-        let (cluster, incarnation) = (ClusterId::from_bytes([1; 16]), Incarnation::from_bytes([1; 16]));
-        let (release, groups) = (String::new(), vec![group]);
+        let node = NodeId(own);
+        let peers = peers.collect();
+        let mut health = NodeHealth::default();
+        let cluster = ClusterId::from_bytes([1; 16]);
+        let incarnation = Incarnation::from_bytes([1; 16]);
+        let release = String::new();
+        let groups = vec![group];
         let mut report =
             MemberReport::new(NodeStatus { cluster, node, incarnation, release, uptime_ms: 40_000, groups });
         health.store = StoreHealth::Working;
-        (report.health, report.peers, report.is_replaced) = (Some(health), peers, Some(false));
+        report.health = Some(health);
+        report.peers = peers;
+        report.is_replaced = Some(false);
         NodeObservation { clock: Some(ClockOffset::ZERO), ..NodeObservation::new(node, Ok(report)) }
     };
     ClusterObservations { members: (1..=kinds.len() as u64).map(observation).collect(), has_read_failed: false }
@@ -90,7 +96,8 @@ pub(super) fn disconnect(seen: &mut ClusterObservations, one: usize, other: usiz
 
 pub(super) fn set_leader(seen: &mut ClusterObservations, node: usize, term: u64, leader: Option<u64>) {
     let own = group(seen, node);
-    (own.term, own.leader) = (Term(term), leader.map(NodeId));
+    own.term = Term(term);
+    own.leader = leader.map(NodeId);
     own.role = if leader == Some(node as u64) { Role::Leader } else { Role::Follower };
 }
 

@@ -59,7 +59,8 @@ fn a_member_with_a_problem_is_not_relied_on() {
     let admit = Admit { node: THIRD, address: Some("db-3:4001".to_owned()) };
     let behind: Fault = |it| {
         let leader = group(it, 1);
-        (leader.commit_index, leader.last_applied.index) = (LogIndex(4_000), LogIndex(4_000));
+        leader.commit_index = LogIndex(4_000);
+        leader.last_applied.index = LogIndex(4_000);
     };
     assert_rows(
         Degraded,

@@ -96,11 +96,13 @@ impl Client {
             pass(self.rng.random_range(0..150)).await;
             let node = model.nodes.borrow().choose(&mut self.rng).unwrap().clone();
             let old = model.known.borrow().range(self.used.clone()).map(|(number, _)| *number).choose(&mut self.rng);
-            let (old, name) = (old.filter(|_| self.rng.random_bool(0.6)), usize::from(self.rng.random_bool(0.3)));
+            let old = old.filter(|_| self.rng.random_bool(0.6));
+            let name = usize::from(self.rng.random_bool(0.3));
             let number = old.unwrap_or(self.used.end);
             self.used.end += 1;
             let mut block = model.known.borrow().get(&number).copied().unwrap_or_else(|| Known::new(number));
-            let (cid, was_present) = (block.cids[name], model.finds(&block, name));
+            let cid = block.cids[name];
+            let was_present = model.finds(&block, name);
             if old.is_some() && self.rng.random_bool(0.3) {
                 if let Ok(read) = node.read(|app| app.cid_blocks().get(&cid)).await
                     && let Ok(bytes) = in_time(read).await

@@ -149,7 +149,8 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
 
     /// Afterwards three connected members run again.
     pub(super) async fn inject(&mut self) {
-        let (fault, id) = (*FAULTS.choose(&mut self.rng).unwrap(), self.any_member());
+        let fault = *FAULTS.choose(&mut self.rng).unwrap();
+        let id = self.any_member();
         self.change_conditions();
         println!("{fault:?} of {id}");
         self.pause().await;
@@ -344,7 +345,8 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
 
     /// Takes copies from a store, as far as another member has flushed its own. It doesn't wait for any refill.
     pub(super) async fn destroy(&mut self, fault: Fault, id: u64) {
-        let (store, earlier) = (self.group.store(id), self.model.settled(Instant::now()));
+        let store = self.group.store(id);
+        let earlier = self.model.settled(Instant::now());
         let earlier = Vec::from_iter(earlier.into_iter().filter(|(number, cid)| has_flushed(&store, *number, cid)));
         if fault == Fault::RolledBackStore {
             self.pause().await;

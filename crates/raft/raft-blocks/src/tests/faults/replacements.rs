@@ -34,7 +34,8 @@ struct Replacement {
 impl<A: TestApp> Nemesis<'_, A> {
     pub(super) async fn replace(&mut self) {
         use Step::{Add, AddLearner, Demote, Remove, Swap};
-        let (old, new) = (self.any_member(), self.group.listed[2] + 1);
+        let old = self.any_member();
+        let new = self.group.listed[2] + 1;
         let mut change = Replacement { old, new, voters: self.group.listed.clone() };
         let plans: [&[Step]; 4] = [&[Add, Remove], &[Remove, Add], &[AddLearner, Swap, Remove], &[Demote, Add, Remove]];
         for step in *plans.choose(&mut self.rng).unwrap() {
@@ -111,7 +112,8 @@ impl<A: TestApp> Nemesis<'_, A> {
     }
 
     async fn take(&mut self, step: Step, change: &Replacement) {
-        let (start, model) = (Instant::now(), self.model);
+        let start = Instant::now();
+        let model = self.model;
         for attempt in 0..ATTEMPTS_MAX {
             self.prepare_attempt(attempt).await;
             let callers = self.group.nodes.iter().filter(|(id, _)| ![change.old, change.new].contains(id));
@@ -165,7 +167,9 @@ impl<A: TestApp> Nemesis<'_, A> {
 }
 
 async fn call<A: TestApp>(node: &RaftNode<A>, step: Step, change: &Replacement) -> Result<(), BlockError> {
-    let (old, new, address) = (NodeId(change.old), NodeId(change.new), format!("host:{}", change.new));
+    let old = NodeId(change.old);
+    let new = NodeId(change.new);
+    let address = format!("host:{}", change.new);
     Ok(match step {
         Step::Add => node.add_member(new, address).await,
         Step::AddLearner => node.add_learner(new, address).await,

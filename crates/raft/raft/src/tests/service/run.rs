@@ -55,7 +55,8 @@ pub(super) async fn run(workload: &Workload, rng: &mut StdRng) -> Record {
         sleep(seconds(workload.pause)).await;
         let mut settling = offer(&group, workload, load, SETTLING_TIMEOUTS, rng).await;
         settling.detach_all();
-        let (leader, term) = (leader(&group).await, group[1].current_term());
+        let leader = leader(&group).await;
+        let term = group[1].current_term();
         let calls = offer(&group, workload, load, MEASURED_TIMEOUTS, rng).await;
         let elections = group[1].current_term().0 - term.0;
         periods.push((load, calls, leader as usize - 1, elections));
@@ -89,7 +90,9 @@ async fn start(workload: &Workload) -> Group {
         let network = group.network.clone();
         let open = move |binding: Binding| async move { Ok(delayed(network.open(binding).await?, seconds(delay))) };
         group.start_with(id, |builder| builder.transport(open)).await.unwrap();
-        let (node, task, period) = (group[id].clone(), workload.leader_task, TASK_PERIOD * workload.timeout);
+        let node = group[id].clone();
+        let task = workload.leader_task;
+        let period = TASK_PERIOD * workload.timeout;
         tokio::spawn(async move {
             loop {
                 sleep(seconds(period)).await;
@@ -107,8 +110,10 @@ async fn start(workload: &Workload) -> Group {
 
 /// Starts calls for so many request timeouts, whatever becomes of the earlier ones.
 async fn offer(group: &Group, workload: &Workload, load: Load, timeouts: f64, rng: &mut StdRng) -> JoinSet<Outcome> {
-    let (began, end) = (Instant::now(), timeouts * workload.timeout);
-    let (mut calls, mut due) = (JoinSet::new(), 0.0);
+    let began = Instant::now();
+    let end = timeouts * workload.timeout;
+    let mut calls = JoinSet::new();
+    let mut due = 0.0;
     let mut credits = vec![0.0; workload.members.len()];
     while due < end {
         let arrival = workload.burst_period.map_or(due, |period| (due / period).floor() * period);
@@ -137,7 +142,8 @@ async fn leader(group: &Group) -> u64 {
 
 /// Returns the seconds until a write succeeds at any other member.
 async fn stop_leader(group: &mut Group, workload: &Workload) -> f64 {
-    let (leader, mut writers) = (leader(group).await, JoinSet::new());
+    let leader = leader(group).await;
+    let mut writers = JoinSet::new();
     let began = Instant::now();
     if workload.crashes {
         group.crash(leader).await;

@@ -49,7 +49,8 @@ impl Workload {
         let fixed = timeout * sometimes(rng, 0.001..0.04).unwrap_or(0.0);
         let delay = timeout * spread(rng, 0.001..0.05);
         let size = pick(rng, &[1, 2, 3, 3, 3, 4, 5, 5, 7]);
-        let (is_uniform, writers) = (rng.random_ratio(1, 3), rng.random_range(1..=size));
+        let is_uniform = rng.random_ratio(1, 3);
+        let writers = rng.random_range(1..=size);
         let mut members = Vec::new();
         for index in 0..size {
             let slowness = sometimes(rng, 1.0..4.0).filter(|_| !is_uniform).unwrap_or(1.0);

@@ -72,7 +72,8 @@ impl Group {
 
     fn start_member(&mut self) -> Result<()> {
         let index = self.members.len();
-        let (id, count) = ((index + 1).to_string(), MEMBERS.max(index + 1));
+        let id = (index + 1).to_string();
+        let count = MEMBERS.max(index + 1);
         let directory = self.dir.join(&id);
         fs::create_dir_all(&directory).with_context(|| format!("can't create {}", directory.display()))?;
         let mut command = self.network.command(index, &self.program);

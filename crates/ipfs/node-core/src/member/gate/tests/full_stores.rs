@@ -37,7 +37,8 @@ impl Member {
             .step(ExchangeInput::Membership { membership: Membership::of_voters(IDS.map(|id| (id, incarnation(id)))) });
         exchange.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
         IDS.into_iter().for_each(|peer| exchange.step(ExchangeInput::PeerConnected { peer }));
-        let ((sender, effects), (status, _)) = (mpsc::unbounded_channel(), watch::channel(exchange.status()));
+        let (sender, effects) = mpsc::unbounded_channel();
+        let (status, _) = watch::channel(exchange.status());
         let inline = Arc::new(InlinePending::new(1_000));
         let gate = NodeGate::new(exchange, LogIndex::ZERO, inline, sender, status, Arc::default());
         Self { id, gate, effects, space: 0, stored: BTreeSet::new(), writes: 0 }

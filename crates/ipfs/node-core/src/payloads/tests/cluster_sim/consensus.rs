@@ -168,7 +168,8 @@ impl SimulatedCluster {
             let life = self.life(node);
             life.catalog.applied = index;
             let log_index = LogIndex(index as u64);
-            let (mut created, mut deleted) = (Vec::new(), Vec::new());
+            let mut created = Vec::new();
+            let mut deleted = Vec::new();
             for named in entry.all_names() {
                 life.catalog.rows.insert(named.name, named.length);
                 created.push(named.name);

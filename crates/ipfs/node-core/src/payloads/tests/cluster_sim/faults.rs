@@ -52,7 +52,8 @@ impl SimulatedCluster {
     }
 
     pub(super) fn change_link(&mut self) {
-        let (a, b) = (self.rng.random_range(0..self.nodes.len()), self.rng.random_range(0..self.nodes.len()));
+        let a = self.rng.random_range(0..self.nodes.len());
+        let b = self.rng.random_range(0..self.nodes.len());
         if a == b {
             return;
         }

@@ -19,7 +19,8 @@ impl SimulatedCluster {
     /// Offers a snapshot from a leader without the entries needed by the follower.
     pub(super) fn offer_snapshot(&mut self, leader: usize, follower: usize) -> Result<(), String> {
         let Some(life) = &self.nodes[leader].life else { return Ok(()) };
-        let (from, least) = (self.nodes[leader].id, LogIndex(life.log.base as u64));
+        let from = self.nodes[leader].id;
+        let least = LogIndex(life.log.base as u64);
         self.step(follower, ExchangeInput::SnapshotOffered { from, least })
     }
 
@@ -110,9 +111,11 @@ impl SimulatedCluster {
     /// Installs the snapshot if the log lacks its last entry: the catalog switches durably, then the log is reset, at
     /// once or a little later.
     pub(super) fn complete(&mut self, node: usize, manifest: &SnapshotManifest) -> Result<(), String> {
-        let (position, index) = (manifest.position, manifest.position.index.0 as usize);
+        let position = manifest.position;
+        let index = manifest.position.index.0 as usize;
         let life = self.life(node);
-        let (leads, log) = (life.believes_leader, life.log.clone());
+        let leads = life.believes_leader;
+        let log = life.log.clone();
         if leads || index <= self.committed_prefix(&log) {
             self.coverage.snapshots_unneeded += 1;
             return self.step(node, ExchangeInput::SnapshotUnneeded { position });
