@@ -68,7 +68,7 @@ impl ConnectionArguments {
     /// Writes `members` into the client folder.
     pub(crate) fn save_members(&self, members: &[MemberAddress]) -> Result<(), CommandError> {
         let config = ClientConfig::load(&self.dir).map_err(|error| CommandError::load(&error))?;
-        let attempt = "bringing the client folder up to date";
+        let attempt = "updating the client credentials";
         config.save_members(&self.dir, members).map_err(|error| CommandError::failed(attempt, &error))
     }
 

@@ -131,7 +131,8 @@ async fn publish(
             Err(failure) => failure,
         },
         _ => {
-            let reason = if pinned == Exit::Done { "it takes a single complete root" } else { "its root isn't pinned" };
+            let reason =
+                if pinned == Exit::Done { "it requires a single complete root" } else { "its root isn't pinned" };
             let message = format!("the reference {} wasn't changed: {reason}", escaped(name));
             CommandError::new(Exit::Failed, message)
         }

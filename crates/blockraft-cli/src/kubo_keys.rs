@@ -180,10 +180,10 @@ async fn store_own(target: &KeyDestination, member: Option<NodeId>, key: &KuboKe
         let advice = "to free it, move swarm/keys/self out of that data directory, and restart that node";
         return Err(format!("{} has this peer id already; {advice}", nodes(&known.holders)));
     }
-    let member = member.ok_or("the peer id and the default IPNS name come along with --peer-id MEMBER")?;
+    let member = member.ok_or("the peer id and the default IPNS name are migrated only with --peer-id MEMBER")?;
     all_reached(list.unasked.values())?;
     if !list.asked.contains(&member) {
-        return Err(format!("node {member} is no member with a swarm: choose among {}", nodes(&list.asked)));
+        return Err(format!("node {member} is not a member with a swarm: choose among {}", nodes(&list.asked)));
     }
     target.permission?;
     match target.effect {

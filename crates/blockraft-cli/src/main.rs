@@ -114,7 +114,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, CommandError> {
             | Command::Join(_)
             | Command::Client(_)
             | Command::Completions { .. } => {
-                unreachable!("they have returned already")
+                unreachable!("these commands were handled earlier")
             }
             Command::Dev(arguments) => commands::dev::run(&arguments, output).await,
             Command::Serve(arguments) => commands::serve::run(arguments, output).await,

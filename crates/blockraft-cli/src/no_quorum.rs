@@ -75,7 +75,7 @@ mod tests {
         };
         let verdict = HealthVerdict::of(&ClusterObservations::default());
         let failure = explained(Exit::Failed, Some(CommandError::failed("adding x", &error)), &verdict);
-        assert_eq!(failure.message, "adding x: no member did it in time; no quorum: no member responds");
+        assert_eq!(failure.message, "adding x: no member completed the request in time; no quorum: no member responds");
         assert_eq!(failure.hint, verdict.next_step);
     }
 

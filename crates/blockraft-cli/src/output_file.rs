@@ -75,7 +75,7 @@ pub(crate) fn unwritten(path: &Path, error: &io::Error) -> CommandError {
     CommandError::failed(format_args!("writing {}", escaped(path.display())), error)
 }
 
-pub(crate) const FORCE_HINT: &str = "replace it with --force, or name another place with --output";
+pub(crate) const FORCE_HINT: &str = "replace it with --force, or specify another path with --output";
 
 /// The links to a process's open files.
 const DESCRIPTORS: [&str; 4] = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"];

@@ -20,7 +20,7 @@ pub(crate) fn problem_with_authority(error: &ConnectError) -> Option<String> {
     let is_foreign = |failure_kind: &MemberFailureKind| matches!(failure_kind, MemberFailureKind::Connect(error) if error.is_of_another_authority());
     source.members.iter().any(|member| is_foreign(&member.failure)).then(|| {
         "the client credentials belong to another cluster, or are older than the cluster's secret or CA: copy a \
-         current client folder from a member, or see `blockraft client renew --help`"
+         current client directory from a member, or see `blockraft client renew --help`"
             .to_owned()
     })
 }
@@ -39,7 +39,7 @@ pub(crate) fn problem_with_time(error: &ConnectError) -> Option<String> {
     let nodes: Vec<String> = nodes.map(|member| member.node.to_string()).collect();
     (!nodes.is_empty()).then(|| {
         format!(
-            "the certificate of node {} isn't valid now: see `blockraft members renew --help`, or set the clock that is wrong",
+            "the certificate of node {} isn't valid now: see `blockraft members renew --help`, or fix the wrong clock",
             nodes.join(", ")
         )
     })

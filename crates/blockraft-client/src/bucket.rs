@@ -100,7 +100,7 @@ impl Client {
 fn failure(error: AskError) -> BucketError {
     match error {
         AskError::Unavailable(unavailable) => BucketError::Unavailable(unavailable),
-        AskError::Unknown { node } => BucketError::Unknown { node, cause: "no answer came back".to_owned() },
+        AskError::Unknown { node } => BucketError::Unknown { node, cause: "no response was received".to_owned() },
         AskError::Refused { node, reason: GiveUpReason::Malformed } => BucketError::OldRelease { node },
         AskError::Refused { node, reason } => BucketError::Refused { node, reason },
         AskError::TooLarge(error) => BucketError::Failed { cause: error.to_string() },

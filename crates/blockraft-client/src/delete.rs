@@ -57,7 +57,7 @@ impl Client {
         let response = self.pool.write(&multihashes, operation, &mut RetryState::until(deadline)).await;
         match response.map(|response| response.result) {
             Ok(OperationResult::Delete { outcomes }) => outcomes.into_iter().map(delete_outcome).collect(),
-            Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+            Ok(_) => unreachable!("the pool returns only responses that match the request type"),
             Err(error) => vec![Err(delete_error(error)); count],
         }
     }
@@ -85,6 +85,6 @@ fn delete_error(error: AskError) -> DeleteError {
         AskError::Unavailable(unavailable) => DeleteError::Unavailable(unavailable),
         AskError::Unknown { node } => DeleteError::Unknown { node },
         AskError::Refused { node, reason } => DeleteError::Refused { node, reason },
-        AskError::TooLarge(_) => unreachable!("batches are cut to what a request may hold"),
+        AskError::TooLarge(_) => unreachable!("batches are split to fit the request size limit"),
     }
 }

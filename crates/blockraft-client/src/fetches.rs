@@ -79,7 +79,7 @@ impl PinSet {
                 FetchPhase::Failed(reason) if status.asked.is_empty() => reason.clone(),
                 FetchPhase::Failed(reason) => format!("{reason}; asked {}", status.asked.join("; ")),
                 FetchPhase::Gone => "the pin was removed".to_owned(),
-                _ => "nobody fetches the pin".to_owned(),
+                _ => "no node is fetching the pin".to_owned(),
             };
             return Err(SwarmError::Unfetched { reason, status: Box::new(status) });
         }

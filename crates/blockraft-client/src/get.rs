@@ -85,7 +85,7 @@ impl Client {
             };
             let (Operation::Get { multihashes, .. }, OperationResult::Get { blocks }) = (operation, response.result)
             else {
-                unreachable!("the pool passes on answers of the operation's own kind only");
+                unreachable!("the pool returns only responses that match the request type");
             };
             let said = multihashes.iter().zip(&blocks).filter_map(|(multihash, found)| match found {
                 GetResult::Present(bytes) => Some((*multihash, bytes.clone())),
@@ -96,13 +96,15 @@ impl Client {
             let mut unreadable = None;
             for ((outcome, multihash), found) in missing.iter_mut().zip(multihashes).zip(blocks) {
                 let found = match found {
-                    GetResult::Present(_) => match verified.next().expect("all that came was verified") {
-                        Ok(block) => Ok(Some(block)),
-                        Err(error) => {
-                            tracing::warn!(node = %response.node, %multihash, %error, "received_wrong_bytes");
-                            Err(MemberFailureKind::WrongBytes)
+                    GetResult::Present(_) => {
+                        match verified.next().expect("every received block has a verification result") {
+                            Ok(block) => Ok(Some(block)),
+                            Err(error) => {
+                                tracing::warn!(node = %response.node, %multihash, %error, "received_wrong_bytes");
+                                Err(MemberFailureKind::WrongBytes)
+                            }
                         }
-                    },
+                    }
                     GetResult::Absent => Ok(None),
                     GetResult::Unreadable => {
                         unreadable = Some(multihash);
@@ -140,8 +142,8 @@ fn get_error(error: AskError) -> GetError {
     match error {
         AskError::Unavailable(unavailable) => GetError::Unavailable(unavailable),
         AskError::Refused { node, reason } => GetError::Refused { node, reason },
-        AskError::Unknown { .. } => unreachable!("reads are asked again when their answer is lost"),
-        AskError::TooLarge(_) => unreachable!("{BATCH_BLOCKS_MAX} names fit into a request"),
+        AskError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
+        AskError::TooLarge(_) => unreachable!("{BATCH_BLOCKS_MAX} multihashes fit into a request"),
     }
 }
 

@@ -57,7 +57,7 @@ impl Client {
         let response = self.pool.ask(&operation, RequestKind::Read, &mut self.pool.attempts()).await;
         match response.map(|response| response.result) {
             Ok(OperationResult::List { blocks, next }) => Ok(ListPage { blocks, next }),
-            Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+            Ok(_) => unreachable!("the pool returns only responses that match the request type"),
             Err(error) => Err(list_error(error)),
         }
     }
@@ -87,8 +87,8 @@ fn list_error(error: AskError) -> ListError {
     match error {
         AskError::Unavailable(unavailable) => ListError::Unavailable(unavailable),
         AskError::Refused { node, reason } => ListError::Refused { node, reason },
-        AskError::Unknown { .. } => unreachable!("reads are asked again when their answer is lost"),
-        AskError::TooLarge(_) => unreachable!("a listing's request holds one name at most"),
+        AskError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
+        AskError::TooLarge(_) => unreachable!("a list request contains at most one multihash"),
     }
 }
 

@@ -93,11 +93,11 @@ impl Client {
                 Ok(ChangeMembersOutcome::Changed)
             }
             Ok(OperationResult::ChangeMembers { outcome }) => Ok(outcome),
-            Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+            Ok(_) => unreachable!("the pool returns only responses that match the request type"),
             Err(AskError::Unavailable(unavailable)) => Err(ChangeMembersError::Unavailable(unavailable)),
             Err(AskError::Unknown { node }) => Err(ChangeMembersError::Unknown { node }),
             Err(AskError::Refused { node, reason }) => Err(ChangeMembersError::Refused { node, reason }),
-            Err(AskError::TooLarge(_)) => unreachable!("a change of members is far below the limits"),
+            Err(AskError::TooLarge(_)) => unreachable!("a membership change is far below the request size limit"),
         }
     }
 }

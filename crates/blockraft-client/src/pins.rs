@@ -56,7 +56,7 @@ pub enum DagError {
     },
     /// An import is open that may need any block, or a graph is being pinned, so nothing is collected. Also the answer during
     /// an [alarm](crate::CatalogAudit::alarm).
-    #[error("blocks are being imported or pinned: they can be collected once that has ended")]
+    #[error("blocks are being imported or pinned: garbage collection can run once that has finished")]
     HeldByImport,
     /// Too many imports are open.
     #[error("too many imports are open; some will end or expire")]
@@ -94,7 +94,7 @@ pub enum DagError {
         reason: GiveUpReason,
     },
     /// The node's answer makes no sense.
-    #[error("node {node} gave an answer that this release doesn't know")]
+    #[error("node {node} sent a response that this release doesn't recognise")]
     Unexpected {
         /// The member asked.
         node: NodeId,
@@ -223,7 +223,7 @@ pub(crate) fn failure(error: AskError) -> DagError {
         AskError::Unknown { node } => DagError::Unknown { node },
         AskError::Refused { node, reason: GiveUpReason::Malformed } => DagError::TooOld { node },
         AskError::Refused { node, reason } => DagError::Refused { node, reason },
-        AskError::TooLarge(_) => unreachable!("requests about graphs have few bytes"),
+        AskError::TooLarge(_) => unreachable!("DAG requests are far below the size limit"),
     }
 }
 

@@ -151,7 +151,7 @@ impl Client {
                             settle(&mut outcomes, index, Ok(outcome));
                         }
                     }
-                    Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+                    Ok(_) => unreachable!("the pool returns only responses that match the request type"),
                     Err(AskError::Unavailable(why)) if Box::pin(self.is_behind_paced_puts(&why, started)).await => {
                         attempts = self.pool.attempts();
                     }

@@ -77,7 +77,7 @@ impl Client {
             Ok(OperationResult::Stat { presences }) => {
                 presences.into_iter().map(|presence| Ok(length(presence))).collect()
             }
-            Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+            Ok(_) => unreachable!("the pool returns only responses that match the request type"),
             Err(error) => vec![Err(stat_error(error)); count],
         }
     }
@@ -102,7 +102,7 @@ fn stat_error(error: AskError) -> StatError {
     match error {
         AskError::Unavailable(unavailable) => StatError::Unavailable(unavailable),
         AskError::Refused { node, reason } => StatError::Refused { node, reason },
-        AskError::Unknown { .. } => unreachable!("reads are asked again when their answer is lost"),
-        AskError::TooLarge(_) => unreachable!("batches are cut to what a request may hold"),
+        AskError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
+        AskError::TooLarge(_) => unreachable!("batches are split to fit the request size limit"),
     }
 }

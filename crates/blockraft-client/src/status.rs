@@ -24,7 +24,7 @@ use crate::unavailable::{MemberFailure, MemberFailureKind};
 #[non_exhaustive]
 pub enum StatusError {
     /// The client doesn't know the node.
-    #[error("node {node} is no member that the client knows")]
+    #[error("node {node} is not a member known to the client")]
     UnknownNode {
         /// The node.
         node: NodeId,
@@ -123,7 +123,7 @@ impl Client {
             loop {
                 let failure = match self.pool.attempt(slot, &Operation::Status, RequestKind::Read, deadline).await {
                     Ok(OperationResult::Status(status)) => return Ok(status),
-                    Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+                    Ok(_) => unreachable!("the pool returns only responses that match the request type"),
                     // The dial goes on.
                     Err(AttemptError::Elsewhere(MemberFailureKind::Connecting)) if Instant::now() < deadline => {
                         continue;

@@ -27,7 +27,7 @@ pub enum SwarmError {
     #[error(transparent)]
     Cluster(#[from] DagError),
     /// The member that has to do it can't be asked.
-    #[error("node {node} is away: {failure}")]
+    #[error("node {node} is not available: {failure}")]
     Away {
         /// The member.
         node: NodeId,
@@ -57,7 +57,7 @@ pub enum SwarmError {
         reason: String,
     },
     /// The fetch has ended without all blocks.
-    #[error("the fetch has ended: {reason}")]
+    #[error("the fetch ended without all blocks: {reason}")]
     Unfetched {
         /// The reason, and who was asked.
         reason: String,
@@ -65,7 +65,7 @@ pub enum SwarmError {
         status: Box<FetchStatus>,
     },
     /// No member that answers has the key.
-    #[error("there is no key {name:?}{}", if unasked.is_empty() { "" } else { " at the members that answer" })]
+    #[error("there is no key {name:?}{}", if unasked.is_empty() { "" } else { " at the members that respond" })]
     NoKey {
         /// The name of the key.
         name: String,

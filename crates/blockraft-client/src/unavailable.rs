@@ -65,7 +65,7 @@ pub enum MemberFailureKind {
     #[error("the node sent wrong bytes")]
     WrongBytes,
     /// The answer doesn't match the request.
-    #[error("the node's answer can't be understood")]
+    #[error("the node's response is malformed")]
     Malformed,
     /// A block exists, but only in the cluster's bucket, which fails for this member.
     #[error("the block exists, but can't be read from the bucket: {cause}")]
@@ -163,7 +163,7 @@ impl Unavailable {
     #[doc(hidden)]
     #[must_use]
     pub fn outline(&self) -> &'static str {
-        if self.is_unreachable() { "no member can be reached" } else { "no member did it in time" }
+        if self.is_unreachable() { "no member can be reached" } else { "no member completed the request in time" }
     }
 }
 
@@ -196,6 +196,6 @@ fn chain(error: &dyn std::error::Error) -> String {
 fn describe_responder(found: NodeId) -> String {
     match found {
         NodeId(0) => "a member waits there on an empty volume; see `blockraft members admit --help`".to_owned(),
-        _ => format!("node {found} answers there"),
+        _ => format!("node {found} responds at that address"),
     }
 }

@@ -67,7 +67,7 @@ impl MemberPool {
                 *current = Some(Arc::clone(&session));
                 Ok(session)
             }
-            _ => unreachable!("the pool passes on answers of the operation's own kind only"),
+            _ => unreachable!("the pool returns only responses that match the request type"),
         }
     }
 

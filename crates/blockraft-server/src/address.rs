@@ -22,15 +22,13 @@ pub enum AddressError {
     #[error("an IPv6 address needs brackets before the port: [::1]:4001, not ::1:4001")]
     NoBrackets,
     /// The host looks like an IPv4 address, but isn't valid.
-    #[error("{host} is no IPv4 address: expected four numbers of at most 255, such as 10.0.0.1:4001")]
+    #[error("{host} is not an IPv4 address: expected four numbers of at most 255, such as 10.0.0.1:4001")]
     NoIpv4 {
         /// The text before the port.
         host: String,
     },
     /// The name resolves to no address.
-    #[error(
-        "{address} leads to no IP address: name an IP address of this machine, or 0.0.0.0 with the port for all of them"
-    )]
+    #[error("{address} resolves to no IP address: use an IP address of this machine, or 0.0.0.0 with the port for all")]
     Unknown {
         /// The name and the port.
         address: PeerAddress,

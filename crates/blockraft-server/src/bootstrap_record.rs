@@ -63,6 +63,6 @@ impl BootstrapRecord {
     }
 
     pub(crate) fn to_text(&self) -> String {
-        toml::to_string(self).expect("numbers, texts and a list of them are TOML")
+        toml::to_string(self).expect("numbers, strings and lists always serialize to TOML")
     }
 }

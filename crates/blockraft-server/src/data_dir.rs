@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! node-1/
-//!   node.toml       cluster, node, incarnation, and the members that the cluster was born with
+//!   node.toml       cluster, node, incarnation, and the cluster's initial members
 //!   addresses.toml  where members listen, as long as the cluster doesn't know it; mostly there is no such file
 //!   blockraft.toml  settings (optional)
 //!   bucket.env      the server and the keys of a bucket (optional)
@@ -153,7 +153,7 @@ pub struct MemberEntry {
 pub enum DataDirError {
     /// The path is not a data directory.
     #[error(
-        "{} is no data directory: there is no node.toml in it; `blockraft init` makes data directories, and a node \
+        "{} is not a data directory: there is no node.toml in it; `blockraft init` makes data directories, and a node \
          that lost its own must not come back under its old id", path.display()
     )]
     Missing {
@@ -492,10 +492,10 @@ fn read_identity(path: &Path) -> Result<NodeFile, DataDirError> {
         _ if identity.genesis().voters.len() != identity.members.len() => contradiction("a member is named twice"),
         None => contradiction("the node isn't among the members"),
         Some(_) if identity.joined.is_some() && identity.genesis().incarnation(identity.node).is_some() => {
-            contradiction("a node that joined isn't among the members that the cluster was born with")
+            contradiction("a node that joined isn't among the cluster's initial members")
         }
         Some(itself) if itself.incarnation != identity.incarnation => {
-            contradiction("the members name the node with another incarnation")
+            contradiction("the member list has another incarnation of this node")
         }
         Some(_) => Ok(identity),
     }

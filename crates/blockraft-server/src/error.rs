@@ -64,7 +64,9 @@ pub(crate) enum CatalogDamage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Removed {
     /// The node has applied the entry itself.
-    #[error("node {node} was removed from the cluster by entry {index}, for ever; its data directory can be deleted")]
+    #[error(
+        "node {node} was removed from the cluster by entry {index}, permanently; its data directory can be deleted"
+    )]
     ByEntry {
         /// The node.
         node: NodeId,
@@ -73,7 +75,7 @@ pub enum Removed {
     },
     /// The node missed its removal, but so many voters report it that the others are no majority.
     #[error(
-        "node {node} was removed from the cluster, as node {by} says, for ever; before you delete its data directory, check \
+        "node {node} was removed from the cluster, as node {by} says, permanently; before you delete its data directory, check \
          that `blockraft members list` no longer names the node and that the cluster has your data"
     )]
     AsPeerSays {

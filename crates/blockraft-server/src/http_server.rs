@@ -190,7 +190,7 @@ impl HttpsCertificate {
         let files = match (&services.http_certificate, &services.http_key) {
             (Some(certificate), Some(key)) => CertificateFiles { certificate: certificate.clone(), key: key.clone() },
             (None, None) => return Ok(None),
-            _ => bail!("http_certificate and http_key need each other"),
+            _ => bail!("http_certificate and http_key must be set together"),
         };
         let shown = files.read()?;
         let tls = TlsCertificate::new(&shown.certificate, &shown.key);

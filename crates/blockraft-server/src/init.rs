@@ -172,7 +172,7 @@ pub(crate) fn form_with(
 
     let client_dir = dir.join("client");
     make_new(&client_dir)?;
-    let name: ClientName = "admin".parse().expect("a short lower-case word is a client's name");
+    let name: ClientName = "admin".parse().expect("a short lower-case word is a valid client name");
     let credentials = authority.issue(&Subject::Client { cluster, name })?;
     secret(client_dir.join("ca.pem"), credentials.authority_pem.as_bytes())?;
     secret(client_dir.join("client.pem"), credentials.certificate_pem.as_bytes())?;
@@ -228,7 +228,7 @@ fn check(addresses: &[PeerAddress]) -> Result<(), InitError> {
 fn client_file(cluster: ClusterId, members: &MemberAddresses) -> String {
     let mut text = format!("format = 1\ncluster = \"{cluster}\"\n");
     for (node, address) in members {
-        write!(text, "\n[[member]]\nnode = {node}\naddress = \"{address}\"\n").expect("a string takes any text");
+        write!(text, "\n[[member]]\nnode = {node}\naddress = \"{address}\"\n").expect("writing to a String can't fail");
     }
     text
 }

@@ -38,7 +38,7 @@ pub(crate) fn find(directory: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
 /// Forms a cluster of one node in `directory`, and returns the data directory.
 pub(crate) fn init_single_node(directory: &Path, address: SocketAddr) -> Result<PathBuf, anyhow::Error> {
     init::run(InitOptions { dir: directory.to_owned(), addresses: vec![free_port(address)?] })
-        .with_context(|| format!("forming a cluster of one node in {}", directory.display()))?;
+        .with_context(|| format!("bootstrapping a single-node cluster in {}", directory.display()))?;
     info!(dir = %directory.display(), "formed_lone_node");
     Ok(single_node_data_dir(directory))
 }

@@ -161,7 +161,7 @@ fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<DataDirSu
     let mut bereft = None;
     let mut look = |_, left: &LogState| {
         bereft = Some(left.clone());
-        Err("it is only looked at".into())
+        Err("the log is only being inspected".into())
     };
     let log = LogOfRecovery::open(directory, &stopped, &mut look);
     let log = match bereft {
@@ -226,7 +226,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
     opened.replace_log(&directory)?;
     drop(stopped);
     if goes_back {
-        previous_stores::put_back(&directory).context("going back to the files from before the rebuild")?;
+        previous_stores::put_back(&directory).context("restoring the files from before the rebuild")?;
     }
     durable_file::remove(&verdict).context("clearing the data directory's rollback marker")?;
     stored_fence::lift(&directory)?;
@@ -330,10 +330,10 @@ impl LogOfRecovery {
             fs::remove_dir_all(&recovered).with_context(|| format!("removing {}", recovered.display()))?;
         }
         // After this rename the recovered log is complete, and the next attempt finds it if a later step fails.
-        fs::rename(&salvaged.0, &recovered).context("keeping the recovered log")?;
+        fs::rename(&salvaged.0, &recovered).context("saving the recovered log")?;
         let mut numbered = (1_u32..).map(|number| target.with_extension(format!("damaged-{number}")));
-        let kept = numbered.find(|kept| !matches!(is_present(kept), Ok(true))).context("keeping the damaged log")?;
-        fs::rename(&target, &kept).with_context(|| format!("keeping the damaged log as {}", kept.display()))?;
+        let kept = numbered.find(|kept| !matches!(is_present(kept), Ok(true))).context("saving the damaged log")?;
+        fs::rename(&target, &kept).with_context(|| format!("saving the damaged log as {}", kept.display()))?;
         put_in_place(directory)
     }
 }
@@ -345,7 +345,7 @@ pub(crate) fn put_in_place(directory: &DataDir) -> Result<(), anyhow::Error> {
     if is_present(&target)? || !is_present(&recovered)? {
         return Ok(());
     }
-    durable_file::rename(&recovered, &target).context("putting the recovered log in its place")
+    durable_file::rename(&recovered, &target).context("moving the recovered log into place")
 }
 
 /// The path of a salvaged and recovered log until the damaged log is moved away.

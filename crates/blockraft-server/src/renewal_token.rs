@@ -39,7 +39,7 @@ pub enum RenewalError {
     #[error("reading the token")]
     Read(#[from] ReadSecretError),
     /// The text is not a renewal token. The parser's error is left out, since it may quote the key.
-    #[error("this is no token of `blockraft members renew`, or only a part of one")]
+    #[error("this is not a token from `blockraft members renew`, or it is truncated")]
     Malformed,
     /// A newer release wrote the token.
     #[error("the token has format {found}, this release reads format {FORMAT}: use a newer release")]
@@ -86,10 +86,10 @@ impl RenewalToken {
     /// The text of the token.
     ///
     /// # Panics
-    /// Never: numbers and texts are TOML.
+    /// Never: numbers and strings always serialize to TOML.
     #[must_use]
     pub fn to_text(&self) -> String {
-        toml::to_string(self).expect("numbers and texts are TOML")
+        toml::to_string(self).expect("numbers and strings always serialize to TOML")
     }
 
     /// Reads the token in a file, which may have a byte order mark and the line ends of Windows.

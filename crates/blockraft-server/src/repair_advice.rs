@@ -47,16 +47,16 @@ fn of_cause(cause: &(dyn Error + 'static)) -> Option<&'static str> {
 
 pub(crate) const CATALOG: &str = "\
 check the disk. A node rebuilds its catalog if the other voters are a quorum. Where that fails, use `blockraft members \
-replace`; without such a quorum, run `blockraft recover` on a sound member; without a sound member, use `blockraft backup restore`";
+replace`; without such a quorum, run `blockraft recover` on a healthy member; without one, use `blockraft backup restore`";
 
 const LOG: &str = "\
-check the mount and the permissions of the folder `log`; if the log is damaged, use `blockraft members replace`, or \
-`blockraft backup restore` for a lone node";
+check the mount and the permissions of the directory `log`; if the log is damaged, use `blockraft members replace`, or \
+`blockraft backup restore` for a single node";
 
 const BLOCKS: &str = "\
-mount the disk with the blocks; if the blocks are lost, make the empty folder `blocks/index`, and the node fetches them from \
-the other members; a lone node needs `blockraft backup restore`";
+mount the disk with the blocks; if the blocks are lost, create the empty directory `blocks/index`, and the node fetches them from \
+the other members; a single node needs `blockraft backup restore`";
 
 const IDENTITY: &str = "\
 if node.toml, a key or another small file is damaged, put back a copy of that file alone; without a copy, use `blockraft \
-members replace`, or `blockraft backup restore` for a lone node";
+members replace`, or `blockraft backup restore` for a single node";

@@ -128,7 +128,7 @@ async fn listed(node: &Node, consistency: Consistency) -> Result<BTreeSet<KeyFin
 fn text_of(keys: &BTreeSet<KeyFingerprint>) -> String {
     let mut text = format!("{FIRST_LINE}\n");
     for key in keys {
-        writeln!(text, "{key}").expect("memory takes all text");
+        writeln!(text, "{key}").expect("writing to a String can't fail");
     }
     text
 }

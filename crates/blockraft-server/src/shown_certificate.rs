@@ -75,7 +75,7 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
         let is_due = is_needed || dir.authority().certificate_pem() != shown.authority_pem;
         let is_behind = leads_back(&shown, dir.authority().certificate_pem())?;
         if is_due && is_behind {
-            let advice = "replace it by a copy of the folder of today, or remove the setting renew_from";
+            let advice = "replace it with a copy of the current CA directory, or remove the setting renew_from";
             warn!(advice, "renew_from_names_an_outdated_folder");
         }
         (is_due && !is_behind).then(|| dir.renew_node(&data_dir)).transpose()
@@ -119,7 +119,7 @@ fn warn_of_end(shown: &Credentials) {
     if let Ok(days) = shown.authority_validity().map(|validity| validity.days_left())
         && days < WARNING_DAYS
     {
-        warn!(days, advice = "give it a successor with `blockraft authority renew`", "authority_ends_soon");
+        warn!(days, advice = "create a new CA with `blockraft authority renew`", "authority_ends_soon");
     }
 }
 

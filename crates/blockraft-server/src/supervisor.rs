@@ -204,8 +204,9 @@ impl Supervisor {
         let _late = tokio::join!(timeout(RESPONSES_ARRIVE_TIMEOUT, quic.responses_arrived()), sleep(FRAMES_LEAVE));
         match timeout(STOP_TIMEOUT, node.shutdown()).await {
             Ok(reason) => report(reason).map_err(explained).and(ended),
-            Err(_) => Err(ErrorKind::Failed
-                .because(anyhow!("the node did not stop within {STOP_TIMEOUT:?} and is ended as it is"))),
+            Err(_) => {
+                Err(ErrorKind::Failed.because(anyhow!("the node did not stop within {STOP_TIMEOUT:?} and is aborted")))
+            }
         }
     }
 

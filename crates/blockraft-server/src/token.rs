@@ -54,7 +54,7 @@ pub enum JoinError {
     #[error("reading the token")]
     Read(#[from] ReadSecretError),
     /// The text is not a token.
-    #[error("this is no token")]
+    #[error("this is not a join token")]
     Malformed(#[source] Box<toml::de::Error>),
     /// A newer release wrote the token.
     #[error("the token has format {found}, this release reads format {FORMAT}: use a newer release")]
@@ -101,10 +101,10 @@ impl JoinToken {
     /// The text of the token.
     ///
     /// # Panics
-    /// Never: numbers, texts and a list of them are TOML.
+    /// Never: numbers, strings and lists always serialize to TOML.
     #[must_use]
     pub fn to_text(&self) -> String {
-        toml::to_string(self).expect("numbers, texts and a list of them are TOML")
+        toml::to_string(self).expect("numbers, strings and lists always serialize to TOML")
     }
 
     /// Reads the token in a file.

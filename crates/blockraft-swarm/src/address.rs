@@ -18,7 +18,8 @@ pub(crate) struct PeerAddress {
 impl PeerAddress {
     /// Reads `ADDRESS/p2p/ID`. The address of another or an unknown transport leaves the id alone.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is no address with a peer id, such as /ip4/192.0.2.1/tcp/4001/p2p/12D3KooW…");
+        let wrong =
+            || format!("{text:?} is not an address with a peer id, such as /ip4/192.0.2.1/tcp/4001/p2p/12D3KooW…");
         let whole = text.trim().trim_end_matches('/');
         let (address, peer) = whole.rsplit_once("/p2p/").or_else(|| whole.rsplit_once("/ipfs/")).ok_or_else(wrong)?;
         let peer = parse_id(peer).filter(|_| whole.starts_with('/')).ok_or_else(wrong)?;
@@ -85,7 +86,7 @@ fn short(text: &str) -> Option<&str> {
 }
 
 fn unsupported(text: &str) -> String {
-    format!("{text:?} is no TCP address: write /ip4/…/tcp/PORT, /ip6/…/tcp/PORT or /dns/…/tcp/PORT")
+    format!("{text:?} is not a TCP address: write /ip4/…/tcp/PORT, /ip6/…/tcp/PORT or /dns/…/tcp/PORT")
 }
 
 pub(crate) fn is_supported(address: &Multiaddr) -> bool {

@@ -305,7 +305,7 @@ impl PendingAnnouncements {
                     self.keyspace = Arc::default();
                     let failed = swept.into_iter().filter(|key| left.contains(&key.dag_node.multihash));
                     failed.chain(take(&mut track.checked)).rev().for_each(|key| backlog.put_back(key));
-                    return Err("announcing: no peer of the DHT answers; check swarm_bootstrap and swarm_dht");
+                    return Err("announcing: no DHT peer responds; check swarm_bootstrap and swarm_dht");
                 }
             }
         }

@@ -17,7 +17,7 @@ impl DialFilter {
     pub(crate) fn new(ranges: &[String]) -> Result<Self, String> {
         let parse = |text: &String| {
             let range = text.trim().parse().or_else(|_| text.trim().parse::<IpAddr>().map(IpNet::from));
-            range.map_err(|_| format!("{text:?} is no range of addresses, such as 10.0.0.0/8"))
+            range.map_err(|_| format!("{text:?} is not an address range, such as 10.0.0.0/8"))
         };
         Ok(Self { allowed: ranges.iter().map(parse).collect::<Result<_, _>>()? })
     }

@@ -188,7 +188,7 @@ impl GatewaySupplier {
             None => block_bytes_max + 1,
         };
         let read = receive_budget.read(&mut body(response).into_async_read(), length_max, &self.liveness).await;
-        let (bytes, budget) = read.map_err(|error| format!("broke off its answer: {error}"))?;
+        let (bytes, budget) = read.map_err(|error| format!("aborted its response: {error}"))?;
         if bytes.len() > *block_bytes_max {
             return Err(TOO_LONG.to_owned());
         }

@@ -23,7 +23,7 @@ impl NetworkKey {
         let key = binary(&bytes).or_else(|| encoded(&bytes)).map(|key| Self(PreSharedKey::new(key)));
         key.ok_or_else(|| {
             let lines = format!("{HEADING}, /base16/ and 64 hexadecimal digits");
-            format!("swarm_key_file: {} is no swarm.key: it needs three lines, {lines}", path.display())
+            format!("swarm_key_file: {} is not a swarm.key: it needs three lines, {lines}", path.display())
         })
     }
 

@@ -124,7 +124,7 @@ fn each<T>(setting: &str, texts: &[String], parse: impl Fn(&str) -> Result<T, St
 
 fn listen_address(text: &str) -> Result<Multiaddr, String> {
     let address = parse_own(text)?;
-    socket_of(&address).map(|_| address).ok_or_else(|| format!("{text:?} has a name: write an IP address"))
+    socket_of(&address).map(|_| address).ok_or_else(|| format!("{text:?} has a DNS name: write an IP address"))
 }
 
 fn told_address(text: &str) -> Result<Multiaddr, String> {
@@ -158,9 +158,12 @@ fn base_url(text: &str, route: &str) -> Result<Url, String> {
     let is_plain = |url: &Url| matches!(url.scheme(), "http" | "https") && url.query().or(url.fragment()).is_none();
     let base = text.trim().trim_end_matches('/');
     let url = Url::parse(&format!("{}/", base.strip_suffix(route).unwrap_or(base))).ok().filter(is_plain);
-    let shown =
-        if text.contains(['@', '?']) { "an item with a user or a query".to_owned() } else { format!("{text:?}") };
-    url.ok_or_else(|| format!("{shown} is no URL such as https://ipfs.example.org"))
+    let shown = if text.contains(['@', '?']) {
+        "an item with credentials or a query string".to_owned()
+    } else {
+        format!("{text:?}")
+    };
+    url.ok_or_else(|| format!("{shown} is not a URL such as https://ipfs.example.org"))
 }
 
 const PUBLIC_DHT: &str = "/ipfs/kad/1.0.0";

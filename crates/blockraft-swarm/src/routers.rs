@@ -222,7 +222,7 @@ const LISTS: &str = "application/x-ndjson,application/json";
 
 const IPNS: &str = "application/vnd.ipfs.ipns-record";
 
-const NO_LIST: &str = "sent no list of /routing/v1: check swarm_routers";
+const NO_LIST: &str = "sent an invalid /routing/v1 response: check swarm_routers";
 
 /// A router may walk a DHT before it answers.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);

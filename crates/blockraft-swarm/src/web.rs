@@ -90,7 +90,7 @@ impl WebClient {
                 return Ok(response);
             }
             let location = response.headers().get(LOCATION).and_then(|location| location.to_str().ok());
-            hop = location.and_then(|location| hop.next(location)).ok_or("redirects to no HTTP address")?;
+            hop = location.and_then(|location| hop.next(location)).ok_or("redirects to an address that isn't HTTP")?;
         }
         Err("redirects too often".to_owned())
     }
@@ -213,7 +213,7 @@ pub(crate) fn has_media(response: &Response, media: &str) -> bool {
 }
 
 pub(crate) fn refusal(response: &Response) -> String {
-    format!("answered with status {}", response.status())
+    format!("responded with status {}", response.status())
 }
 
 pub(crate) fn reason(error: &reqwest::Error) -> String {
@@ -226,7 +226,7 @@ pub(crate) const SILENT: &str = "sent no answer in time";
 
 const FILTERED: &str = "leads to an address that isn't public: add its range to swarm_allow";
 
-const CLOSED: &str = "leads out of the closed network: add the server to swarm_gateways";
+const CLOSED: &str = "leads out of the private network: add the server to swarm_gateways";
 
 const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 

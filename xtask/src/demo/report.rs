@@ -44,7 +44,7 @@ impl Report {
     pub(crate) fn render(&self, next: &str) -> String {
         let mut text = String::new();
         let mut line = |name: &str, value: String| {
-            writeln!(text, "  {name:<28} {value}").expect("a string takes any text");
+            writeln!(text, "  {name:<28} {value}").expect("writing to a String can't fail");
         };
         let rate = self.bytes as f64 / self.writing.as_secs_f64().max(1e-3);
         line(
@@ -74,7 +74,7 @@ impl Report {
         line("lost", number_format::count(self.sum(|node| node.lost)));
         line("wrong", number_format::count(self.sum(|node| node.wrong)));
         line("write gap after the kill", number_format::time(self.gap));
-        writeln!(text, "\n{next}").expect("a string takes any text");
+        writeln!(text, "\n{next}").expect("writing to a String can't fail");
         text
     }
 }

@@ -260,7 +260,7 @@ impl Database {
     }
 
     fn family(&self, name: &str) -> &ColumnFamily {
-        self.database.cf_handle(name).expect("both families were opened with the database")
+        self.database.cf_handle(name).expect("both column families were opened at start")
     }
 }
 

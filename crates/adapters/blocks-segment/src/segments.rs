@@ -269,7 +269,7 @@ impl Segments {
     }
 
     pub(crate) fn disk_free_bytes(&self) -> Result<u64, StoreFailure> {
-        self.disk.free_bytes().map_err(StoreFailure::to(|| "ask for free space"))
+        self.disk.free_bytes().map_err(StoreFailure::to(|| "query the free space"))
     }
 
     fn segment_bytes_max(&self) -> u64 {

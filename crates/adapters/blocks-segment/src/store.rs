@@ -437,7 +437,7 @@ impl VouchedStore for SegmentStore {
 
     async fn put_vouched_reserved(&self, block: VouchedBlock) -> Result<PutOutcome, WriteError> {
         let outcomes = self.put_as(VouchedWrite::PutReserved, &[block]).await?;
-        Ok(outcomes.into_iter().next().expect("it answers for each block"))
+        Ok(outcomes.into_iter().next().expect("put_as returns one result per block"))
     }
 
     async fn get_vouched(&self, multihash: Multihash) -> Result<Option<VouchedBlock>, ReadError> {

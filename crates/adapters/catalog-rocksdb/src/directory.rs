@@ -16,13 +16,13 @@ use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
 #[non_exhaustive]
 pub enum CreateError {
     /// The place already holds a table.
-    #[error("{path} holds a catalog's table already")]
+    #[error("{path} already holds a catalog table")]
     Exists {
         /// The place.
         path: PathBuf,
     },
     /// The place holds a database that is not a catalog's.
-    #[error("{path} holds a database that is not a catalog's")]
+    #[error("{path} holds a database that is not a catalog table")]
     Foreign {
         /// The place.
         path: PathBuf,
@@ -34,7 +34,7 @@ pub enum CreateError {
         path: PathBuf,
     },
     /// RocksDB failed.
-    #[error("creating a catalog's table at {path}")]
+    #[error("creating a catalog table at {path}")]
     Failed {
         /// The place.
         path: PathBuf,
@@ -49,13 +49,13 @@ pub enum CreateError {
 #[non_exhaustive]
 pub enum OpenError {
     /// The place holds no database.
-    #[error("{path} holds no catalog's table")]
+    #[error("{path} holds no catalog table")]
     Missing {
         /// The place.
         path: PathBuf,
     },
     /// The place could not be examined.
-    #[error("looking for a catalog's table at {path}")]
+    #[error("looking for a catalog table at {path}")]
     Unreachable {
         /// The place.
         path: PathBuf,
@@ -64,19 +64,19 @@ pub enum OpenError {
         source: io::Error,
     },
     /// The place holds a database that is not a catalog's, or whose formatting was interrupted.
-    #[error("{path} holds a database that is not a catalog's")]
+    #[error("{path} holds a database that is not a catalog table")]
     Foreign {
         /// The place.
         path: PathBuf,
     },
     /// The table has a version record, but that record is garbled.
-    #[error("the version record of the catalog's table at {path} is damaged")]
+    #[error("the version record of the catalog table at {path} is damaged")]
     VersionRecordDamaged {
         /// The place.
         path: PathBuf,
     },
     /// Another release wrote the table, in a version that this release can't read.
-    #[error("{path} holds a catalog's table of version {found}, only version {supported} is supported")]
+    #[error("{path} holds a catalog table of version {found}, only version {supported} is supported")]
     Version {
         /// The place.
         path: PathBuf,
@@ -92,7 +92,7 @@ pub enum OpenError {
         path: PathBuf,
     },
     /// RocksDB found damage.
-    #[error("the catalog's table at {path} is damaged")]
+    #[error("the catalog table at {path} is damaged")]
     Damaged {
         /// The place.
         path: PathBuf,
@@ -101,7 +101,7 @@ pub enum OpenError {
         source: rocksdb::Error,
     },
     /// RocksDB failed in another way.
-    #[error("opening the catalog's table at {path}")]
+    #[error("opening the catalog table at {path}")]
     Failed {
         /// The place.
         path: PathBuf,

@@ -91,7 +91,7 @@ impl Directory {
         }
         let length = metadata.len();
         if length > BLOCK_BYTES_MAX {
-            return Err(io::Error::new(ErrorKind::InvalidData, format!("{length} bytes are too many for a block")));
+            return Err(io::Error::new(ErrorKind::InvalidData, format!("{length} bytes exceed the block limit")));
         }
         let mut is_suspect = self.page_cache.is_inherited(metadata.modified()?);
         if is_suspect && self.page_cache.evict_once(paths, &file) {

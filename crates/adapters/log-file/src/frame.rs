@@ -56,7 +56,7 @@ impl<'a> Frame<'a> {
         parts.push(IoSlice::new(&self.front));
         let mut heads = self.heads.as_slice();
         for ((_, size), body) in self.table.iter().flat_map(|row| &row.sizes).zip(&self.bodies) {
-            let head = heads.split_off(..size.head_bytes as usize).expect("the table was made from these heads");
+            let head = heads.split_off(..size.head_bytes as usize).expect("the sizes match the entry headers");
             parts.extend([IoSlice::new(head), IoSlice::new(body)]);
         }
         parts
@@ -142,7 +142,7 @@ impl ChecksumSalt {
     /// Appends `value` and its seal to `out`, and returns their length.
     pub(crate) fn seal(self, value: &impl Serialize, out: &mut Vec<u8>) -> usize {
         let start = out.len();
-        postcard::to_extend(value, out).expect("a vector never fills up");
+        postcard::to_extend(value, out).expect("writing to a Vec can't fail");
         let digest = self.digest(&out[start..]);
         out.extend_from_slice(digest.as_bytes());
         out.len() - start

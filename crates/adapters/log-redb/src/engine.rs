@@ -84,7 +84,7 @@ impl Engine {
             groups.insert(group, state);
         }
         if !joiner.has_read_all_pieces()? {
-            return Err(redb::Error::Corrupted("a piece belongs to no entry".into()));
+            return Err(redb::Error::Corrupted("a stored body piece belongs to no log entry".into()));
         }
         Ok((groups, transactions))
     }
@@ -151,5 +151,5 @@ impl LogReader for Engine {
 }
 
 const fn damaged(group: GroupId, index: LogIndex) -> ReadError {
-    ReadError::Damaged { group, index, what: "its row or a piece is missing, or doesn't match its digests" }
+    ReadError::Damaged { group, index, what: "its row or part of its body is missing, or fails its digest check" }
 }

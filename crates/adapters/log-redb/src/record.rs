@@ -38,7 +38,7 @@ pub(crate) fn verify_body(head: EntryHead, body: Vec<u8>) -> Option<Entry> {
 
 pub(crate) fn seal(value: &impl Serialize, body: &[u8]) -> Vec<u8> {
     let mut row = Vec::with_capacity(80 + body.len());
-    postcard::to_extend(value, &mut row).expect("a vector never fills up");
+    postcard::to_extend(value, &mut row).expect("writing to a Vec can't fail");
     row.extend_from_slice(BodyDigest::of(&row).as_bytes());
     row.extend_from_slice(body);
     row

@@ -43,7 +43,7 @@ pub enum FormatError {
         source: io::Error,
     },
     /// The database refused.
-    #[error("the database in {path} can't be made")]
+    #[error("the database in {path} can't be created")]
     Database {
         /// The directory.
         path: PathBuf,
@@ -107,7 +107,7 @@ pub enum OpenError {
         source: Cause,
     },
     /// The log has an entry of a later term at the index of an acknowledged entry.
-    #[error("group {group} acknowledged entry {acknowledged}, but holds another one at that index")]
+    #[error("group {group} acknowledged entry {acknowledged}, but its log has a different entry at that index")]
     ForeignAcknowledged {
         /// The group.
         group: GroupId,
@@ -155,7 +155,7 @@ pub enum OpenError {
         what: &'static str,
     },
     /// The database has a key that isn't part of a log, or changed between two reads.
-    #[error("the database in {path} isn't that of a log: {what}")]
+    #[error("the database in {path} isn't a Raft log: {what}")]
     ForeignDatabase {
         /// The directory.
         path: PathBuf,
@@ -295,7 +295,7 @@ pub(crate) fn open(
     let db = engine::open(&directory.database(), config, open_files_max).map_err(database)?;
     let replayed = records(&db).map_err(|error| audit_error(path, error))?;
     if replayed != found {
-        let what = "replaying it gave something else than reading it";
+        let what = "its records differ between the read-only check and opening it for writing";
         return Err(OpenError::ForeignDatabase { path: path.to_path_buf(), what });
     }
     let mut members = BTreeMap::new();
@@ -387,7 +387,7 @@ fn audit_error(path: &Path, error: AuditError) -> OpenError {
     match error {
         AuditError::Damaged { group, index, what } => OpenError::Damaged { group, index, what },
         AuditError::ForeignKey => {
-            OpenError::ForeignDatabase { path: path.to_path_buf(), what: "a key that no log has" }
+            OpenError::ForeignDatabase { path: path.to_path_buf(), what: "it has an unknown key" }
         }
         AuditError::Failed(source) => OpenError::Database { path: path.to_path_buf(), source },
     }

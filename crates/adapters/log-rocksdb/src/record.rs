@@ -88,7 +88,7 @@ pub(crate) fn decode_entry(group: GroupId, index: LogIndex, value: &[u8]) -> Res
     };
     let head = EntryHead { position, kind, body_bytes, body_digest, chain };
     let entry = Entry { head, body: Bytes::copy_from_slice(rest) };
-    if entry.body_matches_head() { Ok(entry) } else { Err(RecordDamage("the body isn't the one its head describes")) }
+    if entry.body_matches_head() { Ok(entry) } else { Err(RecordDamage("the body doesn't match the entry header")) }
 }
 
 pub(crate) fn put_hard_state(bytes: &mut Vec<u8>, hard_state: HardState) {
@@ -104,7 +104,7 @@ pub(crate) fn take_hard_state(rest: &mut &[u8]) -> Result<HardState, RecordDamag
     match voted {
         [0] => Ok(HardState { term, voted_for: None }),
         [1] => Ok(HardState { term, voted_for: Some(node) }),
-        _ => Err(RecordDamage("a vote neither given nor kept")),
+        _ => Err(RecordDamage("the vote flag is neither 0 nor 1")),
     }
 }
 
@@ -137,7 +137,7 @@ fn unseal<'a>(key: &[u8], value: &'a [u8]) -> Result<&'a [u8], RecordDamage> {
     }
     match sealed {
         [VERSION, rest @ ..] => Ok(rest),
-        _ => Err(RecordDamage("a value of a version that this program doesn't know")),
+        _ => Err(RecordDamage("the value has an unknown format version")),
     }
 }
 

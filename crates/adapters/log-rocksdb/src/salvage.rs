@@ -107,11 +107,11 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
     let mut groups: BTreeSet<GroupId> = marked.into_iter().chain(applied.keys().copied()).collect();
     match db.as_ref().map(records) {
         Some(Ok(records)) => groups.extend(records.into_keys()),
-        Some(Err(AuditError::ForeignKey)) => return Err(no_beginning("a key that no log has")),
+        Some(Err(AuditError::ForeignKey)) => return Err(no_beginning("it has an unknown key")),
         // A scan also fails at a damaged record that was replaced long ago, so each record is looked up by itself.
         Some(Err(AuditError::Damaged { .. } | AuditError::Failed(_))) | None => {
             if groups.is_empty() {
-                return Err(no_beginning("neither a record nor a watermark names a group"));
+                return Err(no_beginning("no group record or watermark was found"));
             }
         }
     }

@@ -74,7 +74,7 @@ impl RocksLog {
     ///
     /// See [`OpenError`].
     pub fn open_with(path: impl AsRef<Path>, config: RocksLogConfig) -> Result<Self, OpenError> {
-        Self::open_although(path, config, |_, _| Err("it was to be opened only if it is whole".into()))
+        Self::open_although(path, config, |_, _| Err("the caller requires an intact log".into()))
     }
 
     /// Opens as [`open_with`](Self::open_with) does, and accepts the loss of a log's end if `may_go_on` agrees.
@@ -143,7 +143,7 @@ impl RocksLog {
 
     /// Records durably that entries up to `index`, at least, were durable and are lost.
     pub(crate) fn lose_tail(&mut self, group: GroupId, index: LogIndex) -> Result<(), Cause> {
-        let member = self.members.get_mut(&group).expect("the caller made this group");
+        let member = self.members.get_mut(&group).expect("the caller created this group");
         member.state.lose_tail(index);
         let marked = self.raise_mark(group).map_err(Cause::from);
         self.fatal(marked)
@@ -204,7 +204,7 @@ impl RocksLog {
         self.write_synced(writes)?;
         for (group, admission) in admissions {
             let state = admission.into_state();
-            let member = self.members.get_mut(&group).expect("admissions are made of members");
+            let member = self.members.get_mut(&group).expect("only existing groups are admitted");
             member.state = state;
             self.raise_mark(group)?;
         }
@@ -215,7 +215,7 @@ impl RocksLog {
     /// entries.
     fn lower_marks(&mut self, admissions: &BTreeMap<GroupId, BatchAdmission>) -> io::Result<()> {
         for (&group, admission) in admissions {
-            let member = self.members.get_mut(&group).expect("admissions are made of members");
+            let member = self.members.get_mut(&group).expect("only existing groups are admitted");
             let mark = member.watermark.mark();
             let Some(from) = admission.truncated_from().filter(|&from| from <= mark.position.index) else { continue };
             let index = from.previous();
@@ -229,7 +229,7 @@ impl RocksLog {
 
     /// Raises the watermark to the group's state, which is durable by now.
     fn raise_mark(&mut self, group: GroupId) -> io::Result<()> {
-        let member = self.members.get_mut(&group).expect("the caller wrote this member");
+        let member = self.members.get_mut(&group).expect("the caller wrote to this group");
         let mark = member.watermark.mark();
         let seen = open::seen(&member.state);
         let written = if seen == mark {
@@ -285,7 +285,7 @@ impl RocksLog {
     }
 
     fn write_compaction(&mut self, group: GroupId, anchor: Anchor) -> Result<(), Cause> {
-        let member = self.members.get_mut(&group).expect("the caller found this member");
+        let member = self.members.get_mut(&group).expect("the caller looked up this group");
         let first = member.state.anchor.position.index.next();
         member.state.compact(anchor);
         let mut writes = WriteBatch::default();
@@ -295,7 +295,7 @@ impl RocksLog {
     }
 
     fn write_reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), Cause> {
-        let member = self.members.get_mut(&group).expect("the caller found this member");
+        let member = self.members.get_mut(&group).expect("the caller looked up this group");
         let mark = member.watermark.mark();
         member.watermark.put_synced(group, WatermarkRecord { position: Position::ZERO, ..mark })?;
         member.state.reset(anchor);
@@ -303,7 +303,7 @@ impl RocksLog {
         writes.delete_range(key::entry(group, LogIndex::ZERO), key::entries_end(group));
         put_record(&mut writes, group, &member.state);
         self.write_synced(writes)?;
-        let member = self.members.get_mut(&group).expect("the caller found this member");
+        let member = self.members.get_mut(&group).expect("the caller looked up this group");
         member.watermark.put_synced(group, open::seen(&member.state))?;
         self.count_mark(WriteDurability::Synced);
         self.count_mark(WriteDurability::Synced);

@@ -279,7 +279,7 @@ const MAGIC: &[u8; 8] = b"brlogmrk";
 /// The latest version, for marks with a loss.
 const VERSION: u32 = 2;
 const VERSION_WITHOUT_LOSS: u32 = 1;
-const WRONG: RecordDamage = RecordDamage("not a mark of this group");
+const WRONG: RecordDamage = RecordDamage("not a watermark of this group");
 /// Length of a mark without a loss.
 pub(crate) const MARK_BYTES: usize = 62;
 /// Additional length of a loss: term, index, checksum.

@@ -109,7 +109,7 @@ impl EncryptedObjects {
         progress: ProgressCallback<'_>,
     ) -> Result<Bytes, ObjectError> {
         if range.is_empty() || header.length < range.end {
-            return Err(ObjectError::new(ErrorKind::OutOfRange, format!("{name} has no bytes {range:?}")));
+            return Err(ObjectError::new(ErrorKind::OutOfRange, format!("{name} has no byte range {range:?}")));
         }
         let stored = stored_range(&header, &range);
         let chunks = self.read_stored(name, stored, progress).await?.ok_or_else(|| damaged(name))?;

@@ -103,7 +103,7 @@ impl HttpConnector for Connection {
 impl HttpService for Connection {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         if !Url::parse(&request.uri().to_string()).is_ok_and(|url| url.origin() == self.endpoint.origin()) {
-            return Err(HttpError::new(HttpErrorKind::InvalidRequest, refused("no setting names that server")));
+            return Err(HttpError::new(HttpErrorKind::InvalidRequest, refused("not the configured endpoint")));
         }
         // The role of a container without a token.
         if request.headers().get(AUTHORIZATION).is_some_and(|value| value.is_empty()) {

@@ -32,7 +32,7 @@ impl DirectoryStore {
         }
         create_private(root).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => refused(format!(
-                "can't create {}: its parent folder is missing; check the path, and that the disk is mounted",
+                "can't create {}: its parent directory is missing; check the path, and that the disk is mounted",
                 root.display()
             )),
             _ => StoreLocation::Directory(root.to_owned()).explain("create", "", &error),

@@ -82,10 +82,10 @@ impl ServerInfo {
                 body.and_then(|body| element(body, "Code")).map_or_else(|| format!("HTTP {status}"), str::to_owned)
             }
             (None, Some(HttpErrorKind::InvalidRequest)) => {
-                return refused(say("the token has a line end or an unusual character"));
+                return refused(say("the token contains a line break or an invalid character"));
             }
             (None, None | Some(HttpErrorKind::Decode)) if !root_cause(error).starts_with("Failed to read") => {
-                return refused(say("the answer has another form"));
+                return refused(say("the response has an unexpected format"));
             }
             (None, _) => root_cause(error),
         };
@@ -126,13 +126,13 @@ fn of_disk(root: &Path, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
         Some(Io::NotFound) => match root.metadata() {
             Ok(found) if found.is_dir() => (NotFound, "the file is missing"),
             Err(error) if error.kind() != Io::NotFound => return of_disk(root, &error),
-            _ => (Refused, "the folder doesn't exist; check the path, and that the disk is mounted"),
+            _ => (Refused, "the directory doesn't exist; check the path, and that the disk is mounted"),
         },
-        Some(Io::NotADirectory) => (Refused, "the path names a file where a folder is needed; choose another path"),
+        Some(Io::NotADirectory) => (Refused, "the path names a file, not a directory; choose another path"),
         Some(Io::StorageFull | Io::QuotaExceeded) => (Unavailable, "the disk or quota is full; free space there"),
         Some(Io::ReadOnlyFilesystem) => (Refused, "the disk is read-only; mount it for writing, or choose another"),
-        Some(Io::PermissionDenied) => (Refused, "permission denied; check the folder's owner and mode"),
-        _ => return (Unavailable, format!("{}; check the folder and its disk", root_cause(error))),
+        Some(Io::PermissionDenied) => (Refused, "permission denied; check the directory's owner and mode"),
+        _ => return (Unavailable, format!("{}; check the directory and its disk", root_cause(error))),
     };
     (kind, text.to_owned())
 }
@@ -141,7 +141,7 @@ fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (Erro
     // The library drops the whole page of a listing with such a key. Callers may skip a refusal, and would miss the rest.
     if let Some(PathError::EmptySegment { path } | PathError::BadSegment { path, .. }) = cause(error) {
         let advice = "rename or delete that object with another S3 client, or use a prefix without it";
-        return (Unavailable, format!("the key {path:?} has `//`, a name of dots or a control character; {advice}"));
+        return (Unavailable, format!("the key {path:?} has `//`, `.`, `..` or a control character; {advice}"));
     }
     if let Some(error_response) = cause::<RetryError>(error)
         && cause::<HttpError>(error).is_none()
@@ -155,11 +155,11 @@ fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (Erro
     }
     let why = root_cause(error);
     if why.contains("non-partial") {
-        (Unavailable, format!("{endpoint} ignores the header Range; check the endpoint, and any proxy before it"))
+        (Unavailable, format!("{endpoint} ignores the Range header; check the endpoint and any proxy"))
     } else if why.contains("ETag") {
-        (Unavailable, format!("{endpoint} sends no header ETag; check the endpoint, and any proxy before it"))
+        (Unavailable, format!("{endpoint} sends no ETag header; check the endpoint and any proxy"))
     } else if cause::<HttpError>(error).is_none() {
-        (Unavailable, format!("{endpoint} doesn't answer like an S3 server; check the endpoint and its port"))
+        (Unavailable, format!("{endpoint} doesn't respond like an S3 server; check the endpoint and its port"))
     } else if why.contains("CaUsedAsEndEntity") {
         let advice =
             "make it with `-addext basicConstraints=critical,CA:FALSE` and a subjectAltName, or have a CA sign one";
@@ -190,7 +190,7 @@ pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, St
             (Refused, "the bucket doesn't exist; check the bucket's name, or create it")
         }
         (_, "InvalidAccessKeyId") => (Refused, "the server doesn't know the key; check AWS_ACCESS_KEY_ID"),
-        (_, "SignatureDoesNotMatch") => (Refused, "the secret doesn't fit the key; check AWS_SECRET_ACCESS_KEY"),
+        (_, "SignatureDoesNotMatch") => (Refused, "the secret doesn't match the key; check AWS_SECRET_ACCESS_KEY"),
         (_, "ExpiredToken" | "InvalidToken" | "InvalidTokenId") => {
             (Refused, "the session token is wrong or expired; renew the keys and AWS_SESSION_TOKEN")
         }
@@ -198,7 +198,7 @@ pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, St
             let region = element(body, "Region").unwrap_or("the bucket's region");
             return (Refused, format!("the server expects another region; set AWS_REGION to {region} ({code})"));
         }
-        (_, "RequestTimeTooSkewed") => (Refused, "the clocks of this machine and the server differ; set them"),
+        (_, "RequestTimeTooSkewed") => (Refused, "this machine's clock and the server's differ; correct them"),
         (_, "InvalidObjectState") => (Refused, "the object is archived; restore it from its storage class first"),
         (_, "MissingContentMD5") => {
             (Refused, "the bucket demands a checksum, as under Object Lock; set AWS_CHECKSUM_ALGORITHM=sha256")
@@ -206,7 +206,7 @@ pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, St
         (_, "SecondLevelDomainForbidden" | "PathStyleDomainForbidden") => {
             (Refused, "the server wants the bucket in the host name; set AWS_S3_ADDRESSING_STYLE=virtual")
         }
-        (_, "InvalidStorageClass") => (Refused, "the server has no such class; check AWS_STORAGE_CLASS"),
+        (_, "InvalidStorageClass") => (Refused, "unknown storage class; check AWS_STORAGE_CLASS"),
         (_, "KMS") => (Refused, "the key for encryption can't be used; check AWS_SSE_KMS_KEY_ID and its permissions"),
         (_, "NotImplemented") => {
             (Refused, "the server lacks a feature; try without AWS_CHECKSUM_ALGORITHM and AWS_SERVER_SIDE_ENCRYPTION")
@@ -214,7 +214,7 @@ pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, St
         (507, _) | (_, "QuotaExceeded" | "XMinioAdminBucketQuotaExceeded") => {
             (Unavailable, "the bucket is full; free space there, or raise its quota")
         }
-        (300..=399, _) => (Refused, "the bucket is elsewhere; check the endpoint and AWS_REGION"),
+        (300..=399, _) => (Refused, "the server redirects the request; check the endpoint and AWS_REGION"),
         (401 | 403, _) if verb == "read" => (
             Refused,
             "access denied; check the bucket's name, the keys and their permissions; without s3:ListBucket on the whole \

@@ -23,7 +23,7 @@ pub(crate) async fn checked(response: HttpResponse) -> Result<HttpResponse, Http
     let content = |tag: &str| xml.split_once(tag).and_then(|(_, rest)| rest.split('<').next()).unwrap_or("").trim();
     if !xml.contains("</ListBucketResult>") {
         if element(&xml, "Code").is_none() {
-            return fail("the endpoint doesn't answer like an S3 server; check the endpoint and its port");
+            return fail("the endpoint doesn't respond like an S3 server; check the endpoint and its port");
         }
         // The server failed after it had sent the status.
         head.status = StatusCode::INTERNAL_SERVER_ERROR;

@@ -89,7 +89,7 @@ impl ObjectStore for ObjectStoreAdapter {
     ) -> Result<Bytes, ObjectError> {
         let read = self.read(&key_path(key)?, range.clone(), progress).await;
         read.map_err(|error| self.site.explain("read", key, &error))?.ok_or_else(|| {
-            ObjectError::new(ErrorKind::OutOfRange, format!("{} has no bytes {range:?}", self.site.name(key)))
+            ObjectError::new(ErrorKind::OutOfRange, format!("{} has no byte range {range:?}", self.site.name(key)))
         })
     }
 
@@ -138,7 +138,7 @@ pub(crate) fn prefix_path(prefix: &str) -> Result<Path, ObjectError> {
 /// Refuses keys that leave the store, that a listing would change, or that look like a staging file.
 fn key_path(key: &str) -> Result<Path, ObjectError> {
     Path::parse(key).ok().filter(|path| !key.is_empty() && path.as_ref() == key && !key.contains('#')).ok_or_else(
-        || refused(format!("{key:?} is no key: use names between single slashes, without `.`, `..` and `#`")),
+        || refused(format!("invalid key {key:?}: use names between single slashes, without `.`, `..` and `#`")),
     )
 }
 

@@ -56,7 +56,7 @@ impl FromStr for Target {
     fn from_str(text: &str) -> Result<Self, ObjectError> {
         let text = text.trim_end_matches(['\r', '\n']);
         if text.trim().is_empty() {
-            return Err(refused("the target is empty: name a folder or s3://bucket/prefix"));
+            return Err(refused("the target is empty: name a directory or s3://bucket/prefix"));
         }
         let scheme = text.split_once(':').filter(|(scheme, _)| !scheme.contains('/'));
         let parsed = match scheme {
@@ -69,9 +69,9 @@ impl FromStr for Target {
                     .filter(|url| rest.starts_with("//") && rest != "//" && url.query().or(url.fragment()).is_none())
                     .and_then(|url| url.to_file_path().ok())
                     .map(ParsedStoreUrl::Directory)
-                    .ok_or("write a folder as a plain path, or as file:///absolute/path"),
+                    .ok_or("write a directory as a plain path, or as file:///absolute/path"),
                 "http" | "https" => Err("write s3://bucket/prefix, and put the server's URL into AWS_ENDPOINT_URL"),
-                _ => Err("a target is a folder or s3://bucket/prefix; put ./ before a folder with a colon in its name"),
+                _ => Err("a target is a directory or s3://bucket/prefix; put ./ before a path that contains a colon"),
             },
         };
         parsed.map(Self).map_err(refused)

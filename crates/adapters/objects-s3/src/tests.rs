@@ -135,7 +135,7 @@ async fn a_missing_directory_is_not_an_empty_store() {
     let none = S3Settings::new();
     let root = parent.path().join("root");
     is_refused(target(&root).open(&none), "doesn't exist");
-    is_refused(target(&root.join("below")).create(&none), "parent folder");
+    is_refused(target(&root.join("below")).create(&none), "parent directory");
     let store = target(&root).create(&none).unwrap();
     fs::remove_dir(&root).unwrap();
     is_refused(store.put("x", "1".into()).await, "doesn't exist");
@@ -191,9 +191,9 @@ async fn no_key_leaves_the_directory() {
     let parent = tempfile::tempdir().unwrap();
     let store = target(&parent.path().join("root")).create(&S3Settings::new()).unwrap();
     for key in ["../x/y", parent.path().join("x/y").to_str().unwrap(), "x/", "x//y", "x#1"] {
-        is_refused(store.put(key, "1".into()).await, "is no key");
-        is_refused(store.delete(key).await, "is no key");
-        is_refused(store.remove_unfinished(key).await, "is no key");
+        is_refused(store.put(key, "1".into()).await, "invalid key");
+        is_refused(store.delete(key).await, "invalid key");
+        is_refused(store.remove_unfinished(key).await, "invalid key");
     }
     assert!(!parent.path().join("x").exists());
 }

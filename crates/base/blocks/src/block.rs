@@ -34,7 +34,7 @@ pub enum VerifyError {
         found: Multihash,
     },
     /// The CID carries its bytes inline (identity), and the given bytes differ.
-    #[error("bytes differ from those inside their identity CID")]
+    #[error("the bytes differ from the data inlined in the identity CID")]
     InlineMismatch,
 }
 
@@ -79,7 +79,7 @@ impl Block {
         let mut usual = Multihash::of_many(HashCode::Sha2_256, &usual).into_iter();
         let verify = |(multihash, body): (Multihash, ChecksummedBytes)| {
             let found = match multihash.hash_code() {
-                HashCode::Sha2_256 => usual.next().expect("each of them was hashed"),
+                HashCode::Sha2_256 => usual.next().expect("every block was hashed"),
                 other => Multihash::of(other, &body.bytes),
             };
             Self::found(found, multihash, body)

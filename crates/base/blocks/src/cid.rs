@@ -70,13 +70,13 @@ pub enum ParseCidError {
     #[error("a CIDv0 is written in base58btc without a prefix")]
     PrefixedV0,
     /// Inline bytes over the limit, or not as many as announced.
-    #[error("an identity CID carries exactly the announced bytes, at most {INLINE_BYTES_MAX}, not {bytes}")]
+    #[error("an identity CID declares {bytes} bytes: it must hold exactly that many, and at most {INLINE_BYTES_MAX}")]
     Inline {
         /// The length in bytes that was announced.
         bytes: u64,
     },
     /// The multihash isn't accepted.
-    #[error("the CID's multihash is refused")]
+    #[error("the CID's multihash is invalid or unsupported")]
     Multihash(#[source] ParseMultihashError),
 }
 

@@ -9,7 +9,7 @@ use crate::sha256::{self, Digest};
 
 /// A hash or checksum gives wrong results on this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("{function} of {bytes} known bytes is wrong: test this machine's processor and memory, or use another machine")]
+#[error("{function} self-test on {bytes} bytes failed: test this machine's CPU and memory, or use another machine")]
 pub struct WrongAnswer {
     function: &'static str,
     bytes: usize,

@@ -133,7 +133,7 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
     /// [`WriteError`]; the block may be stored nevertheless.
     async fn put(&self, block: Block) -> Result<PutOutcome, WriteError> {
         let outcomes = self.put_many(&[block]).await?;
-        Ok(outcomes.into_iter().next().expect("put_many answers for each block"))
+        Ok(outcomes.into_iter().next().expect("put_many returns one result per block"))
     }
 
     /// Stores a block that a log entry requires on this machine.
@@ -162,7 +162,7 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
     /// [`ReadError`] if the store is closed or can't be read.
     async fn get(&self, multihash: Multihash) -> Result<Lookup, ReadError> {
         let lookups = self.get_many(&[multihash]).await?;
-        Ok(lookups.into_iter().next().expect("get_many answers for each multihash"))
+        Ok(lookups.into_iter().next().expect("get_many returns one result per hash"))
     }
 
     /// The length in bytes of a readable block; see [`stat_many`](Self::stat_many).
@@ -172,7 +172,7 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
     /// [`ReadError`] if the store is closed or can't be read.
     async fn stat(&self, multihash: Multihash) -> Result<Option<u32>, ReadError> {
         let lengths = self.stat_many(&[multihash]).await?;
-        Ok(lengths.into_iter().next().expect("stat_many answers for each multihash"))
+        Ok(lengths.into_iter().next().expect("stat_many returns one result per hash"))
     }
 
     /// Whether blocks are present and not known to be damaged, in the order asked.
@@ -202,7 +202,7 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
     /// [`WriteError`]; the block may be gone nevertheless.
     async fn delete(&self, multihash: Multihash) -> Result<DeleteOutcome, WriteError> {
         let outcomes = self.delete_many(&[multihash]).await?;
-        Ok(outcomes.into_iter().next().expect("delete_many answers for each multihash"))
+        Ok(outcomes.into_iter().next().expect("delete_many returns one result per hash"))
     }
 }
 
@@ -326,7 +326,7 @@ pub enum WriteError {
         source: Cause,
     },
     /// Give the store up: an earlier write or sync failed, and the store has to be opened anew. The call wrote nothing.
-    #[error("the store takes no more writes since it could not {attempt}")]
+    #[error("the store takes no more writes because it could not {attempt}")]
     Poisoned {
         /// The operation that failed earlier.
         attempt: String,

@@ -122,23 +122,23 @@ pub struct Violation {
 /// The first [`Violation`].
 pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), Violation> {
     let name = |check| move |CheckFailure(found)| Violation { check, found };
-    blocks_of_every_hash_come_back(factory).await.map_err(name("blocks of every hash come back"))?;
-    nothing_is_there_before_it_was_put(factory).await.map_err(name("nothing is there before it was put"))?;
+    blocks_of_every_hash_come_back(factory).await.map_err(name("blocks of every hash function can be read back"))?;
+    nothing_is_there_before_it_was_put(factory).await.map_err(name("a block is absent until it is put"))?;
     a_deleted_block_is_gone(factory).await.map_err(name("a deleted block is gone"))?;
-    results_come_in_request_order(factory).await.map_err(name("answers come in the order asked"))?;
+    results_come_in_request_order(factory).await.map_err(name("results are in request order"))?;
     pages_hold_each_block_once_in_order(factory).await.map_err(name("pages hold each block once, in order"))?;
-    a_listing_outlives_deletes(factory).await.map_err(name("a listing outlives deletes"))?;
-    puts_at_the_same_time_store_once(factory).await.map_err(name("puts at the same time store once"))?;
+    a_listing_outlives_deletes(factory).await.map_err(name("a listing continues after deletes"))?;
+    puts_at_the_same_time_store_once(factory).await.map_err(name("concurrent puts store a block once"))?;
     puts_and_deletes_take_effect_in_some_order(factory)
         .await
-        .map_err(name("puts and deletes at the same time take effect in some order"))?;
-    an_abandoned_put_harms_nobody(factory).await.map_err(name("an abandoned put harms nobody"))?;
+        .map_err(name("concurrent puts and deletes take effect in some order"))?;
+    an_abandoned_put_harms_nobody(factory).await.map_err(name("a cancelled put doesn't affect other calls"))?;
     an_oversized_block_is_refused(factory).await.map_err(name("an oversized block is refused"))?;
-    a_closed_store_says_so(factory).await.map_err(name("a closed store says so"))?;
+    a_closed_store_says_so(factory).await.map_err(name("a closed store returns `Closed`"))?;
     any_history_matches_a_map(factory).await.map_err(name("any history matches a map"))?;
-    damage_is_told_and_repaired(factory).await.map_err(name("damage is told and repaired by a put"))?;
-    vouched_blocks_are_like_others(factory).await.map_err(name("blocks that somebody vouched for are like others"))?;
-    a_full_place_refuses_puts_alone(factory).await.map_err(name("a full place refuses puts alone"))?;
+    damage_is_told_and_repaired(factory).await.map_err(name("damage is reported, and a put repairs it"))?;
+    vouched_blocks_are_like_others(factory).await.map_err(name("vouched blocks behave like other blocks"))?;
+    a_full_place_refuses_puts_alone(factory).await.map_err(name("a full store refuses only puts"))?;
     if factory.persistence() == Persistence::Persistent {
         what_was_acknowledged_survives(factory, ShutdownMode::Closed)
             .await
@@ -180,7 +180,7 @@ async fn nothing_is_there_before_it_was_put<F: StoreFactory>(factory: &F) -> Che
     same("delete", store.delete(absent).await?, DeleteOutcome::Absent)?;
     same("count", store.count().await?, 0)?;
     same("list", store.list(None, 10).await?, Page::default())?;
-    same("list behind a block", store.list(Some(absent), 10).await?, Page::default())
+    same("list after a block", store.list(Some(absent), 10).await?, Page::default())
 }
 
 async fn a_deleted_block_is_gone<F: StoreFactory>(factory: &F) -> CheckResult {
@@ -254,7 +254,7 @@ async fn pages_hold_each_block_once_in_order<F: StoreFactory>(factory: &F) -> Ch
     same("a limit of 0 means 1", page.entries.len(), 1)?;
     same("the cursor is the last entry", page.next, first)?;
     let behind = store.list(expected.last().map(|listed| listed.multihash), 5).await?;
-    same("behind the last block", behind, Page::default())?;
+    same("after the last block", behind, Page::default())?;
     same("count", store.count().await?, 1_203)
 }
 
@@ -303,7 +303,7 @@ async fn puts_and_deletes_take_effect_in_some_order<F: StoreFactory>(factory: &F
         let created = puts.iter().filter(|outcome| **outcome == PutOutcome::Created).count();
         let deleted = deletes.iter().filter(|outcome| **outcome == DeleteOutcome::Deleted).count();
         let present = store.has(*block.multihash()).await?;
-        same("creations are deletions, and what is left", created, deleted + usize::from(present))?;
+        same("blocks created equal blocks deleted plus blocks left", created, deleted + usize::from(present))?;
     }
     Ok(())
 }
@@ -323,7 +323,7 @@ async fn an_oversized_block_is_refused<F: StoreFactory>(factory: &F) -> CheckRes
     let (_place, store) = fresh(factory).await?;
     let oversized = Block::hash(HashCode::Blake3, vec![0; BLOCK_BYTES_MAX as usize + 1]);
     let put = store.put(oversized.clone()).await;
-    ensure(matches!(put, Err(WriteError::TooLarge(_))), "the answer is `TooLarge`")?;
+    ensure(matches!(put, Err(WriteError::TooLarge(_))), "the error is `TooLarge`")?;
     same("get", store.get(*oversized.multihash()).await?, Lookup::Absent)?;
     same("the next put", store.put(numbered(1)).await?, PutOutcome::Created)
 }
@@ -336,13 +336,13 @@ async fn a_closed_store_says_so<F: StoreFactory>(factory: &F) -> CheckResult {
     store.close().await?;
     store.close().await?;
     let write = store.put(block.clone()).await;
-    ensure(matches!(write, Err(WriteError::Closed)), "a put after close answers `Closed`")?;
+    ensure(matches!(write, Err(WriteError::Closed)), "a put after close returns `Closed`")?;
     let delete = store.delete(*block.multihash()).await;
-    ensure(matches!(delete, Err(WriteError::Closed)), "a delete after close answers `Closed`")?;
+    ensure(matches!(delete, Err(WriteError::Closed)), "a delete after close returns `Closed`")?;
     let read = store.get(*block.multihash()).await;
-    ensure(matches!(read, Err(ReadError::Closed)), "a get after close answers `Closed`")?;
+    ensure(matches!(read, Err(ReadError::Closed)), "a get after close returns `Closed`")?;
     let list = store.list(None, 1).await;
-    ensure(matches!(list, Err(ReadError::Closed)), "a list after close answers `Closed`")
+    ensure(matches!(list, Err(ReadError::Closed)), "a list after close returns `Closed`")
 }
 
 async fn any_history_matches_a_map<F: StoreFactory>(factory: &F) -> CheckResult {
@@ -440,21 +440,21 @@ async fn a_full_place_refuses_puts_alone<F: StoreFactory>(factory: &F) -> CheckR
     let bulky = |n: u64| Block::hash(HashCode::Blake3, filler(16 << 10, n));
     let mut stored = 0;
     loop {
-        ensure(stored < 4_096, "a cramped place is full before 64 MiB")?;
+        ensure(stored < 4_096, "the store of `cramped_place` is full before 64 MiB")?;
         match store.put(bulky(stored)).await {
             Ok(_) => stored += 1,
             Err(WriteError::Full { .. }) => break,
             Err(other) => return Err(other.into()),
         }
     }
-    ensure(stored > 0, "a cramped place takes at least one block")?;
+    ensure(stored > 0, "the store of `cramped_place` takes at least one block")?;
     same("a block stored before", store.get(*bulky(0).multihash()).await?, Lookup::Present(bulky(0)))?;
     same("the block refused", store.get(*bulky(stored).multihash()).await?, Lookup::Absent)?;
     for n in 0..stored {
         same("delete while full", store.delete(*bulky(n).multihash()).await?, DeleteOutcome::Deleted)?;
     }
     store.flush().await?;
-    same("put once there is room", store.put(bulky(0)).await?, PutOutcome::Created)
+    same("put after space was freed", store.put(bulky(0)).await?, PutOutcome::Created)
 }
 
 async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, shutdown_mode: ShutdownMode) -> CheckResult {

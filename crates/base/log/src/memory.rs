@@ -344,7 +344,7 @@ impl GroupLog {
         if index == self.state.anchor.position.index {
             return self.state.anchor;
         }
-        let entry = self.entries.get(self.offset(index)).expect("the caller asked the state whether it is here");
+        let entry = self.entries.get(self.offset(index)).expect("the caller checked that the entry is in the log");
         Anchor { position: entry.head.position, chain: entry.head.chain }
     }
 }

@@ -35,7 +35,7 @@ pub trait LogReader: fmt::Debug + Send + Sync + 'static {
 #[non_exhaustive]
 pub enum ReadError {
     /// The group has no log here.
-    #[error("group {group} has no log here")]
+    #[error("this store has no log for group {group}")]
     UnknownGroup {
         /// The group asked for.
         group: GroupId,

@@ -18,7 +18,7 @@ pub struct Anchor {
 /// One group's log as [`LogStore::load`](crate::LogStore::load) finds it.
 ///
 /// Invariants: `anchor.position.index <= last.position.index`; `terms` and `memberships` name only indexes in
-/// `anchor.position.index + 1 ..= last.position.index`, in rising order; terms never fall along the log.
+/// `anchor.position.index + 1 ..= last.position.index`, in rising order; terms never decrease along the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogState {
     /// The newest durable hard state.
@@ -76,7 +76,7 @@ pub enum InvalidChange {
         last: Position,
     },
     /// The entry's body doesn't match the head.
-    #[error("the body of entry {position} isn't the one its head describes")]
+    #[error("the body of entry {position} doesn't match the entry header")]
     ForeignBody {
         /// The entry offered.
         position: Position,

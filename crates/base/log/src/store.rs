@@ -103,7 +103,7 @@ pub struct WriteTotals {
 #[non_exhaustive]
 pub enum CreateGroupError {
     /// The group has a log: a log is never created twice.
-    #[error("group {group} has a log here already")]
+    #[error("this store already has a log for group {group}")]
     Exists {
         /// The group.
         group: GroupId,
@@ -117,7 +117,7 @@ pub enum CreateGroupError {
         source: Cause,
     },
     /// An earlier write failed.
-    #[error("an earlier write failed, so the store takes no more")]
+    #[error("an earlier write failed, so the store takes no more writes")]
     Poisoned,
 }
 
@@ -153,13 +153,13 @@ pub enum LoadError {
 #[non_exhaustive]
 pub enum PersistError {
     /// The group has no log here. No batch was written.
-    #[error("group {group} has no log here")]
+    #[error("this store has no log for group {group}")]
     UnknownGroup {
         /// The group.
         group: GroupId,
     },
     /// A batch doesn't fit the group's log. No batch was written.
-    #[error("a batch doesn't fit the log of group {group}")]
+    #[error("a batch is inconsistent with the log of group {group}")]
     Misfit {
         /// The group.
         group: GroupId,
@@ -174,7 +174,7 @@ pub enum PersistError {
         source: Cause,
     },
     /// An earlier write failed. No batch was written.
-    #[error("an earlier write failed, so the store takes no more")]
+    #[error("an earlier write failed, so the store takes no more writes")]
     Poisoned,
 }
 
@@ -183,7 +183,7 @@ pub enum PersistError {
 #[non_exhaustive]
 pub enum CompactError {
     /// The group has no log here.
-    #[error("group {group} has no log here")]
+    #[error("this store has no log for group {group}")]
     UnknownGroup {
         /// The group.
         group: GroupId,
@@ -217,7 +217,7 @@ pub enum CompactError {
         source: Cause,
     },
     /// An earlier write failed.
-    #[error("an earlier write failed, so the store takes no more")]
+    #[error("an earlier write failed, so the store takes no more writes")]
     Poisoned,
 }
 
@@ -226,7 +226,7 @@ pub enum CompactError {
 #[non_exhaustive]
 pub enum ResetError {
     /// The group has no log here.
-    #[error("group {group} has no log here")]
+    #[error("this store has no log for group {group}")]
     UnknownGroup {
         /// The group.
         group: GroupId,
@@ -240,6 +240,6 @@ pub enum ResetError {
         source: Cause,
     },
     /// An earlier write failed.
-    #[error("an earlier write failed, so the store takes no more")]
+    #[error("an earlier write failed, so the store takes no more writes")]
     Poisoned,
 }

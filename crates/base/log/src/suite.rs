@@ -36,7 +36,7 @@ pub use self::directory::{Directory, PowerCut, TailLoss};
 
 /// A claim of the interface that a store breaks.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("the store breaks the claim `{claim}`: {what}")]
+#[error("the store fails the check `{claim}`: {what}")]
 pub struct Violation {
     /// The name of the claim.
     pub claim: &'static str,

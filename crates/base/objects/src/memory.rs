@@ -43,7 +43,7 @@ impl ObjectStore for MemoryObjects {
         match self.objects.lock().get(key) {
             None => Err(ObjectError::new(ErrorKind::NotFound, format!("{key} is missing"))),
             Some(bytes) if range.is_empty() || range.end > bytes.len() as u64 => {
-                Err(ObjectError::new(ErrorKind::OutOfRange, format!("{key} has no bytes {range:?}")))
+                Err(ObjectError::new(ErrorKind::OutOfRange, format!("{key} has no byte range {range:?}")))
             }
             Some(bytes) => Ok(bytes.slice(range.start as usize..range.end as usize)),
         }

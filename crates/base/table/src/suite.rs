@@ -31,7 +31,7 @@ pub use directory::{Directory, PowerCut};
 
 /// A broken claim of the [`Table`](crate::table::Table) trait.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("the table breaks the claim `{claim}`: {what}")]
+#[error("the table fails the check `{claim}`: {what}")]
 pub struct Violation {
     /// The name of the claim.
     pub claim: &'static str,

@@ -96,7 +96,7 @@ impl BulkBudget {
     /// waiting when the connection ends.
     pub async fn admit(&self, bytes: usize) -> BulkSlot {
         let budget = Arc::clone(&self.budget).acquire_many_owned(self.charge(bytes)).await;
-        self.slot(budget.expect("nobody closes a budget's semaphore"))
+        self.slot(budget.expect("a budget's semaphore is never closed"))
     }
 
     /// As [`admit`](Self::admit), but returns `None` instead of waiting.

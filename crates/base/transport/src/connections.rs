@@ -377,7 +377,7 @@ struct InFlightTransfer<R> {
 impl<R> InFlightTransfer<R> {
     /// Waits until the peer's other transfers in flight leave enough room.
     async fn credit(&self) -> SemaphorePermit<'_> {
-        self.credit.acquire_many(self.charge).await.expect("nobody closes a connection's credit")
+        self.credit.acquire_many(self.charge).await.expect("the credit semaphore is never closed")
     }
 
     fn count(&self, count: impl FnOnce(&mut PeerStatus)) {

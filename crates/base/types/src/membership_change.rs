@@ -72,7 +72,7 @@ pub enum ChangeRefusal {
         node: NodeId,
     },
     /// The id, or a higher id, was assigned before. Ids are never reused.
-    #[error("node id {node} can't be given any more; the next one is {next}")]
+    #[error("node id {node} can't be assigned any more; the next one is {next}")]
     IdUsed {
         /// The id.
         node: NodeId,
@@ -114,7 +114,7 @@ pub enum ChangeRefusal {
     #[error("a group has at most {MEMBERS_MAX} members")]
     TooManyMembers,
     /// No majority of the voters before or after the change answers now, so the change could not be completed.
-    #[error("a majority of the voters before or after the change does not answer now")]
+    #[error("a majority of the voters before or after the change is not responding")]
     QuorumSilent,
     /// No change is in progress.
     #[error("there is no membership change to abort")]

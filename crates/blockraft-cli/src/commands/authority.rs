@@ -128,7 +128,7 @@ async fn meet(member: &MemberAddress, shown: &Credentials, cluster: ClusterId) -
     let connected = ClientConnection::connect(&member.address, shown, cluster).await;
     let connection = connected.map_err(|error| failed(&causes(&error)))?;
     if connection.node() != member.node {
-        return Err(failed(&format!("node {} answers at {}", connection.node(), member.address)));
+        return Err(failed(&format!("node {} responds at {}", connection.node(), member.address)));
     }
     // The member checks the client's certificate last, and reports the result over the connection.
     let proven = connection.prove().await;

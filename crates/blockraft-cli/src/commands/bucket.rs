@@ -115,12 +115,12 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
             let (_, status) = ask(client, "attaching the bucket", &BucketOperation::Attach(target)).await?;
             output.line(escaped(&status.folder), || json!({ "folder": status.folder }))?;
             output.flush()?;
-            output.remark("the leader keeps all blocks in this folder; see `blockraft bucket status`");
+            output.remark("the leader keeps all blocks in this prefix; see `blockraft bucket status`");
             Ok(())
         }
         BucketCommand::Move(arguments) => move_to(client, arguments, output).await,
         BucketCommand::Status(_) => {
-            let (node, status) = ask(client, "asking about the bucket", &BucketOperation::Status).await?;
+            let (node, status) = ask(client, "reading the bucket's status", &BucketOperation::Status).await?;
             output.line(report::text(node, &status), || report::object(node, &status))
         }
         BucketCommand::Checkpoint(arguments) => BucketWork::Checkpoint.run(client, &arguments, output).await,

@@ -41,7 +41,7 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
         StopVerdict::NoMember => {
             return Err(CommandError::usage(format!("node {node} is no member")).hint("see `blockraft members list`"));
         }
-        _ => vec!["the other voters are no majority; that takes three voters or more".to_owned()],
+        _ => vec!["the other voters are not a majority; that requires three or more voters".to_owned()],
     };
     let is_own = |problem: &HealthProblem| problem.node == Some(node);
     let is_down = health.problems.iter().any(|it| is_own(it) && matches!(it.kind, ProblemKind::Down(_)));

@@ -78,7 +78,7 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
         let days = validity.days_left();
         let (mark, signer) = match signer {
             SigningAuthority::Authority => ("", "authority"),
-            SigningAuthority::Predecessor => (", and is of the old authority", "predecessor"),
+            SigningAuthority::Predecessor => (", and was signed by the old CA", "predecessor"),
         };
         let is_revoked = revoked.contains(&name);
         let state = if is_revoked { " (revoked)" } else { "" };

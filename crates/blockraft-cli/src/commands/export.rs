@@ -39,7 +39,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     }
     if io::stdout().is_terminal() {
         return Err(CommandError::usage("refusing to write a binary CAR file to a terminal")
-            .hint("write it to a file: `> graph.car`"));
+            .hint("write it to a file: `> dag.car`"));
     }
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);

@@ -45,7 +45,7 @@ pub(crate) async fn explain(
             .any(|bucket| bucket.local_bytes_max.is_some())
     {
         output.warn(format_args!(
-            "a backlog of {} waits for the bucket; `blockraft bucket status` names failed uploads",
+            "a backlog of {} is waiting for upload to the bucket; `blockraft bucket status` lists failed uploads",
             human(bucket.backlog_bytes)
         ));
     }

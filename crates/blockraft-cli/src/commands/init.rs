@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<Exit
             .map(|port| SocketAddr::new(arguments.host, port).into())
             .collect(),
         (given, Some(nodes)) if given.len() != usize::from(nodes) => {
-            let message = format!("--nodes {nodes} doesn't fit {} times --address", given.len());
+            let message = format!("--nodes {nodes} doesn't match the number of --address options ({})", given.len());
             return Err(CommandError::usage(message));
         }
         (given, _) => given.to_vec(),
@@ -68,7 +68,7 @@ pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<Exit
 }
 
 fn failure(arguments: &InitArguments, error: &InitError) -> CommandError {
-    let failure = CommandError::failed(format_args!("forming a cluster in {}", arguments.dir.display()), error);
+    let failure = CommandError::failed(format_args!("bootstrapping a cluster in {}", arguments.dir.display()), error);
     let usage = CommandError { exit: Exit::Usage, ..failure };
     match error {
         InitError::Size { .. }

@@ -129,7 +129,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
     let since = client.cluster_time().await.now() / 1_000;
     for (key, holder) in keys {
         let target = ReferenceTarget::of_record(&RevokedKeyRecord { holder: holder.clone(), since });
-        let target = target.map_err(|error| CommandError::failed("making the record of a key", &error))?;
+        let target = target.map_err(|error| CommandError::failed("creating the revocation record of a key", &error))?;
         let change = ReferenceChange { name: reference_name(&key), expected: None, target: Some(target.0) };
         let outcome = match client.change_reference(change).await {
             Ok(()) => "refused",
@@ -207,7 +207,7 @@ async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Re
             None => *holder == format!("node {node}"),
         };
         if keys.iter().any(is_used) {
-            let uses = if used.is_some() { "uses" } else { "doesn't answer, and may use" };
+            let uses = if used.is_some() { "uses" } else { "doesn't respond, and may use" };
             let message = format!("node {node} {uses} that key, and would be cut off from the cluster");
             let hint = format!(
                 "give node {node} a new key with `blockraft members renew` and try again after 5 seconds, or \

@@ -316,7 +316,7 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
     let status = newest_status(&client).await?;
     let is_member = status.groups.iter().flat_map(|group| &group.members).any(|member| member.node == file.node);
     if status.cluster != file.cluster || !is_member {
-        let message = format!("node {} of {} is no member of this cluster", file.node, data.display());
+        let message = format!("node {} of {} is not a member of this cluster", file.node, data.display());
         return Err(CommandError::new(Exit::Failed, message).hint("nothing was changed"));
     }
     let outcome = ask(&client, connection, add(file.node, file.incarnation, address), DataLoss::REFUSE).await?;
@@ -325,7 +325,7 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
         let moved = MemberAddress { node: file.node, address: address.clone() };
         keep_up(&client, connection, Some(moved), output).await;
         address_file::tell(data, &MemberAddresses::from([(file.node, address.clone())])).map_err(|error| {
-            CommandError::failed("the members know the new address, and the data directory doesn't", &error)
+            CommandError::failed("the cluster has the new address, but the data directory wasn't updated", &error)
                 .hint("run the command again, or set the address with `blockraft serve --listen`")
         })?;
         if outcome == ChangeMembersOutcome::Changed {
@@ -388,7 +388,7 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
     let lifetime = Duration::from_secs(valid * 3_600);
     loop {
         let token = JoinToken::issue(dir.authority(), &dir.bootstrap_record, node, listening_for(address), lifetime);
-        let token = token.map_err(|error| CommandError::failed("making an identity", &error))?;
+        let token = token.map_err(|error| CommandError::failed("creating a node identity", &error))?;
         // The token is on disk before its id is assigned, so that an interrupted command leaves no learner without a
         // token.
         write_secret(out, token.to_text().as_bytes())

@@ -118,7 +118,7 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
     let IpnsKey { id, .. } = keys.publish(key, reference, times).await.map_err(|error| match &error {
         SwarmError::Failed { fault: SwarmFailureKind::Unreachable, .. } => {
             CommandError { exit: Exit::Unknown, ..swarm_failure(&error) }
-                .hint("the reference is published: its record follows when the DHT or a router takes it")
+                .hint("the reference is published: its record is available once the DHT or a router accepts it")
         }
         SwarmError::Failed { fault: SwarmFailureKind::Absent, .. } => swarm_failure(&error)
             .hint("an IPNS name publishes a reference, not a CID: create one with `blockraft ref set NAME CID`"),

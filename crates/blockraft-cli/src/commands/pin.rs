@@ -530,7 +530,7 @@ fn print_cover(
 /// Parses the name of a pin.
 fn parse_name(text: &str) -> Result<String, String> {
     match text.len() {
-        0 => Err("a name has at least one letter; `pin rm --nameless` removes a pin without one".to_owned()),
+        0 => Err("a name must not be empty; `pin rm --nameless` removes a pin without one".to_owned()),
         1..=NAME_BYTES_MAX => Ok(text.to_owned()),
         _ => Err(format!("a name has at most {NAME_BYTES_MAX} bytes")),
     }

@@ -188,7 +188,7 @@ impl PutTotals {
         let (exit, message) = match error {
             NotPut::Unread(error) => (Exit::Failed, causes(error)),
             NotPut::Unput(error @ PutError::Unknown { .. }) => {
-                let advice = "look with `blockraft has`, or put it again: that is harmless unless somebody deletes it";
+                let advice = "check with `blockraft has`, or put it again: that is harmless unless somebody deletes it";
                 (Exit::Unknown, format!("{}; {advice}", causes(error)))
             }
             NotPut::Unput(PutError::BlockTooLong { bytes, bytes_max, .. }) => {

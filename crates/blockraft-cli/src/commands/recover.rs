@@ -67,7 +67,7 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
             Ok(Exit::Done)
         }
         _ if *accept_data_loss => {
-            Err(CommandError::usage("give --data only once: after a recovery, one node goes on alone"))
+            Err(CommandError::usage("give --data only once: a recovery continues with a single node"))
         }
         directories => compare(directories, output).await,
     }
@@ -107,7 +107,7 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, C
         } else {
             format!("  catalog at entry {} of term {}", reachability.index, reachability.term)
         };
-        let past = if *rolled_back { "  behind its own past" } else { "" };
+        let past = if *rolled_back { "  rolled back" } else { "" };
         output.line(
             format_args!(
                 "{}  node {node}  term {term}  last entry {} of term {}  committed through {} at least  {}{loss}{catalog}{past}{mark}",

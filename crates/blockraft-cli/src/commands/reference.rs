@@ -489,9 +489,9 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
 /// Parses the name of a reference that users may delete.
 fn parse_stored_name(text: &str) -> Result<String, String> {
     match text {
-        "" => Err("a name has at least one letter".to_owned()),
+        "" => Err("a name must not be empty".to_owned()),
         _ if text.len() > NAME_BYTES_MAX => Err(format!("a name has at most {NAME_BYTES_MAX} bytes")),
-        _ if is_reserved(text) => Err(format!("names that begin with {RESERVED} belong to the program")),
+        _ if is_reserved(text) => Err(format!("names that begin with {RESERVED} are reserved")),
         _ => Ok(text.to_owned()),
     }
 }

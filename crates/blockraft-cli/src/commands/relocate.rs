@@ -106,7 +106,7 @@ fn check(path: &Path, moved: &MemberAddresses) -> Result<DataDir, CommandError> 
     {
         let known: Vec<_> = members.members().map(|(node, _)| node.to_string()).collect();
         let message = format!(
-            "nothing was changed: node {unknown_node} is no member that {} knows; it knows {}",
+            "nothing was changed: node {unknown_node} is not a member known to {}; known members: {}",
             path.display(),
             known.join(", ")
         );

@@ -103,7 +103,7 @@ async fn ask_incarnation(
     client.close().await;
     let mut statuses = responses.into_iter().filter_map(|(_, status)| status.ok());
     let found = statuses.find(|status| status.node == node && status.cluster == dir.bootstrap_record.cluster);
-    let message = format!("node {node} doesn't answer, or is no member of the authority's cluster");
+    let message = format!("node {node} doesn't respond, or is not a member of the CA's cluster");
     found.map(|status| status.incarnation).ok_or(CommandError::new(Exit::Failed, message))
 }
 

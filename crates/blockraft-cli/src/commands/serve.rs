@@ -288,7 +288,7 @@ const FORCED_RECOVERY: &str = "\
 if another node has the log, replace this node; otherwise see `blockraft recover --help` to continue with the remaining data";
 
 const REPLACE: &str = "\
-invite a new node with `blockraft members invite`, and let it take the place of this one with `blockraft members replace`; \
+invite a new node with `blockraft members invite`, and replace this node with it using `blockraft members replace`; \
 if the other members have no quorum, see `blockraft recover --help`";
 
 const AFTER_HELP: &str = "\

@@ -126,7 +126,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     }
     if let Some(days) = arguments.connection.authority_days().filter(|days| *days < WARNING_DAYS) {
         output.remark(format_args!(
-            "the authority of this cluster: {}; see `blockraft authority renew --help`",
+            "the CA of this cluster: {}; see `blockraft authority renew --help`",
             validity::in_words(days)
         ));
     }
@@ -248,8 +248,8 @@ fn health_cells(health: Option<NodeHealth>) -> [String; 4] {
 fn remarks(group: &GroupStatus, names: &NodeNames) -> Vec<String> {
     let lost = group.lost_tail.map(|LostTail { term, index }| {
         format!(
-            "its log lost its end, which had reached entry {index} or further, in term {term} at the latest: it gives no \
-             vote until its log holds again what it lost"
+            "its log lost its tail, which had reached entry {index} or later, in term {term} at the latest: it does not \
+             vote until it has the lost entries again"
         )
     });
     let short = match &group.reserve {
@@ -290,7 +290,7 @@ fn object(member: &MemberAddress, status: &Result<NodeStatus, StatusError>, comm
         }
     };
     let Some(group) = group(status) else {
-        return json!({ "node": node, "address": address, "reachable": true, "error": "the node has no group" });
+        return json!({ "node": node, "address": address, "reachable": true, "error": "the node has no Raft group" });
     };
     json!({
         "node": node,

@@ -44,7 +44,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("key sign, key verify", "keys only sign IPNS records; `blockraft key export NAME` gives a key to other programs"),
     ("name get, name inspect", "records aren't shown; `blockraft name resolve NAME` prints the value of a name"),
     ("name put", "members sign their own records: `blockraft name publish --key NAME REFERENCE`"),
-    ("name pubsub", "names travel through the DHT and routers: `blockraft name publish --key NAME REFERENCE`"),
+    ("name pubsub", "names are distributed through the DHT and routers: `blockraft name publish --key NAME REFERENCE`"),
     ("log", "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
     ("mount", "nothing can be mounted; `blockraft get CID` writes a file or directory to the disk"),
     ("object", "use `blockraft dag get CID` or `blockraft dag put FILE`"),

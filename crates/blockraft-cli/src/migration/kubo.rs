@@ -94,7 +94,7 @@ pub(crate) async fn run(
         moving.migrate_mfs(rpc, &mut counts, output).await
     });
     let exit = moved.await.map_err(|failure| match failure.hint {
-        None => failure.hint("repeat the command: it goes on where it stopped"),
+        None => failure.hint("repeat the command: it continues where it stopped"),
         Some(_) => failure,
     })?;
     output.flush()?;
@@ -144,7 +144,7 @@ fn unlisted(address: &str, error: &RpcError) -> CommandError {
     let failure = CommandError::failed(format_args!("listing the pins of {address}"), error);
     match error {
         RpcError::Unreachable { .. } | RpcError::Late => failure.hint(
-            "is Kubo running? Start it with `ipfs daemon`; `ipfs config Addresses.API` tells its address. For a repository without a daemon, name its folder: --from ~/.ipfs",
+            "is Kubo running? Start it with `ipfs daemon`; `ipfs config Addresses.API` tells its address. For a repository without a daemon, specify its directory: --from ~/.ipfs",
         ),
         _ => failure,
     }
@@ -290,7 +290,7 @@ impl KuboMigration<'_> {
             Ok(Some(root)) => root,
             Ok(None) => return Ok(Exit::Done),
             Err(error) => {
-                output.warn(format_args!("the files of `ipfs files` may have stayed behind: {}", causes(&error)));
+                output.warn(format_args!("MFS (`ipfs files`) may not have been migrated: {}", causes(&error)));
                 return Ok(Exit::Done);
             }
         };

@@ -124,7 +124,8 @@ async fn take(
                 merge_item(blocks, &mut draft, item).await.unwrap_or_else(|error| MergeOutcome::Failed(failed(&error))),
             );
         }
-        let stored = draft.store().await.map_err(|error| CommandError::failed("storing the merged folders", &error))?;
+        let stored =
+            draft.store().await.map_err(|error| CommandError::failed("storing the merged MFS directories", &error))?;
         if copier.effect == RunMode::DryRun || before.as_ref() == Some(&stored.root) {
             return Ok((taken, Ok(())));
         }
@@ -133,7 +134,7 @@ async fn take(
             published => return Ok((taken, published.map(|_| ()))),
         }
     }
-    Err(CommandError::failed("merging the folders", &DagError::ReferenceDiffers))
+    Err(CommandError::failed("merging the MFS directories", &DagError::ReferenceDiffers))
 }
 
 async fn merge_item<'a>(

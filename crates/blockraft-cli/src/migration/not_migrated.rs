@@ -39,7 +39,7 @@ pub(crate) async fn of_kubos(
     let checks = join_all(rpcs.iter().map(|rpc| of_kubo(rpc, roots.as_ref(), keys, output))).await;
     for (rpc, check) in rpcs.iter().zip(checks) {
         if let Err(reason) = check {
-            output.warn(format_args!("{} may have more that stays behind: {reason}", rpc.address));
+            output.warn(format_args!("{} may have more data that is not migrated: {reason}", rpc.address));
         }
     }
     Ok(())
@@ -54,7 +54,7 @@ async fn of_kubo(
     let source = &rpc.address;
     let told = |error: RpcError| causes(&error);
     let asking = async { tokio::join!(rpc.json("key/list"), rpc.json("config?arg=Import")) };
-    let (listed, settings) = timeout(RESPONSE_TIMEOUT, asking).await.map_err(|_| "it doesn't answer")?;
+    let (listed, settings) = timeout(RESPONSE_TIMEOUT, asking).await.map_err(|_| "it doesn't respond")?;
     let listed = listed.map(|listed| {
         let names = listed["Keys"].as_array().into_iter().flatten().filter_map(|key| key["Name"].as_str());
         warn_of_keys(source, &names.map(str::to_owned).collect::<Vec<_>>(), keys, output);
@@ -66,7 +66,7 @@ async fn of_kubo(
     };
     if let Some(roots) = roots {
         if let Some(root) = rpc.mutable_root().await.map_err(told)? {
-            output.warn(format_args!("{source}: the files of `ipfs files` stay behind, below {root}"));
+            output.warn(format_args!("{source}: MFS (`ipfs files`) is not migrated; its root is {root}"));
         }
         let mut pins = PinList::of_kubo(rpc).await.map_err(told)?;
         for pin in pins.read().map_err(|failure| failure.message)? {
@@ -114,7 +114,7 @@ pub(crate) fn of_repository(repository: &Path, keys: KeyReporting, output: &Outp
         Ok(())
     };
     if let Some(error) = check().err().filter(|error| error.kind() != ErrorKind::NotFound) {
-        output.warn(format_args!("{source} may have keys, settings and a filestore that stay behind: {error}"));
+        output.warn(format_args!("{source} may have keys, settings and a filestore that are not migrated: {error}"));
     }
     if has_filestore {
         let advice = "start Kubo, and import from its RPC address";
@@ -136,7 +136,7 @@ fn warn_of_settings(source: &str, import: &Value, output: &Output) {
     let set: Vec<String> = set.map(|(key, value)| format!("{key}={value}").replace('"', "")).collect();
     if !set.is_empty() {
         let advice = format!("for the same CIDs from `ipfs add`, give each member http_add_defaults = {set:?}");
-        output.warn(format_args!("{source}: the Import settings stay behind; {advice}"));
+        output.warn(format_args!("{source}: the Import settings are not migrated; {advice}"));
     }
 }
 

@@ -138,9 +138,9 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     let mut exported: ExportedPin = serde_json::from_slice(text).map_err(|error| match text {
         _ if let Some(format) = other_format(text) => format.to_owned(),
         _ if text.len() == OBJECT_BYTES_MAX => format!("it has more than {OBJECT_BYTES_MAX} bytes; shorten it"),
-        _ if error.is_eof() => "the text breaks off; export the pinset again".to_owned(),
+        _ if error.is_eof() => "the text is truncated; export the pinset again".to_owned(),
         [b'{', ..] => format!("{error} of this object"),
-        _ => "it is no JSON object; remove it if it is a line of a log".to_owned(),
+        _ => "it is not a JSON object; remove it if it is a log line".to_owned(),
     })?;
     if exported.peer_map.is_some() {
         return Err("this is the output of `ipfs-cluster-ctl status`, which lacks mode and expiry".to_owned());
@@ -161,7 +161,7 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
         || [MFS_PIN, DENYLIST_PIN, PIN_REQUEST_NOTE].contains(&pin.name.as_str())
         || pin.meta.contains_key(PIN_REQUEST_NOTE)
     {
-        return Err("its name or a key begins with `blockraft`, and is taken; change it, and repeat".to_owned());
+        return Err("its name or a key begins with `blockraft`, which is reserved; change it, and repeat".to_owned());
     }
     let kind = exported.kind.map_or_else(|| "pin".to_owned(), |kind| kind.to_string());
     pin.kind = match (kind.trim_matches('"'), exported.mode.as_deref().unwrap_or_default()) {

@@ -60,7 +60,7 @@ pub(crate) enum RpcError {
     #[error("the root {0} has an invalid or unsupported CID")]
     UnsupportedRoot(String),
     /// The answer ended too early.
-    #[error("the answer broke off")]
+    #[error("the response was truncated")]
     Broken(#[source] hyper::Error),
     /// The server sends nothing.
     #[error("the server sent nothing for {} seconds", RESPONSE_TIMEOUT.as_secs())]
@@ -163,7 +163,8 @@ impl KuboRpc {
         let text = self.collect(response.into_body(), MESSAGE_BYTES_MAX).await.unwrap_or_default();
         let told = serde_json::from_slice::<Value>(&text).ok();
         let told = told.as_ref().and_then(|told| told.get("Message")?.as_str());
-        let message = told.map_or_else(|| format!("the server answered {status}"), |told| escaped(told).to_string());
+        let message =
+            told.map_or_else(|| format!("the server responded with {status}"), |told| escaped(told).to_string());
         let advice = match (status.as_u16(), &self.authorization) {
             (401 | 403, None) => "pass credentials with --credentials-file, as USER:PASSWORD or a token",
             (401 | 403, Some(_)) => "check the credentials, and their AllowedPaths in Kubo's API.Authorizations",

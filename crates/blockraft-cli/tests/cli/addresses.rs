@@ -148,7 +148,7 @@ fn a_move_that_makes_no_sense_changes_nothing_and_says_what_to_type() {
     assert!(code == 2 && stderr.contains("--data"), "{stderr}");
     trio.stop(1);
     let (code, stderr) = relocate(&trio, &[&data[..], &["1=10.0.0.1:1", "7=10.0.0.7:1"]].concat());
-    assert!(code == 1 && stderr.contains("node 7 is no member"), "{stderr}");
+    assert!(code == 1 && stderr.contains("node 7 is not a member"), "{stderr}");
     assert!(!trio.dir().join("blockraft-data/node-1/addresses.toml").exists());
     trio.serve(1);
     trio.done(&["status", "--wait", "60"]);

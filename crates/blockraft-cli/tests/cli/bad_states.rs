@@ -37,7 +37,7 @@ bad_states! {
     a_volume_is_not_mounted: by_secret, unmount_member => "degraded", 0, "node 3 runs on an empty volume", [];
     a_majority_is_not_mounted: by_secret, unmount_majority => "no quorum", 0, "too few voters respond", [1];
     a_disk_is_full: by_init, fill_disk => "degraded", 0, "node 3 cannot write: its disk is full", [3];
-    a_block_is_lost: by_init, damage_all_copies => "degraded", 0, "node 1 gets no good copy of 1 block", [];
+    a_block_is_lost: by_init, damage_all_copies => "degraded", 0, "node 1 finds no good copy of 1 block", [];
     a_catalog_differs: by_init, drop_catalog_row => "degraded", 1, "the members' catalogs are inconsistent: that of node 3", [];
     the_bucket_fails: by_init, break_bucket => "degraded", 1, "the bucket needs attention: it fails", [];
     the_bucket_awaits_adoption: by_init, recover_with_bucket => "degraded", 0, "the bucket needs attention: it keeps", [];

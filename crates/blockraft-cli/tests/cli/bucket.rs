@@ -124,13 +124,13 @@ fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
     begin(&mut trio, &["bucket", "detach"], "node 3");
     let end = trio.end_by(COMMAND, Signal::Interrupt);
     let said = trio.traces(COMMAND);
-    assert!(end.signal() == Some(2) && said.contains("the detachment goes on"), "{said}");
+    assert!(end.signal() == Some(2) && said.contains("the detachment continues"), "{said}");
     assert_eq!(status(&trio)["phase"], json!("detaching"));
 
     begin(&mut trio, &["bucket", "detach"], "node 3");
     trio.done(&["bucket", "attach", &bucket]);
     let (code, said) = trio.end(COMMAND);
-    assert!(code == Some(1) && said.contains("has cancelled it") && !said.contains("goes on"), "{said}");
+    assert!(code == Some(1) && said.contains("has cancelled it") && !said.contains("continues in"), "{said}");
 
     // Without a quorum, a wait ends, and `status` still tells of the bucket.
     begin(&mut trio, &["bucket", "detach", "--timeout", "5"], "node 3");
@@ -138,7 +138,7 @@ fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
     trio.done(&["bucket", "status", "--node", "1"]);
     trio.kill(2);
     let (code, said) = trio.end(COMMAND);
-    assert!(code == Some(4) && said.contains("the detachment goes on"), "{said}");
+    assert!(code == Some(4) && said.contains("the detachment continues"), "{said}");
     assert!(trio.run(&["status"]).text().contains(": detaching"));
 }
 

@@ -241,7 +241,7 @@ fn a_cluster_whose_certificates_have_all_ended_is_brought_back_by_new_ones() {
     (1..=3).for_each(|node| trio.serve(node));
     let refused = trio.run(&["status"]);
     assert_eq!(refused.code, 5, "{}", refused.stderr);
-    assert!(refused.stderr.contains("the certificate ended 200 days ago"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("the certificate expired 200 days ago"), "{}", refused.stderr);
     assert!(refused.stderr.contains("blockraft client renew"), "{}", refused.stderr);
     assert!(trio.run(&["client", "list"]).text().contains("admin: its certificate ended 200 days ago"));
     trio.done(&["client", "renew"]);
@@ -339,5 +339,5 @@ fn a_client_of_another_authority_is_told_to_get_a_current_directory() {
     let [from, to] = [&other, &node].map(|node| node.announced["address"].as_str().unwrap());
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(from, to)).unwrap();
     let status = other.run(&["status"]);
-    assert!(status.stderr.contains("copy a current client folder"), "{}", status.stderr);
+    assert!(status.stderr.contains("copy a current client directory"), "{}", status.stderr);
 }

@@ -305,7 +305,7 @@ fn with_tls_the_health_checks_pass_and_no_member_is_open() {
 
         deployment.set(0, "BLOCKRAFT_HTTP_INSECURE", "true");
         let refused = deployment.exec(0, serve);
-        assert!(refused.code != 0 && refused.stderr.contains("does without the tokens"), "{}", refused.stderr);
+        assert!(refused.code != 0 && refused.stderr.contains("disables the tokens"), "{}", refused.stderr);
     }
 }
 

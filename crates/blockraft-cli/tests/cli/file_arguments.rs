@@ -23,7 +23,7 @@ fn a_pipe_as_an_argument_is_read() {
     }
     symlink("pipe", dir.path().join("link")).unwrap();
     assert_eq!(add(&["link"]).objects()[0]["kind"], "link");
-    assert!(add(&["."]).stderr.contains("neither a file"), "a pipe inside of a folder may never end");
+    assert!(add(&["."]).stderr.contains("not a file, directory or"), "a pipe inside of a folder may never end");
     assert_eq!(add(&["-", "/dev/stdin"]).code, 2);
 }
 

@@ -184,7 +184,7 @@ fn nothing_is_overwritten_unasked_and_links_are_replaced_but_never_followed() {
     let cid = format!("{HELLO}/");
     for name in ["mine", "link", "folder"] {
         let got = node.run(&["get", &cid, "--output", name]);
-        assert!(got.code == 1 && got.stderr.contains("there already"), "{name}: {}", got.stderr);
+        assert!(got.code == 1 && got.stderr.contains("with that name already exists"), "{name}: {}", got.stderr);
     }
     assert_eq!(node.run(&["get", &cid, "--output", "folder", "--force"]).code, 1);
     assert_eq!(node.run(&["get", &cid, "--output", "link", "--force"]).code, 0);

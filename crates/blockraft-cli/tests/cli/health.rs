@@ -70,12 +70,12 @@ fn a_scrub_repairs_a_copy_and_fails_for_a_member_that_is_away() {
     let repaired = json!({ "node": 3, "checked": 1, "repaired": 1, "unrepairable": 0, "error": null });
     assert_eq!(trio.done(&["scrub", "--node", "3"]), [repaired]);
     assert_says(&trio.run(&["status"]), 0, "1/1/0");
-    assert_says(&trio.run(&["scrub", "--node", "9"]), 2, "no member");
+    assert_says(&trio.run(&["scrub", "--node", "9"]), 2, "not a member");
 
     trio.stop(3);
     trio.done(&["members", "can-stop", "3", "--wait", "60"]);
     assert_says(&trio.run(&["members", "can-stop", "1"]), 1, "node 3 does not respond");
-    assert_says(&trio.run(&["members", "can-stop", "9"]), 2, "no member");
+    assert_says(&trio.run(&["members", "can-stop", "9"]), 2, "not a member");
     assert_says(&trio.run(&["scrub"]), 1, "not finished");
 }
 
@@ -138,7 +138,7 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
     assert_eq!(lost["pins"], json!(pins));
     assert_eq!((&lost["references"], &lost["lost"]), (&json!(["site"]), &json!(true)));
     assert_says(&node.run(&["status"]), 0, "no good copy of 1 ");
-    assert_says(&node.run(&["status", "--check"]), 8, "degraded: node 1 gets no good copy");
+    assert_says(&node.run(&["status", "--check"]), 8, "degraded: node 1 finds no good copy");
 
     add("hit");
     node.done(&["scrub"]);

@@ -98,7 +98,7 @@ fn an_unknown_node_is_not_moved_into_the_cluster() {
     let address = free_addresses(1).remove(0);
     let refused = trio.run(&["members", "move", "--data", data.to_str().unwrap(), "--address", &address]);
     assert_eq!(refused.code, 1);
-    assert!(refused.stderr.contains("is no member of this cluster"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("is not a member of this cluster"), "{}", refused.stderr);
     assert_eq!(members(&trio), voters([1, 2, 3]));
 }
 

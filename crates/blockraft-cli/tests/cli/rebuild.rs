@@ -28,7 +28,7 @@ fn serve_rebuilds_a_catalog_in_the_same_process_and_names_the_fix_for_lost_block
     fs::remove_dir_all(dir.join("blocks")).unwrap();
     trio.serve(3);
     let (code, said) = trio.end(3);
-    assert!(code == Some(1) && said.contains("make the empty folder `blocks/index`"), "{said}");
+    assert!(code == Some(1) && said.contains("create the empty directory `blocks/index`"), "{said}");
     fs::create_dir_all(dir.join("blocks/index")).unwrap();
     trio.serve(3);
     trio.done(&["status", "--wait", "60"]);

@@ -43,7 +43,7 @@ fn one_of_three_goes_on_alone_and_grows_again() {
         assert_eq!(run.code, code, "{arguments:?}: {}", run.stderr);
         assert!(run.stderr.contains(said), "{arguments:?}: {}", run.stderr);
     };
-    refused(&["--data", one, "--data", two, "--lost", &ids], 2, "one node goes on alone");
+    refused(&["--data", one, "--data", two, "--lost", &ids], 2, "continues with a single node");
     refused(&["--data", data], 1, "the voters 1, 2, 3 are a quorum still");
     refused(
         &["--data", data, "--lost", &lost[0].to_string()],
@@ -103,7 +103,7 @@ fn a_node_that_has_lost_nobody_is_not_recovered() {
     assert_eq!((looked.code, looked.objects().len()), (0, 1), "{}", looked.stderr);
     let refused = recover(&["--accept-data-loss"]);
     assert_eq!(refused.code, 1);
-    assert!(refused.stderr.contains("nothing calls for it"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("it isn't needed"), "{}", refused.stderr);
     let refused = recover(&["--lost", "2", "--accept-data-loss"]);
     assert_eq!(refused.code, 1, "a node that it has never heard of leaves it a quorum");
     assert_eq!(recover(&["--json"]).stdout, looked.stdout, "nothing was changed");

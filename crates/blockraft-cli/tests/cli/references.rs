@@ -86,7 +86,7 @@ fn the_names_of_the_program_belong_to_it() {
     let cid = node.put(b"one");
     for refused in [node.run(&["ref", "set", "blockraft/root", &cid]), node.run(&["ref", "rm", "blockraft/root"])] {
         assert_eq!(refused.code, 2);
-        assert!(refused.stderr.contains("belong to the program"), "{}", refused.stderr);
+        assert!(refused.stderr.contains("are reserved"), "{}", refused.stderr);
     }
     assert_eq!(node.run(&["ref", "set", &"n".repeat(256), &cid]).code, 2);
 }

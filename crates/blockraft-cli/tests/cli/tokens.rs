@@ -20,7 +20,7 @@ fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
     run("token add a --owner alice --quota 100", 1, "already");
     run("token ls", 0, "a  pin  owner alice  never ends");
     assert!(
-        run("pin add CID --owner alice", 1, "quota has no room")
+        run("pin add CID --owner alice", 1, "quota is too small")
             .contains("(it needs at least 5 B, and 0 B of 4 B are used)")
     );
     run("pin add CID --owner bob", 1, "owner set");

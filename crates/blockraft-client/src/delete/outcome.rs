@@ -30,7 +30,7 @@ pub enum DeleteError {
         node: NodeId,
     },
     /// An identity CID contains its bytes, so no stored block can be deleted.
-    #[error("an identity CID carries its bytes itself: nothing can be deleted")]
+    #[error("an identity CID contains its data inline, so there is no block to delete")]
     Inline,
     /// A pin covers the block, which was not deleted. Remove the pin first.
     #[error("a pin holds the block")]

@@ -77,7 +77,7 @@ async fn a_wait_ends_with_the_reason_of_a_failure() {
     {
         let pins = cluster(move |_, _| status(phase.clone())).client().pin_set();
         let error = pins.until_fetched(PIN, |_| {}).await.unwrap_err();
-        assert_eq!(error.to_string(), format!("the fetch has ended: {reason}"));
+        assert_eq!(error.to_string(), format!("the fetch ended without all blocks: {reason}"));
     }
 }
 

@@ -38,7 +38,7 @@ fn a_name_to_listen_at_is_looked_up_now() {
     assert_eq!(parse_listen("0x7f.1:4001").unwrap(), ([127, 0, 0, 1], 4001).into());
     assert_eq!(parse_listen("[::1]:0").unwrap().to_string(), "[::1]:0");
     let error = parse_listen("no..such.host:4001").unwrap_err();
-    assert!(error.to_string().contains("no..such.host:4001 leads to no IP address"), "{error}");
+    assert!(error.to_string().contains("no..such.host:4001 resolves to no IP address"), "{error}");
 }
 
 #[test]

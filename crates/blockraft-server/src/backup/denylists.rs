@@ -19,7 +19,7 @@ pub(super) fn check(lists: &BTreeMap<String, String>) -> Result<(), anyhow::Erro
     for (key, list) in lists {
         ensure!(
             is_denylist(key),
-            "{key:?} is no denylist: use http_denylist, or http_denylist.NAME with a-z, 0-9, - and _"
+            "{key:?} is not a denylist: use http_denylist, or http_denylist.NAME with a-z, 0-9, - and _"
         );
         ensure!(!list.trim().is_empty(), "the list for {key} is empty: write a comment line (#) to deny nothing");
         valid(key, list).map_err(|error| anyhow!("{key}: {error}"))?;

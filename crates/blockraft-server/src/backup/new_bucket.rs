@@ -70,7 +70,7 @@ impl NewBucket {
         let store = opener.open(address).await?;
         ensure!(
             !Repository::new(Arc::clone(&store)).is_cluster_prefix().await?,
-            "{address} is the folder of a cluster: name the bucket and the prefix without that folder"
+            "{address} is a cluster's own prefix: specify the bucket and the prefix without the last component"
         );
         Ok(Self { store: retry.around(store), address: label })
     }

@@ -73,7 +73,7 @@ impl TieringHost for OfflineHost {
             && let Some(pack) = self.rows.pack(*id)?.value
         {
             let noted = journal.write_all(format!("{}\n", pack_key(&pack)).as_bytes());
-            noted.map_err(|error| ColdError::Local(format!("noting a stored pack: {error}")))?;
+            noted.map_err(|error| ColdError::Local(format!("recording a stored pack: {error}")))?;
         }
         match self.apply(DagCommand::Cold(command).into()) {
             Ok(Some(AnyOutcome::Dag(DagOutcome::ColdDone { stamp }))) => Ok(Some(stamp)),

@@ -134,8 +134,8 @@ fn check_options(backup: &BackupManifest, options: &RestoreOptions) -> Result<()
         "this backup has no peer or IPNS keys: restore it without them, or choose an encrypted backup that has them"
     );
     if options.takeover.is_some() {
-        ensure!(backup.is_checkpoint, "only the folder of a cluster can be taken over: restore a backup by copying");
-        ensure!(options.bucket.is_some(), "a takeover needs the address of the bucket that has the folder");
+        ensure!(backup.is_checkpoint, "only a cluster's own prefix can be taken over: restore a backup by copying");
+        ensure!(options.bucket.is_some(), "a takeover needs the address of the bucket that contains the prefix");
     }
     Ok(())
 }
@@ -204,15 +204,15 @@ fn begin(directory: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, Fi
         rename(&dir, "node.toml", UNFINISHED_RESTORE)?;
     }
     durable_file::remove(&directory.join(UNFORMED_RESTORE))?;
-    let lock = File::options().write(true).open(dir.join("LOCK")).context("locking the folder")?;
-    lock.try_lock().context("another restore is writing into the folder")?;
+    let lock = File::options().write(true).open(dir.join("LOCK")).context("locking the directory")?;
+    lock.try_lock().context("another restore is writing to the directory")?;
     let identity: NodeFile = toml::from_str(&fs::read_to_string(dir.join(UNFINISHED_RESTORE))?)?;
     let formed = identity.itself().context("the node isn't among the members")?.address;
     let fits = |asked: SocketAddr| asked.ip() == formed.ip() && [0, formed.port()].contains(&asked.port());
     ensure!(
         address.as_ref().map(listening_for).is_none_or(fits),
-        "the folder holds an unfinished restore for the address {formed}: use that address, or empty the \
-         folder except for your own files"
+        "the directory holds an unfinished restore for the address {formed}: use that address, or empty the \
+         directory except for your own files"
     );
     for store in ["log", "catalog", SWARM_DIR].map(|name| dir.join(name)) {
         if is_present(&store)? {
@@ -267,7 +267,7 @@ async fn write_catalog(
     wrap: &WrapTable,
 ) -> Result<RestoredCatalog, anyhow::Error> {
     let genesis = ChainDigest::genesis(identity.cluster, GROUP, &identity.genesis());
-    let table = RocksTable::create(path, &RocksTableOptions::default()).context("making the catalog")?;
+    let table = RocksTable::create(path, &RocksTableOptions::default()).context("creating the catalog")?;
     let mut catalog = RestoredCatalog::open(wrap(table), GROUP, genesis)?;
     let mut importer = DumpImporter::new(catalog.importer());
     let mut pages = repository.catalog(backup);

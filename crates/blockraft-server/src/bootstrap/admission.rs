@@ -35,14 +35,14 @@ pub struct AdmittedMember {
 #[non_exhaustive]
 pub enum AdmitError {
     /// No member of this cluster answers at the address.
-    #[error("asking the new member")]
+    #[error("querying the new member")]
     NoNewcomer(#[source] Box<dyn Error + Send + Sync>),
     /// The node at the address has a data directory, and is no member.
-    #[error("the node at this address is no member, and its volume isn't empty")]
+    #[error("the node at this address is not a member, and its volume isn't empty")]
     NotEmpty,
     /// The member doesn't wait at the address that its list gives for its name.
     #[error(
-        "the new member's name resolves to {0}, but the member doesn't answer there: check its name and its list, or try again if the member was restarting"
+        "the new member's name resolves to {0}, but the member doesn't respond there: check its name and its member list, or try again if the member was restarting"
     )]
     NotAtItsAddress(String),
     /// The cluster can't be reached.

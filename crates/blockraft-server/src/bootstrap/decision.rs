@@ -51,7 +51,7 @@ impl<'a> BootstrapDecider<'a> {
         let found = round.keys().filter_map(|name| Some((name.clone(), found(name)?))).collect();
         match self.bootstrap.decide(&found) {
             BootstrapDecision::Join(name) => {
-                running(&name).and_then(|running| self.identity_in(running)).expect("that answer names this volume")
+                running(&name).and_then(|running| self.identity_in(running)).expect("that response names this volume")
             }
             BootstrapDecision::AwaitAdmission => {
                 let newest = round.keys().filter_map(running).max_by_key(|running| running.index);
@@ -115,7 +115,7 @@ impl<'a> BootstrapDecider<'a> {
         match round.get(name) {
             _ if name == self.plan.name => self.veto.clone().map_or(Ok(self.incarnation), Err),
             Some(Ok(InquiryResponse::Empty(empty))) if empty.name != name => {
-                Err(format!("{} answers at that address", empty.name))
+                Err(format!("{} responds at that address", empty.name))
             }
             Some(Ok(InquiryResponse::Empty(empty))) if empty.listed != self.plan.listed() => {
                 let listed: Vec<String> =

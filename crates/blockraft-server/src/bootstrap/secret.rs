@@ -99,13 +99,13 @@ impl ClusterSecret {
     /// The contents of the secret's file.
     ///
     /// # Panics
-    /// Never: a number and texts are TOML.
+    /// Never: a number and strings always serialize to TOML.
     #[must_use]
     pub fn to_text(&self) -> String {
         let certificate = self.authority.certificate_pem().to_owned();
         let key = self.authority.key_pem();
         let file = SecretFile { format: FORMAT, cluster: self.cluster, certificate, key };
-        FIRST_LINE.to_owned() + &toml::to_string(&file).expect("a number and texts are TOML")
+        FIRST_LINE.to_owned() + &toml::to_string(&file).expect("a number and strings always serialize to TOML")
     }
 
     /// New credentials of the client that may change members.

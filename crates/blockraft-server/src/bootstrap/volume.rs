@@ -184,7 +184,7 @@ impl MemberVolume {
         let path = self.0.join(ADMIN_DIR);
         if is_present(&path)? {
             let is_ours = ClientConfig::load(&path)?.cluster == secret.cluster();
-            ensure!(is_ours, "{} belongs to another cluster: remove the folder, and restart", path.display());
+            ensure!(is_ours, "{} belongs to another cluster: remove the directory, and restart", path.display());
             return self.save_members(addresses);
         }
         // No name that an operator would give to a client's folder.
@@ -280,7 +280,7 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
     ensure!(
         found == wanted,
         "{path} belongs to cluster {found}, and the secret to cluster {wanted}: use the cluster's own secret, which \
-         `blockraft secret --ca DIR` prints from a folder with ca.key, such as a restored volume"
+         `blockraft secret --ca DIR` prints from a directory with ca.key, such as a restored volume"
     );
     // The folder of a restored or lone node is a volume too. No other folder may get the authority's key.
     let is_own = |volume_dir: &Path| {
@@ -290,7 +290,7 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
     ensure!(
         directory.ends_with(ON_VOLUME)
             || (location::is_single_node(directory) && directory.parent().is_some_and(is_own)),
-        "{path} was not made with a secret: start without one, or move the directory to `{ON_VOLUME}` in a folder of its own"
+        "{path} was not made with a secret: start without one, or move the directory to `{ON_VOLUME}` in a new directory"
     );
     if let Some(PlanFile { name, .. }) = last {
         ensure!(

@@ -63,7 +63,7 @@ impl DefaultOpener {
         // Each member has another working folder.
         if !target.is_bucket() && !Path::new(&target.to_string()).is_absolute() {
             return Err(refused(
-                "write s3://bucket/prefix, or the absolute path of a folder that all members share".into(),
+                "write s3://bucket/prefix, or the absolute path of a directory that all members share".into(),
             ));
         }
         let (path, warning) = KeyFile::find(&self.data_dir, &environment);

@@ -61,7 +61,7 @@ pub(crate) fn encode_copy(records: &[CopiedRecord]) -> String {
         let until = seconds(validity.until);
         let issuer = issuer.map_or_else(|| "-".to_owned(), |issuer| issuer.to_string());
         let state = if *is_revoked { "revoked" } else { "accepted" };
-        writeln!(text, "{name} {key} {from} {until} {issuer} {state}").expect("memory takes all text");
+        writeln!(text, "{name} {key} {from} {until} {issuer} {state}").expect("writing to a String can't fail");
     }
     text
 }

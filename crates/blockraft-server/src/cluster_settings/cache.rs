@@ -76,7 +76,7 @@ impl SettingsCache {
             return read.map_err(|error| format!("can't be read from the file {name}: {error}"));
         }
         let value = self.values.get(key).map_or("", String::as_str);
-        value.parse().map_err(|_| "has a line that is no rule for this release".to_owned())
+        value.parse().map_err(|_| "has a line that is not a valid rule in this release".to_owned())
     }
 
     fn is_long(&self, key: &str) -> bool {

@@ -32,7 +32,7 @@ impl ListFile {
         let salted = text.as_bytes().chunks(CHUNK_BYTES).map(|chunk| [salt.as_slice(), chunk].concat());
         let mut blocks: Vec<Block> = salted.map(|bytes| Block::hash(HashCode::Sha2_256, bytes)).collect();
         let links = blocks.iter().map(|block| Value::Link(Box::new(block.cid(Codec::RAW)))).collect();
-        let root = dag_cbor::encode(&Value::List(links)).expect("only a number can lack an encoding");
+        let root = dag_cbor::encode(&Value::List(links)).expect("only a number can fail to encode");
         let root = Block::hash(HashCode::Sha2_256, root);
         let chunks = blocks.iter().map(|block| *block.multihash()).collect();
         let file = Self { root: root.cid(Codec::DAG_CBOR), chunks };

@@ -52,7 +52,7 @@ pub async fn deny(client: &Client, rules: &str) -> Result<(), ClusterSettingErro
 pub async fn deny_in(client: &Client, key: &str, rules: &str) -> Result<(), ClusterSettingError> {
     if !is_denylist(key) {
         check_key(key).map_err(ClusterSettingError::Invalid)?;
-        return Err(ClusterSettingError::Invalid(format!("{key} is no denylist")));
+        return Err(ClusterSettingError::Invalid(format!("{key} is not a denylist")));
     }
     valid(key, rules)?;
     retry_overtaken(|| append_rules(client, key, rules)).await

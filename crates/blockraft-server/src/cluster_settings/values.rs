@@ -15,7 +15,7 @@ pub enum ClusterSettingError {
     #[error("{0}")]
     Invalid(String),
     /// Another change of this key came in between.
-    #[error("another change of {0} came in between: look at the value, and try again")]
+    #[error("a concurrent change of {0} came first: check the value, and try again")]
     Overtaken(String),
     /// The stored value of this key can't be read.
     #[error("the cluster's {0} is damaged, or of a later release: replace it with `blockraft config set`")]

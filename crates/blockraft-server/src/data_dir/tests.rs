@@ -104,7 +104,7 @@ fn a_node_file_that_contradicts_itself_is_refused() {
     assert_eq!(named_twice, "a member is named twice");
     assert_eq!(contradiction(|text| text.replacen("node = 3", "node = 0", 1)), "no member has the id 0");
     let other = contradiction(|text| text.replacen("node = 1", "node = 2", 1));
-    assert_eq!(other, "the members name the node with another incarnation");
+    assert_eq!(other, "the member list has another incarnation of this node");
 }
 
 #[test]

@@ -56,7 +56,7 @@ impl BudgetShare {
     /// Takes room for `bytes` at once, and waits for it. Only for an answer that holds no room yet: answers that hold
     /// room while waiting for more could deadlock.
     pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), BudgetTimeout> {
-        assert!(self.held.is_none(), "an answer takes its room at once");
+        assert!(self.held.is_none(), "a response reserves all its memory in one call");
         let taken = timeout(WAIT_TIMEOUT, async {
             // A small budget makes each byte count several times against the client's limit.
             let weight = CLIENT_BYTES_MAX.div_ceil((self.budget.total() / 4).max(1));

@@ -77,7 +77,7 @@ impl FileWatch {
         gone.await?.map_or(Ok(()), |path| {
             Err(anyhow!(
                 "{} was removed or unmounted while the node ran; bring it back if you can, then run `blockraft serve` \
-                 again, which repairs the loss or names the cure",
+                 again, which repairs the loss or says how to fix it",
                 path.display()
             ))
         })

@@ -153,7 +153,7 @@ fn open_or_rebuild(
     if !health.is_damaged() {
         ensure!(
             !seems_unmounted(&directory.catalog()),
-            "{} holds no catalog's table: mount its disk; if the catalog is lost, run `{}`",
+            "{} holds no catalog table: mount its disk; if the catalog is lost, run `{}`",
             directory.catalog().display(),
             ShellCommand::new("blockraft rebuild-catalog").option("--data", directory.path().display())
         );

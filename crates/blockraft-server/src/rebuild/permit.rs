@@ -76,7 +76,7 @@ fn can_spare(node: &Node, index: LogIndex) -> bool {
 }
 
 fn name() -> Label {
-    Label::new(Reserved::Rebuild.prefix()).expect("the name is short")
+    Label::new(Reserved::Rebuild.prefix()).expect("the name fits into a label")
 }
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);

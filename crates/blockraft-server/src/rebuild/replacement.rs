@@ -90,7 +90,7 @@ pub(crate) fn defer(
         log.load(config.group)?.and_then(|log| CatalogSource::of(&log, remembered.as_ref(), config.identity.node));
     let costs_log = matches!(source, Some(CatalogSource::Members(_)));
     if costs_log {
-        durable_file::replace(&health.marker(), REQUESTED).context("keeping the request for a rebuild")?;
+        durable_file::replace(&health.marker(), REQUESTED).context("saving the rebuild request")?;
     }
     Ok(costs_log)
 }
@@ -129,13 +129,13 @@ pub(crate) fn replace(
             }
         }
         address_file::write(directory.path(), &told)?;
-        previous_stores::copy_log(directory).context("keeping a copy of the log")?;
+        previous_stores::copy_log(directory).context("saving a copy of the log")?;
         open_log()?.abandon(config.group, beginning(config)).map_err(io::Error::other).context("emptying the log")?;
     }
     previous_stores::move_catalog(directory)
         .with_context(|| format!("moving the damaged catalog to {}", aside.display()))?;
     RocksTable::create(&target, &RocksTableOptions::default())?;
-    durable_file::remove(&health.marker()).and_then(|()| health.clear()).context("marking the catalog as sound")?;
+    durable_file::remove(&health.marker()).and_then(|()| health.clear()).context("marking the catalog as intact")?;
     Ok(true)
 }
 

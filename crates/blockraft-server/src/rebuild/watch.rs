@@ -89,10 +89,10 @@ pub(crate) fn demand_rebuild(health: &DatabaseHealth) {
 }
 
 const NO_PERMIT: &str = "members rebuild one at a time, while all run and the cluster takes writes: start or remove members that \
-are away. If the other voters are a sound majority, you can also replace this member: see `blockraft members --help`";
+are down. If the other voters are a healthy majority, you can also replace this member: see `blockraft members --help`";
 
-const NO_LEADER: &str = "start the other members; if the sound members are no majority, run `blockraft recover` on one of \
-them; if all are rebuilding, `recover` goes back to the kept files; if those are damaged, see `blockraft backup restore --help`";
+const NO_LEADER: &str = "start the other members; if healthy members are a minority, run `blockraft recover` on one of \
+them; if all are rebuilding, `recover` falls back to the saved files; if those are damaged, see `blockraft backup restore --help`";
 
 /// After all keys of a catalog.
 const END: &[u8] = &[u8::MAX; 8];

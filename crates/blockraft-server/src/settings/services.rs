@@ -116,12 +116,12 @@ impl ServiceSettings {
         if keys.http_tokens_on_loopback == Some(true) && keys.http_insecure == Some(true) {
             return Err(InvalidSetting::new(
                 "http_insecure",
-                "does without the tokens that http_tokens_on_loopback demands: remove one",
+                "disables the tokens that http_tokens_on_loopback requires: remove one",
             ));
         }
         for (key, value) in [("http_public_reads", keys.http_public_reads), ("http_insecure", keys.http_insecure)] {
             if keys.http_public_shared == Some(true) && value == Some(true) {
-                return Err(InvalidSetting::new(key, "opens the content that http_public_shared hides: remove one"));
+                return Err(InvalidSetting::new(key, "exposes the content that http_public_shared hides: remove one"));
             }
         }
         let path = |field: &mut Option<PathBuf>| {

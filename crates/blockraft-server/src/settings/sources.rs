@@ -129,7 +129,7 @@ impl SettingOverrides {
             services.require_addresses(&given).map_err(refuse)?;
         }
 
-        let mut values = Table::try_from(keys).expect("the forms admit only values that TOML can hold");
+        let mut values = Table::try_from(keys).expect("the setting parsers accept only values that TOML can represent");
         let setting =
             |&key| ReportedSetting { key, value: values.remove(key).map(without_credentials), source: source(key) };
         let all = SettingKeys::names().iter().map(setting).collect();
@@ -175,12 +175,12 @@ pub(super) fn screen(key: &str, given: &RawValue) -> Result<(), InvalidSetting> 
         if matches!(given, RawValue::Toml(Value::Table(_))) && nearest(key, &[]) != Some("http_sites") {
             return Err(InvalidSetting::new(
                 key,
-                "is no setting, and keys have no sections: write http_api = \"off\" and so on",
+                "is not a setting, and keys have no sections: write http_api = \"off\" and so on",
             ));
         }
         return Err(InvalidSetting::new(
             key,
-            format!("is no setting; {}", advice(nearest(key, &[PIN_EXPIRY_PAUSED]).map(str::to_owned))),
+            format!("is not a setting; {}", advice(nearest(key, &[PIN_EXPIRY_PAUSED]).map(str::to_owned))),
         ));
     }
     refuse_secret(&format!("{given:?}"))

@@ -91,7 +91,7 @@ async fn a_volume_follows_its_address_and_refuses_another_name_or_secret() {
     fs::rename(&data_dir, &foreign).expect("moved");
     let _gone_once_the_member_votes = fs::remove_file(foreign.join("newcomer"));
     let refused = start("a", lasting_address(), &secret).await.expect_err("a foreign folder stays");
-    assert!(format!("{refused:#}").contains("move the folder away"), "{refused:#}");
+    assert!(format!("{refused:#}").contains("move the directory away"), "{refused:#}");
     fs::remove_dir_all(foreign).and_then(|()| fs::rename(volume.path().join("client"), &client)).expect("moved");
     start("a", lasting_address(), &secret).await.expect("started").shutdown().await.expect("stopped");
     assert_ne!(NodeFile::read(&data_dir).expect("readable").incarnation, first);

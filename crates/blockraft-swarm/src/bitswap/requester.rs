@@ -42,8 +42,8 @@ async fn want(peer: &BitswapPeer, cid: &Cid, wanted: WantType) -> Result<WantRep
         let (ticket, reply) = peer.wants.add(cid, wanted);
         tokio::select! {
             biased;
-            reply = reply => reply.map_err(|_| failed("takes no Bitswap messages")),
-            () = peer.liveness.silence(silence_timeout) => Err(failed("sent no answer, or wrong bytes")),
+            reply = reply => reply.map_err(|_| failed("doesn't accept Bitswap messages")),
+            () = peer.liveness.silence(silence_timeout) => Err(failed("sent no response, or wrong bytes")),
             never = ticket.remind() => match never {},
         }
     };

@@ -49,7 +49,7 @@ impl KeyClaim {
             let claim = Self { id: id.to_bytes(), name: name.to_owned(), index: stored.map_or(0, |it| it.index) };
             claim.replace(node, last).await?;
         }
-        Err(Failed.because("others change keys at the same time: see `blockraft key list`, and try again"))
+        Err(Failed.because("keys are being changed concurrently: see `blockraft key list`, and try again"))
     }
 
     /// Removes a key's record. An expired claim first replaces the last one, which may expect the key to have no record.
@@ -105,7 +105,7 @@ async fn read(node: &Node, consistency: Consistency) -> Result<Option<ReferenceT
 }
 
 fn label() -> Label {
-    Label::new(format!("{}claim", Reserved::IpnsKey.prefix())).expect("the text is short")
+    Label::new(format!("{}claim", Reserved::IpnsKey.prefix())).expect("the label is within the length limit")
 }
 
 /// An attempt fails only if another member's claim succeeds.

@@ -85,7 +85,7 @@ fn field(mut values: &[u8], wanted: u8) -> Option<&[u8]> {
     }
 }
 
-const NO_KEY: &str = "this is no private key of type Ed25519, secp256k1, ECDSA P-256, or RSA with 2,048, 3,072 or 4,096 bits: \
+const NO_KEY: &str = "this is not a private key of type Ed25519, secp256k1, ECDSA P-256, or RSA with 2,048, 3,072 or 4,096 bits: \
     use the output of `ipfs key export`, or PEM without a password";
 
 const KIND_RSA: i32 = 0;

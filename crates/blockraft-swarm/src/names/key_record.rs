@@ -58,7 +58,7 @@ impl KeyRecord {
             }
             Self::change(node, id, before.as_ref(), Some(self)).await?;
         }
-        Err(Failed.because("others change this key at the same time: try again"))
+        Err(Failed.because("this key is being changed concurrently: try again"))
     }
 
     /// Sets or removes a record. Does nothing if the record isn't as expected.

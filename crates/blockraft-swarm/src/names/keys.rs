@@ -67,8 +67,9 @@ impl KeyStore {
 
     /// A key, and the bytes of its file.
     fn load(&self, name: &str) -> Result<(Keypair, Vec<u8>), SwarmError> {
-        let damaged =
-            || Failed.because(format!("{} is no key: restore or remove the file", self.dir.join(name).display()));
+        let damaged = || {
+            Failed.because(format!("{} is not a valid key: restore or remove the file", self.dir.join(name).display()))
+        };
         let bytes = self.read(name)?;
         Ok((intact(&bytes).ok_or_else(damaged)?, bytes))
     }

@@ -155,7 +155,7 @@ impl NamePublisher {
                 return Ok(before);
             }
         }
-        Err(Failed.because("others change this name at the same time: try again"))
+        Err(Failed.because("this name is being changed concurrently: try again"))
     }
 
     /// Puts the name's record, above any record that is there.
@@ -199,7 +199,7 @@ impl NamePublisher {
                 return put;
             }
         }
-        Err(Unreachable.because("another publisher of this key keeps coming first: stop it"))
+        Err(Unreachable.because("another publisher of this key keeps publishing newer records: stop it"))
     }
 
     async fn current(&self, id: PeerId) -> Result<Option<(NameBinding, CurrentNameValue)>, SwarmError> {
@@ -310,7 +310,7 @@ const NO_ROUTING: &str = "publishing a name needs swarm_bootstrap or swarm_route
     with --allow-offline, only the cluster's gateways serve the name";
 
 const TOO_SLOW: &str =
-    "nobody has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_routers";
+    "nobody has accepted the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_routers";
 
 const NO_KEY: &str = "this node lacks the key: if no member has it, run `blockraft key import`";
 

@@ -67,7 +67,7 @@ impl NameResolver {
 
     /// The value and the signed record of a name. No router is asked, since a router may be the one that asks.
     pub(crate) async fn record(&self, name: &str) -> Result<(ResolvedIpnsName, Vec<u8>), SwarmError> {
-        let id = parse_id(name).ok_or_else(|| Invalid.because(format!("{name:?} is no IPNS name such as k51…")))?;
+        let id = parse_id(name).ok_or_else(|| Invalid.because(format!("{name:?} is not an IPNS name such as k51…")))?;
         // A signed record stays true, so readers get one without a quorum too.
         let consistency =
             if self.node.current_leader().is_some() { Consistency::default() } else { Consistency::Local };
@@ -107,9 +107,9 @@ impl NameResolver {
             return Ok(ResolvedIpnsName::new(bound.current(&self.node).await?.value, bound.binding.ttl()));
         }
         if self.routings.is_empty() {
-            return Err(
-                Off.because("the names of others resolve only with swarm_bootstrap or swarm_routers in blockraft.toml")
-            );
+            return Err(Off.because(
+                "names published elsewhere resolve only with swarm_bootstrap or swarm_routers in blockraft.toml",
+            ));
         }
         let (ttl, signed) = self.look_up(id, may_be_cached, LookupScope::All).await?;
         Ok(ResolvedIpnsName::new(signed.record.value, ttl))

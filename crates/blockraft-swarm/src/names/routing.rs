@@ -46,7 +46,7 @@ impl RecordRouting {
         match self {
             Self::Dht(host) => {
                 let found = host.get(dht_key(id), |bytes| SignedRecord::validate(id, bytes)).await;
-                found.map_err(|_| Unreachable.because("no peer of the DHT answers: check swarm_bootstrap"))
+                found.map_err(|_| Unreachable.because("no DHT peer responds: check swarm_bootstrap"))
             }
             Self::Router(router) => {
                 let found = router.get_record(id).await.map_err(|reason| unreachable(router, &reason))?;
@@ -65,7 +65,9 @@ impl RecordRouting {
             }
             Self::Router(router) => match router.put_record(id, record).await {
                 Ok(true) => Ok(()),
-                Ok(false) => Err(Off.because(format!("{} takes no IPNS records: check swarm_routers", router.name()))),
+                Ok(false) => {
+                    Err(Off.because(format!("{} doesn't accept IPNS records: check swarm_routers", router.name())))
+                }
                 Err(reason) => Err(unreachable(router, &reason)),
             },
         }
@@ -95,7 +97,7 @@ fn unreachable(router: &DelegatedRouter, reason: &str) -> SwarmError {
 }
 
 const NOT_STORED: &str =
-    "no peer of the DHT has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_dht";
+    "no DHT peer has accepted the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_dht";
 
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 

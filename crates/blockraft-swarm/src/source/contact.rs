@@ -114,7 +114,7 @@ impl BlockSupplier for PeerSupplier {
     }
 }
 
-const LEFT: &str = "has left; run `ipfs swarm connect` there";
+const LEFT: &str = "has disconnected; run `ipfs swarm connect` there";
 
 /// Bounds the rate of questions for a peer that closes each connection.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(20);

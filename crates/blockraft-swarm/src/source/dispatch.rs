@@ -31,7 +31,7 @@ impl FetchDispatcher {
         let (reply, received) = oneshot::channel();
         let _waiting = WaiterGuard(self, self.schedule.lock().add(cid.clone(), reply));
         self.changed.notify_one();
-        received.await.expect("a need ends only with its block or its waiter")
+        received.await.expect("a block request stays scheduled until it is fulfilled or cancelled")
     }
 
     pub(crate) fn offer(&self, supplier: Arc<dyn BlockSupplier>, retention: SupplierRetention) {

@@ -419,7 +419,7 @@ impl Backoff {
     }
 }
 
-pub(super) const NO_RESPONSE: &str = "no answer yet";
+pub(super) const NO_RESPONSE: &str = "no response yet";
 
 const HEAD_START: Duration = Duration::from_secs(1);
 

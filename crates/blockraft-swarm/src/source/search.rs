@@ -215,7 +215,7 @@ impl SupplierSearch {
             providers.into_iter().for_each(|provider| self.add_provider(provider, &mut selection));
         }
         if responses == 0 {
-            return (Err("no peer answered; check swarm_bootstrap and swarm_dht".to_owned()), 0);
+            return (Err("no peer responded; check swarm_bootstrap and swarm_dht".to_owned()), 0);
         }
         (Ok(selection.count()), responses)
     }

@@ -300,7 +300,7 @@ async fn a_fetch_tells_how_an_origin_that_has_left_comes_back_and_then_goes_on()
     let pin = member.request_pin(&root, &origins).await;
     until(async || member.has(&root).await).await;
     laptop.swarm.disconnect(&member.address()).await.unwrap();
-    member.stuck(&root, &origins, "has left; run `ipfs swarm connect` there").await;
+    member.stuck(&root, &origins, "has disconnected; run `ipfs swarm connect` there").await;
     laptop.node.put(late).await.unwrap();
     laptop.swarm.connect(&member.address()).await.unwrap();
     in_time(member.node.pin_set().until_fetched(pin)).await.unwrap();

@@ -21,15 +21,15 @@ fn a_wrong_setting_is_named_with_its_remedy() {
         (|config| config.addresses = vec!["/ip4/0.0.0.0/tcp/1/http".into()], "no peer can dial"),
         (|config| config.addresses = peer("/dns/a.example/https"), "without the peer id"),
         (|config| config.addresses = vec!["/dns/a.example/tcp/1/tls/ws".into()], "tls/http for the gateway"),
-        (|config| config.allow = vec!["10.0.0.0/33".into()], "swarm_allow: \"10.0.0.0/33\" is no range"),
-        (|config| config.listen = vec!["/ip4/0.0.0.0/udp/1/quic-v1".into()], "is no TCP address"),
+        (|config| config.allow = vec!["10.0.0.0/33".into()], "swarm_allow: \"10.0.0.0/33\" is not an address range"),
+        (|config| config.listen = vec!["/ip4/0.0.0.0/udp/1/quic-v1".into()], "is not a TCP address"),
         (|config| config.listen = vec!["/dns/a.example/tcp/1".into()], "write an IP address"),
         (|config| config.addresses = vec!["0.0.0.0:1".into()], "no peer can dial"),
         (|config| config.addresses = vec!["/dns/a.example/tcp/1".into()], "swarm_addresses needs swarm_listen"),
-        (|config| config.peers = vec!["/ip4/1.1.1.1/tcp/1".into()], "is no address with a peer id"),
+        (|config| config.peers = vec!["/ip4/1.1.1.1/tcp/1".into()], "is not an address with a peer id"),
         (|config| config.bootstrap = peer("/ip4/10.0.0.1/tcp/1"), "add its range to swarm_allow"),
         (|config| config.dht = "wan".into(), "swarm_dht is \"public\""),
-        (|config| config.gateways = vec!["gateway.example".into()], "is no URL"),
+        (|config| config.gateways = vec!["gateway.example".into()], "is not a URL"),
         (|config| config.share = SharingPolicy::All, "swarm_share needs swarm_listen"),
         (|config| config.announce = true, "swarm_announce needs"),
     ];
@@ -55,7 +55,7 @@ fn another_transport_is_skipped_beside_a_usable_address_and_a_typing_error_never
     let quic = "/dns/a.example/udp/1/quic-v1";
     assert_eq!(plan(&[quic, tcp, "/dns/a.example/tcp/1/wss"]), Ok((2, 2, 2)));
     for wrong in [&[quic][..], &[tcp, "/dns/a.example/tpc/1"], &[tcp, "/dns/a.example"], &[tcp, ""]] {
-        assert!(plan(wrong).unwrap_err().contains("is no TCP address"), "{wrong:?}");
+        assert!(plan(wrong).unwrap_err().contains("is not a TCP address"), "{wrong:?}");
     }
     assert!(plan(&["/ip4/127.0.0.1/tcp/1/ws"]).unwrap_err().contains("swarm_allow"));
 }

@@ -54,7 +54,7 @@ async fn the_filter_holds_for_names_literal_addresses_and_redirects() {
         let ways = [(url, Untrusted), (detour.url().replace("//", "//user:word@"), Operator)];
         for (url, named_by) in &ways {
             assert!(get(&strict, url, *named_by).await.unwrap_err().contains("swarm_allow"), "{url}");
-            assert!(get(&closed, url, *named_by).await.unwrap_err().contains("closed network"), "{url}");
+            assert!(get(&closed, url, *named_by).await.unwrap_err().contains("private network"), "{url}");
         }
         assert_eq!((target.count(""), detour.count("authorization")), (0, 2));
         // Not every machine has IPv6.
@@ -75,7 +75,9 @@ async fn a_subdomain_of_localhost_is_the_same_server_and_redirects_end() {
     let web = web(Some(&[])).await;
     assert_eq!(get(&web, &format!("http://user:word@localhost:{}/ipfs/cid", kubo.port), Operator).await, Ok(200));
     assert_eq!(["GET /?format=raw", "cid.ipfs.localhost", "authorization"].map(|words| kubo.count(words)), [1, 1, 2]);
-    for (location, reason) in [("/again", "redirects too often"), ("data:,text", "redirects to no HTTP address")] {
+    for (location, reason) in
+        [("/again", "redirects too often"), ("data:,text", "redirects to an address that isn't HTTP")]
+    {
         let server = WebServer::always(Reply::redirect(location)).await;
         assert_eq!(get(&web, &server.url(), Operator).await, Err(reason.to_owned()));
     }

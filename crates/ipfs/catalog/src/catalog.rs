@@ -74,10 +74,10 @@ pub enum OpenError {
         source: DecodeRecordError,
     },
     /// The table has rows and no state: the state record was removed.
-    #[error("the catalog has rows and no state")]
+    #[error("the catalog has rows but no state record")]
     StateMissing,
     /// The old state, replaced by a snapshot, can't be removed.
-    #[error("clearing away the state that a snapshot replaced")]
+    #[error("deleting the state that a snapshot replaced")]
     Replaced {
         /// The reason.
         #[source]

@@ -79,7 +79,7 @@ pub(crate) fn carried(router: Router<Arc<HandlerState>>, served: &Arc<HandlerSta
 async fn catch_up(node: &Node, at_least: Position) -> Result<(), Response> {
     let caught_up = node.count(Consistency::Confirmed { at_least }).await;
     caught_up.map(|_| ()).map_err(|error| {
-        let failure = RpcError::from(error).about(&format!("this node can't answer as of position {at_least} now"));
+        let failure = RpcError::from(error).about(&format!("this node can't respond as of position {at_least} now"));
         marked(failure.kind(), failure.message().to_owned(), |message| {
             (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], format!("{message}\n")).into_response()
         })

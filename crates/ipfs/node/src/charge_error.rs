@@ -32,7 +32,7 @@ pub enum ChargeError {
     #[error("updating the token's usage")]
     Write(#[from] WriteError),
     /// Other charges came first too often.
-    #[error("too many writes with the token at a time")]
+    #[error("too many concurrent writes with the token")]
     Contended,
     /// The token doesn't exist any more.
     #[error("the token was removed meanwhile")]
@@ -41,7 +41,7 @@ pub enum ChargeError {
     #[error("the node is stopping")]
     Stopping,
     /// The blocks exceed the owner's quota.
-    #[error("the owner's quota has no room for the blocks: {QUOTA_ADVICE}; `ipfs repo stat` shows the usage")]
+    #[error("the owner's quota is too small for the blocks: {QUOTA_ADVICE}; `ipfs repo stat` shows the usage")]
     OverQuota,
     /// The owner doesn't exist.
     #[error("the owner doesn't exist: make it with `blockraft owner set`")]
@@ -57,7 +57,7 @@ pub enum ChargeError {
     GarbageDelayed,
     /// As [`OverQuota`](Self::OverQuota), with the sizes.
     #[error(
-        "the owner's quota has no room for the blocks (the next ones need up to {}, and {}; this upload is included): \
+        "the owner's quota is too small for the blocks (the next ones need up to {}, and {}; this upload is included): \
          {QUOTA_ADVICE}",
         human(*.wanted),
         usage_in_words(*.used, *.unpinned, *.quota)

@@ -371,7 +371,7 @@ impl Node {
             let mut in_force = gate.in_force.subscribe();
             let obeyed = runtime::ordered(in_force.wait_for(|index| Some(changed) <= *index));
             if reader.disk_stall.wait(deadline, obeyed).await?.is_none() {
-                return Err(reader.not_confirmed("the cluster's settings aren't in force here yet"));
+                return Err(reader.not_confirmed("this node hasn't applied the cluster's settings yet"));
             }
         }
         Ok(())

@@ -24,7 +24,7 @@ impl Candidate {
     /// Asks whether a vote in the next term could be won (thesis 9.6). Changes neither term nor vote, so its own yes
     /// needs no disk.
     pub(crate) fn begin_pre_vote(member: &mut Member, term: Term) -> Self {
-        assert!(member.term() < term, "a pre-vote asks for a term to come");
+        assert!(member.term() < term, "a pre-vote must be for a future term");
         let mut candidate = Self::begin(member, Ballot::PreVote, term, CampaignReason::Timeout);
         member.asked_for_votes();
         candidate.verdicts.insert(member.id, VoteVerdict::Granted);

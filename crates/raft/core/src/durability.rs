@@ -222,8 +222,8 @@ impl Durability {
             self.replaced = self.replaced.max(batch.replaced);
         }
         self.confirmed = self.confirmed.max(receipt.number());
-        assert!(self.durable <= self.issued_last, "only what was handed out can be durable");
-        assert!(self.confirmed <= self.issued, "only what was handed out can be confirmed");
+        assert!(self.durable <= self.issued_last, "only entries issued for writing can be durable");
+        assert!(self.confirmed <= self.issued, "only issued write batches can be confirmed");
         Ok(())
     }
 

@@ -36,7 +36,7 @@ impl ElectionClock {
     }
 
     pub(crate) fn tick(&mut self) -> TickOutcome {
-        assert!(self.elapsed <= self.timeout, "a clock that ran out was restarted");
+        assert!(self.elapsed <= self.timeout, "an expired election timer must be reset before the next tick");
         if self.elapsed < self.timeout {
             self.elapsed += 1;
         }

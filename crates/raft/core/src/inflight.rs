@@ -35,7 +35,10 @@ impl Inflight {
     }
 
     pub(crate) fn push(&mut self, last: LogIndex, bytes: u64) {
-        assert!(self.appends.back().is_none_or(|(before, _)| *before < last), "a stream moves forward");
+        assert!(
+            self.appends.back().is_none_or(|(before, _)| *before < last),
+            "in-flight appends must have increasing indexes"
+        );
         self.appends.push_back((last, bytes));
         self.bytes = self.bytes.saturating_add(bytes);
     }

@@ -70,7 +70,7 @@ impl Leader {
     /// Begins to lead: appends a no-op, through which all earlier entries can be committed (Raft paper, section 8), and
     /// sends heartbeats at once.
     pub(crate) fn begin(member: &mut Member) -> Self {
-        assert!(member.durability.hard_state_waits_for().is_none(), "nobody leads on a vote that may be forgotten");
+        assert!(member.durability.hard_state_waits_for().is_none(), "a leader's term and vote must be durable");
         let last = member.log.last_index();
         let others = member.membership().members().map(|(node, _)| node).filter(|node| *node != member.id);
         let mut progress: BTreeMap<NodeId, Progress> =

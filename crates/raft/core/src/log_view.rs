@@ -133,7 +133,7 @@ impl LogView {
         let mut previous = self.last.position;
         for &EntryHead { position, .. } in heads {
             assert!(position.index == previous.index.next(), "the log has no gaps");
-            assert!(previous.term <= position.term, "terms never fall along the log");
+            assert!(previous.term <= position.term, "terms never decrease along the log");
             if self.terms.last().is_none_or(|first| first.term != position.term) {
                 self.terms.push(position);
             }
@@ -145,8 +145,8 @@ impl LogView {
 
     /// Drops the entry at `index` and all later entries. `before` is the digest of the preceding entry.
     pub(crate) fn truncate_from(&mut self, index: LogIndex, before: ChainDigest) {
-        assert!(self.anchor.position.index < index, "what is compacted is committed");
-        assert!(index <= self.last_index(), "there is something to drop");
+        assert!(self.anchor.position.index < index, "compacted entries can't be truncated");
+        assert!(index <= self.last_index(), "truncation must start within the log");
         let keep = index.0.saturating_sub(self.before_tail_index().0).saturating_sub(1);
         while keep < self.tail.len() as u64 {
             let dropped = self.tail.pop_back();
@@ -173,14 +173,17 @@ impl LogView {
 
     /// The entries up to and including `point` are gone from the log.
     pub(crate) fn compact(&mut self, point: LogPoint) {
-        assert!(self.anchor.position.index < point.position.index, "compaction moves forward");
-        assert!(point.position.index <= self.last_index(), "only what is in the log is compacted");
+        assert!(self.anchor.position.index < point.position.index, "the compaction index must increase");
+        assert!(point.position.index <= self.last_index(), "the compaction point must be in the log");
         let first = point.position.index.next();
         let runs = self.runs(first, self.last_index(), Vec::new());
         self.forget_through(point.position.index);
         self.terms = runs;
         self.anchor = point;
-        assert!(self.terms.first().is_none_or(|run| run.index == first), "the first run begins after the anchor");
+        assert!(
+            self.terms.first().is_none_or(|run| run.index == first),
+            "the first term range must start right after the compaction point"
+        );
     }
 
     /// A snapshot of all entries up to `point` replaces the log.

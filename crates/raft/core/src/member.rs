@@ -93,7 +93,7 @@ impl Member {
         clock: ElectionClock,
         memory: RestoredMemberState,
     ) -> Self {
-        assert!(memory.commit_index <= log.last_index(), "what was applied is in the log");
+        assert!(memory.commit_index <= log.last_index(), "the applied entry must be in the log");
         Self {
             id,
             config,
@@ -251,7 +251,7 @@ impl Member {
 
     /// Sends `message`, which vouches for the log up to `index`, once those entries and the present term are durable.
     pub(crate) fn send_when_durable(&mut self, index: LogIndex, to: NodeId, message: Message) {
-        assert!(index <= self.log.last_index(), "nobody vouches for what is not in the log");
+        assert!(index <= self.log.last_index(), "only entries in the log can be acknowledged");
         let entry = self.durability.entry_waits_for(index);
         match self.durability.hard_state_waits_for().max(entry) {
             Some(number) => self.outbox.seal(self.durability.group(), number, self.durability.issued(), to, message),
@@ -412,7 +412,7 @@ impl Member {
 impl Member {
     /// Marks all entries up to `index` as committed. Moves forward only.
     pub(crate) fn commit_to(&mut self, index: LogIndex) {
-        assert!(index <= self.log.last_index(), "only what is in the log can be committed");
+        assert!(index <= self.log.last_index(), "only entries in the log can be committed");
         if index <= self.commit_index {
             return;
         }
@@ -468,7 +468,7 @@ impl Member {
     pub(crate) fn install(&mut self, snapshot: Snapshot) -> InstallOutcome {
         let Snapshot { point, membership, membership_index } = snapshot;
         let index = point.position.index;
-        assert!(point.position.term <= self.term(), "its term was entered");
+        assert!(point.position.term <= self.term(), "a snapshot's term must not exceed the current term");
         if self.covers(self.id, point) {
             return InstallOutcome::Unneeded;
         }

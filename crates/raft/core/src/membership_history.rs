@@ -68,7 +68,7 @@ impl MembershipHistory {
 
     pub(crate) fn append(&mut self, index: LogIndex, membership: Membership) {
         assert!(self.later.last().is_none_or(|(newest, _)| *newest < index), "configurations come in log order");
-        assert!(self.committed_index < index, "a committed configuration is never replaced in its place");
+        assert!(self.committed_index < index, "a new configuration must follow the committed one in the log");
         self.later.push((index, membership));
     }
 

@@ -420,7 +420,7 @@ impl Progress {
             // their way.
             self.next_index = self.sent_through.next();
         }
-        assert!(self.match_index < self.next_index, "what matched is not sent again");
+        assert!(self.match_index < self.next_index, "the next index must be above the match index");
     }
 
     fn conflicted(&mut self, prev_index: LogIndex, hint: ConflictHint, log: &LogView) -> ProgressDiagnosis {

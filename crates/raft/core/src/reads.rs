@@ -48,7 +48,7 @@ impl PendingReads {
 
     /// Round `number` begins while `index` is committed.
     pub(crate) fn begin(&mut self, number: ReadRound, index: LogIndex) {
-        assert!(self.rounds.back().is_none_or(|round| round.number < number), "rounds are numbered upwards");
+        assert!(self.rounds.back().is_none_or(|round| round.number < number), "read round numbers must increase");
         if !self.waiting.is_empty() {
             self.rounds.push_back(PendingReadRound { number, index, tickets: core::mem::take(&mut self.waiting) });
         }

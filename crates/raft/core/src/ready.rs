@@ -19,7 +19,7 @@ use crate::snapshot::SnapshotOffer;
 /// The parts may run in parallel, with two exceptions: [`sealed`](Self::sealed) messages wait for their receipt, and
 /// [`persist`](Self::persist) batches become durable in the order in which they were taken.
 #[derive(Debug, Default, PartialEq, Eq)]
-#[must_use = "effects that nobody performs are a member that went silent"]
+#[must_use = "the member makes no progress unless these effects are performed"]
 pub struct Ready {
     /// Messages to send now, in this order per receiver.
     pub messages: Vec<OutgoingMessage>,

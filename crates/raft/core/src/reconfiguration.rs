@@ -45,7 +45,7 @@ pub(crate) enum ChangePlan {
 
 /// The configuration that `change` produces from `current`, which is not joint.
 pub(crate) fn plan(current: &Membership, change: &MembershipChange) -> Result<ChangePlan, ChangeRefusal> {
-    assert!(!current.is_joint(), "one change at a time");
+    assert!(!current.is_joint(), "only one membership change may be in progress");
     match change {
         MembershipChange::AddLearner { node, incarnation, address } => {
             if address.as_ref().is_some_and(|address| address.len() > ADDRESS_BYTES_MAX) {

@@ -7,7 +7,7 @@ use blockraft_types::{GroupId, Message, NodeId, PersistNumber, PersistReceipt};
 /// Batches become durable in the order of their numbers, so receipts are cumulative: on each receipt, try all waiting
 /// messages.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[must_use = "someone waits for this message"]
+#[must_use = "this message must be sent once its write is durable"]
 pub struct SealedMessage {
     group: GroupId,
     number: PersistNumber,

@@ -440,7 +440,7 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
             InboxItem::Flushed(index) => Event::Flushed { index },
             InboxItem::Installed(anchor) => Event::Installed { anchor },
             InboxItem::Read(..) | InboxItem::Shutdown | InboxItem::Failed(_) => {
-                unreachable!("the turn takes these itself")
+                unreachable!("the driver loop handles these items itself")
             }
         };
         self.replica.step(event);

@@ -109,7 +109,7 @@ pub enum RecoveryRefusal {
         node: NodeId,
     },
     /// The configuration in force names the member with another data directory.
-    #[error("the members know node {node} with another data directory")]
+    #[error("the members have recorded a different data directory for node {node}")]
     OtherIncarnation {
         /// The member.
         node: NodeId,
@@ -136,7 +136,7 @@ pub enum RecoveryRefusal {
     },
     /// The remaining voters can elect a leader.
     #[error(
-        "recovery refused, nothing calls for it: without the nodes named as lost, the voters {} are a quorum still. If one of them can't \
+        "recovery refused, it isn't needed: without the nodes named as lost, the voters {} are a quorum still. If one of them can't \
          vote any more, since its disk lost something, name it as lost too",
         names(voters)
     )]

@@ -169,7 +169,7 @@ pub enum GateRefusal {
 
 /// Changes that the gate reports to the driver.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[must_use = "what the gate released waits until the driver hears of it"]
+#[must_use = "released entries stay blocked until the driver gets these changes"]
 pub struct GateChanges {
     /// Whether held entries may be admitted now.
     pub held: HeldChange,

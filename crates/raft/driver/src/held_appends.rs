@@ -77,7 +77,7 @@ impl HeldAppends {
 
     /// Adds an append behind the others.
     pub(crate) fn push(&mut self, from: NodeId, append: HeldAppend) {
-        assert!(!append.entries.is_empty(), "an append without entries has nothing to wait for");
+        assert!(!append.entries.is_empty(), "a held append must have entries");
         self.stream = Some(AppendStream { term: append.start.term, epoch: append.start.stream, from });
         self.bytes += body_bytes(&append.entries);
         self.queue.push_back(append);

@@ -72,7 +72,7 @@ pub enum NotProposed {
     Gate(#[source] GateRefusal),
     /// The proposal was in the log of a leader that lost the leadership before the commit, and another entry has
     /// replaced the proposal for good.
-    #[error("another leader's entry took its place")]
+    #[error("another leader's entry overwrote it")]
     Overwritten,
     /// This member is shutting down.
     #[error("this member is shutting down")]
@@ -85,7 +85,7 @@ impl NotProposed {
             ProposalRefusal::NotLeader { .. } => Self::NotLeader,
             ProposalRefusal::Transferring { to } => Self::Transferring { to },
             ProposalRefusal::Full => Self::Full,
-            _ => Self::Gate(GateRefusal::Never("the core refused it")),
+            _ => Self::Gate(GateRefusal::Never("the Raft core refused the proposal")),
         }
     }
 }

@@ -73,7 +73,7 @@ impl<W> PendingProposals<W> {
     }
 
     /// Entries were applied: returns the callers whose proposals are decided now.
-    #[must_use = "whoever waits has to be answered"]
+    #[must_use = "the waiting callers must get a response"]
     pub fn resolve<O>(&mut self, applied: Vec<(Position, O)>, leader: Option<NodeId>) -> Vec<SettledProposal<W, O>> {
         let mut settled = Vec::new();
         if self.open.len() == 0 {
@@ -113,7 +113,7 @@ impl<W> PendingProposals<W> {
     }
 
     /// Returns the callers whose deadline has come, with the answers.
-    #[must_use = "whoever waits has to be answered"]
+    #[must_use = "the waiting callers must get a response"]
     pub fn expire(&mut self, now: u64) -> Vec<(W, ProposeError)> {
         let due = |_, open: &PendingProposal<W>| open.deadline.is_some_and(|deadline| now >= deadline);
         let expired = self.open.extract((LogIndex(u64::MAX), Term(u64::MAX)), due).into_iter();
@@ -123,14 +123,14 @@ impl<W> PendingProposals<W> {
     /// A snapshot replaced all entries up to `through`: the outcome of proposals up to there is unknown on this member.
     ///
     /// Call `skip` before any later entry is applied.
-    #[must_use = "whoever waits has to be answered"]
+    #[must_use = "the waiting callers must get a response"]
     pub fn skip(&mut self, through: LogIndex) -> Vec<(W, ProposeError)> {
         let covered = self.open.extract((through, Term(u64::MAX)), |_, _| true).into_iter();
         covered.map(|open| (open.waiter, ProposeError::Unknown { reason: Unknown::LeadershipLost })).collect()
     }
 
     /// The driver stops: this member will not learn the outcome of the remaining proposals.
-    #[must_use = "whoever waits has to be answered"]
+    #[must_use = "the waiting callers must get a response"]
     pub fn stop(&mut self) -> Vec<(W, ProposeError)> {
         let open = self.open.drain_from((LogIndex::ZERO, Term(0)));
         open.map(|open| (open.waiter, ProposeError::Unknown { reason: Unknown::Stopped })).collect()

@@ -44,7 +44,7 @@ pub enum RestoreFailure {
     },
     /// The log has already dropped entries that the state machine lacks.
     #[error(
-        "the state machine stands at {applied}, but the log begins after {anchor}; \
+        "the state machine is at {applied}, but the log begins after {anchor}; \
          state that the state machine had confirmed as flushed is lost"
     )]
     Gap {
@@ -55,7 +55,7 @@ pub enum RestoreFailure {
     },
     /// The log has another entry at the state machine's position: log and state machine don't belong together.
     #[error(
-        "the state machine stands at {applied}, but the log has another entry there; \
+        "the state machine is at {applied}, but the log has another entry there; \
          a program that was installing a snapshot must call `reconcile` first"
     )]
     Conflict {

@@ -66,7 +66,7 @@ impl TransportOpener for Group {
     async fn open(self, binding: Binding) -> io::Result<Arc<dyn Transport>> {
         let found = binding.peer().node;
         if found != self.member {
-            let text = format!("member {found} got the place of member {}: use one id for both", self.member);
+            let text = format!("member {found} was given the transport of member {}: use one id for both", self.member);
             return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         }
         Ok(Arc::new(MemberTransport::open(self.claim, &binding)?))

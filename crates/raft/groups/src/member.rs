@@ -103,7 +103,7 @@ impl Transport for MemberTransport {
             let dial = state.members.get(group)?.dials.get(&peer)?;
             match state.hosts.get(&dial.address) {
                 None if dial.address.as_str() == state.own_address => Some("its address is this host's own".to_owned()),
-                None => Some("its address is no known host's: correct it, or call `Host::add_host`".to_owned()),
+                None => Some("its address belongs to no known host: correct it, or call `Host::add_host`".to_owned()),
                 Some(host) if state.links.contains_key(host) => dial.failure.clone(),
                 Some(host) => self.router.transport.connect_failure(*host),
             }
@@ -118,7 +118,9 @@ impl Transport for MemberTransport {
         let found = self.queues.connections.peers().into_iter().find(|(_, sender)| leads_there(sender));
         match found.and_then(|(status, _)| status.connected) {
             Some(Peer { node, incarnation, .. }) => Probe::Reached { node, incarnation },
-            None => Probe::Failed(ConnectFailure::Other("no member of the group is connected from there".to_owned())),
+            None => {
+                Probe::Failed(ConnectFailure::Other("no member of the group is connected from that address".to_owned()))
+            }
         }
     }
 

@@ -152,12 +152,12 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 return Err("another leader was elected");
             }
             () = self.silenced(leader, term, permit) => {
-                return Err("another leader was elected, and this one says nothing any more");
+                return Err("another leader was elected, and the previous one no longer responds");
             }
         };
         match response {
             Ok(response) => Ok(response.unwrap_or(ForwardResult::Unknown)),
-            Err(_) => Err("the leader did not answer in time"),
+            Err(_) => Err("the leader did not respond in time"),
         }
     }
 

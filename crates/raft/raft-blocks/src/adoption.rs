@@ -159,7 +159,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
                 return Ok(added);
             }
         }
-        Err(io::Error::other("too many deletes keep overtaking the adoption: repeat it once they have ended").into())
+        Err(io::Error::other("concurrent deletes keep interrupting the adoption: repeat it after they finish").into())
     }
 
     /// The blocks that aren't settled, and the mark for which that holds.

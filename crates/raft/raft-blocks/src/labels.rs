@@ -52,7 +52,7 @@ impl<B: Backend> Replica<B> {
         let has_own_label = record.label == label && !record.has_run_unrecognised && foreign.is_none();
         let has_outdated_mark = label.as_deref().is_some_and(|label| is_taken_over(label) != member.takes_over_store);
         self.tracker.write().attach(&member, record, label.as_deref());
-        self.member.set(member).map_err(|_| io::Error::other("the block store has a member already"))?;
+        self.member.set(member).map_err(|_| io::Error::other("the block store is already attached to a member"))?;
         if is_new || has_own_label && has_outdated_mark {
             return self.claim();
         }

@@ -172,7 +172,7 @@ impl<L: StateLogic, S: CidStore> App for BlocksWithState<L, S> {
     type Reply = StateReply<L::Reply>;
 
     /// Members call only [`apply_batch`](App::apply_batch). This passes the index 0, and panics if the store or the table fails.
-    #[expect(clippy::panic, reason = "after an error as a reply, the members would differ")]
+    #[expect(clippy::panic, reason = "returning the error as a reply would make the replicas diverge")]
     fn apply(&mut self, command: Self::Command) -> Self::Reply {
         match self.apply_batch(&mut [(LogIndex(0), command)].into_iter()).map(|mut replies| replies.pop()) {
             Ok(Some(reply)) => reply,

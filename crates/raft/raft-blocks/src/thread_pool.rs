@@ -37,10 +37,7 @@ impl StoreThreads {
         });
         let idle = self.idle.lock().pop();
         let sender = idle.map_or_else(|| self.start_thread(), Ok)?;
-        sender
-            .clone()
-            .send(ThreadJob { work, sender })
-            .map_err(|_| io::Error::other("a thread of the block store has ended"))
+        sender.clone().send(ThreadJob { work, sender }).map_err(|_| io::Error::other("a block store thread has exited"))
     }
 
     fn start_thread(self: &Arc<Self>) -> io::Result<mpsc::Sender<ThreadJob>> {

@@ -30,7 +30,7 @@ impl<B: Backend> Replica<B> {
     }
 
     /// For [`App::apply`](blockraft_raft::App::apply), which can't return an error.
-    #[expect(clippy::panic, reason = "after an error as a reply, the members would differ")]
+    #[expect(clippy::panic, reason = "returning the error as a reply would make the replicas diverge")]
     pub(crate) fn apply_one(self: &Arc<Self>, command: B::Command) -> bool {
         self.apply([command].into_iter()).unwrap_or_else(|error| panic!("{}", needs_restart(error))) == [true]
     }

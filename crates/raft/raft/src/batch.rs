@@ -52,7 +52,7 @@ pub(crate) fn encode<'a>(
         None => postcard::to_extend(&(FORMAT_1, id.node, id.boot, id.sequence), &mut body),
         Some(horizon) => postcard::to_extend(&(FORMAT_2, id.node, id.boot, id.sequence, horizon), &mut body),
     };
-    written.expect("numbers have an encoding");
+    written.expect("integers can always be encoded");
     for command in commands {
         body.extend_from_slice(&(command.len() as u32).to_le_bytes());
         body.extend_from_slice(command);

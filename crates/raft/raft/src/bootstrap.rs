@@ -62,7 +62,7 @@ impl BootstrapTask<'_> {
                     ));
                 }
                 BootstrapDecision::Join(node) if self.schema.awaits_types(node) => {
-                    format!("the types of member {node} haven't arrived")
+                    format!("the type schema of member {node} hasn't arrived")
                 }
                 BootstrapDecision::Join(node) => {
                     if let Some((_, InquiryResponse::Member { genesis }, announced)) = round.get(&node)
@@ -70,7 +70,7 @@ impl BootstrapTask<'_> {
                     {
                         return Ok((genesis, self.of_group(node, announced.as_ref())?));
                     }
-                    format!("the answer of member {node} can't be read")
+                    format!("the response of member {node} can't be decoded")
                 }
                 BootstrapDecision::AwaitAdmission => {
                     "the group exists: call `add_member` at one of its members".to_owned()
@@ -131,7 +131,8 @@ impl BootstrapTask<'_> {
                 }
                 Some(Message::Types(types)) => self.schema.check_peer(&types, from.node)?,
                 Some(Message::Answer { answer: InquiryResponse::IdUsed { next }, .. }) => {
-                    let advice = format!("ids only rise: start this member on an empty storage as {next} or higher");
+                    let advice =
+                        format!("member ids must increase: start this member on an empty storage as {next} or higher");
                     return Err(ErrorKind::Invalid.saying(advice));
                 }
                 Some(Message::Answer { round, answer: response }) if round == number => {
@@ -193,7 +194,7 @@ impl BootstrapTask<'_> {
     fn obstacles(&self, round: &BootstrapRound) -> String {
         let obstacle = |(node, address): (&NodeId, &PeerAddress)| match round.get(node) {
             None => (*node != self.own.node).then(|| {
-                format!("member {node} at {address} doesn't answer{}", cause_in_parentheses(self.transport, *node))
+                format!("member {node} at {address} doesn't respond{}", cause_in_parentheses(self.transport, *node))
             }),
             Some((_, InquiryResponse::Empty { listed }, ..)) if listed.is_empty() => {
                 Some(format!("member {node} may not bootstrap"))

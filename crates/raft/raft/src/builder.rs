@@ -310,7 +310,7 @@ impl<A: App> Builder<A> {
         let node = RaftNode::new(Arc::clone(&shared));
         let needs_no_peer =
             opened.identity.genesis.is_some() || has_backup || listed.len() == 1 && opened.files.blocks();
-        let reason = ErrorKind::Failed.saying("this member's task has panicked, or its runtime has ended");
+        let reason = ErrorKind::Failed.saying("this member's task has panicked, or its runtime has shut down");
         let mut notice = StopNotice { shared: Arc::clone(&shared), reason };
         let files = Arc::clone(&opened.files);
         spawn(Box::pin(async move {

@@ -152,12 +152,12 @@ impl Message {
     pub(crate) fn encode(&self) -> Bytes {
         frame::encode(FrameKind::Exchange, self, Vec::new())
             .map(Frame::into_contiguous)
-            .expect("every message is small")
+            .expect("messages fit into a frame")
     }
 
     pub(crate) fn encode_with(&self, announcement: &VersionAnnouncement) -> Bytes {
         let frame = frame::encode(FrameKind::Exchange, self, vec![announcement.encode().into()]);
-        frame.map(Frame::into_contiguous).expect("every message is small")
+        frame.map(Frame::into_contiguous).expect("messages fit into a frame")
     }
 
     pub(crate) fn decode(frame: Bytes) -> Option<Self> {

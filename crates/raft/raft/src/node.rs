@@ -141,7 +141,7 @@ impl<A: App> RaftNode<A> {
         let files = Arc::clone(&flusher.files);
         let flush = move |_: &dyn FileStore| {
             let anchor =
-                running.save(&flusher)?.ok_or_else(|| io::Error::other("the database has put its sync off"))?;
+                running.save(&flusher)?.ok_or_else(|| io::Error::other("the database has postponed its sync"))?;
             running.transfers.compaction_wanted.lock().replace(anchor.position.index);
             Ok(anchor.position.index)
         };

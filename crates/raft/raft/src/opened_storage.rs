@@ -221,7 +221,7 @@ impl<A: App> OpenedStorage<A> {
 
     /// Refuses the store of another group, before the storage records this one.
     fn check_store_for(&self, genesis: &Membership) -> Result<(), Error> {
-        let group = Some(group_name(genesis).map_err(failed("naming the group"))?);
+        let group = Some(group_name(genesis).map_err(failed("computing the group's name"))?);
         let member = NewMember { group, takes_over_store: self.takes_over_store, bootstraps_implicitly: false };
         let Some(objection) = self.objection_of_store(&member)? else { return Ok(()) };
         Err(ErrorKind::Invalid.saying(format_args!("{} can't join its group: {objection}", self.files)))

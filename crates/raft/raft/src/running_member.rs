@@ -169,7 +169,7 @@ impl<A: App> RunningMember<A> {
         timeout(self.request_timeout, response).await.map_err(|_| {
             let cause = cause_in_parentheses(self.transport.as_ref(), node);
             ErrorKind::Unavailable.saying(format_args!(
-                "member {node} is recorded at {address}, but doesn't answer{cause}: start it, under a new id if it has \
+                "member {node} is recorded at {address}, but doesn't respond{cause}: start it, with a new id if it has \
                  lost its data"
             ))
         })

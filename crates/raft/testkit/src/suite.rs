@@ -65,7 +65,7 @@ pub fn block_on(check: impl Future<Output = ()>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a test can start a runtime");
     runtime.block_on(async {
-        tokio::time::timeout(3 * TEST_TIMEOUT, check).await.expect("every call of the transport ends")
+        tokio::time::timeout(3 * TEST_TIMEOUT, check).await.expect("every transport call must return")
     });
 }
 
@@ -96,7 +96,7 @@ async fn replace_leader(fixture: Arc<dyn Fixture>, links: fn(NodeId, NodeId) -> 
     cluster.write(second, 10).await;
     cluster.write(third, 10).await;
     let stale = cluster.node(leader).read_stale(|texts| texts.all.len()).await.expect("the old leader runs");
-    assert!(stale <= cluster.written.len() - 2, "a command has crossed a cut link");
+    assert!(stale <= cluster.written.len() - 2, "a command was replicated across a network partition");
     cluster.wiring.lock().cut.clear();
     cluster.finish().await;
 }

@@ -103,7 +103,7 @@ impl Members for Ours {
     fn compact(&mut self) -> Result<()> {
         let through = self.members.iter().map(|member| member.raft.compactable_through()).min().unwrap_or_default();
         for member in &mut self.members {
-            let point = member.point(through).context("what was applied is in the log")?;
+            let point = member.point(through).context("the applied entry must be in the log")?;
             let dropped = member.offset(through);
             member.heads.drain(..dropped);
             member.bodies.drain(..dropped);

@@ -128,7 +128,7 @@ impl Environment {
             }
             Err(WriteError::Unknown { reason }) => {
                 // The node reports it this way if the leader responds with the outcomes of another entry.
-                if reason.starts_with("the leader's answer") {
+                if reason.starts_with("the leader's response") {
                     self.violation(Invariant::WritesAreTrue, reason.to_owned());
                 }
                 self.meet(CoveragePoint::Unknown);

@@ -175,7 +175,7 @@ fn a_response_with_the_outcome_of_another_command_is_a_violation() {
     let fails = |error| violation(|simulation, _| _ = simulation.env.end_of_write(Err(error)));
     let too_short = BatchOutcome::Committed { position: Position::ZERO, outcomes: Vec::new() }.of_command(0);
     let CommandOutcome::Unknown { reason } = too_short else { unreachable!("the response has no outcome") };
-    assert_eq!(fails(WriteError::Unknown { reason: "it is still under way" }), None);
+    assert_eq!(fails(WriteError::Unknown { reason: "the write is still in progress" }), None);
     assert_eq!(fails(WriteError::Unknown { reason }), Some(Invariant::WritesAreTrue));
     assert_eq!(fails(WriteError::RequestIdTaken { outcome: Outcome::Deleted }), Some(Invariant::WritesAreTrue));
 }

@@ -121,7 +121,7 @@ pub(crate) fn table(rows: &[Row]) -> String {
             let verdict = if goal <= value { "reaches" } else { "UNDER" };
             beside.push_str(&format!("  {verdict} {goal}"));
         }
-        writeln!(text, "{name:<width$}  {value:>10.2} {unit:<9}{beside}").expect("a string takes any text");
+        writeln!(text, "{name:<width$}  {value:>10.2} {unit:<9}{beside}").expect("writing to a String can't fail");
     }
     text
 }

@@ -31,7 +31,8 @@ pub(crate) fn table(rows: &[Row]) -> String {
         let result = if ended.failure.is_none() { "ok" } else { "FAILED" };
         let node = node_index + 1;
         let took = number_format::time(ended.took);
-        writeln!(text, "{scenario:<36} {client:<16} {node:<5} {took:>8}  {result}").expect("a string takes any text");
+        writeln!(text, "{scenario:<36} {client:<16} {node:<5} {took:>8}  {result}")
+            .expect("writing to a String can't fail");
     }
     text
 }

@@ -82,7 +82,7 @@ impl MembershipCosts {
         let mut line = |cells: [&str; 5]| {
             let [step, took, gap, refused, unknown] = cells;
             writeln!(text, "  {step:<44} {took:>8} {gap:>18} {refused:>8} {unknown:>8}")
-                .expect("a string takes any text");
+                .expect("writing to a String can't fail");
         };
         line(["step", "took", "longest write gap", "refused", "unknown"]);
         for (taken, Cost { longest_gap_ms, refused, unknown }) in self.costs() {

@@ -72,7 +72,7 @@ fn take(step: Step, membership_plan: &mut MembershipPlan, stage: &mut Stage) -> 
             ends(members, index, ROLLED_BACK, "is behind its own past")?;
             fs::remove_dir_all(members.data(index)).context("can't wipe a data directory")?;
             members.start(index)?;
-            ends(members, index, FAILED, "is no data directory")?;
+            ends(members, index, FAILED, "is not a data directory")?;
             let newcomer = stage.take_in()?;
             let members = &mut stage.members;
             changed(&members.blockraft(["members", "replace", &id(index), "--with", &id(newcomer), "--json"])?)?;

@@ -121,7 +121,7 @@ impl Outcome {
     pub(crate) fn render(&self) -> String {
         let mut text = String::new();
         let mut line =
-            |name: &str, value: String| writeln!(text, "  {name:<14} {value}").expect("a string takes any text");
+            |name: &str, value: String| writeln!(text, "  {name:<14} {value}").expect("writing to a String can't fail");
         let faults: Vec<String> = self.faults.iter().map(|(fault, count)| format!("{fault} {count}")).collect();
         line("faults", if faults.is_empty() { "none".to_owned() } else { faults.join(", ") });
         if let Some(verdict) = &self.verdict {

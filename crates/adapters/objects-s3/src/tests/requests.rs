@@ -77,7 +77,7 @@ async fn a_range_with_status_200_counts_if_it_is_the_right_range() {
     assert_eq!(tokio::join!(store.get_watched("x", 2..5, &progress), mock.respond(status, "234")).0.unwrap(), "234");
     assert!(moved.load(Ordering::Relaxed));
     assert!(tokio::join!(store.get("x", 2..5), mock.respond(status, "0123456789")).0.is_err());
-    for (status, advice) in [(status, "like an S3 server"), ("200 OK", "ignores the header Range")] {
+    for (status, advice) in [(status, "like an S3 server"), ("200 OK", "ignores the Range header")] {
         let (got, _) = tokio::join!(store.get("x", 1..4), async {
             mock.respond(status, "234").await;
             mock.respond("200 OK", "0123456789").await

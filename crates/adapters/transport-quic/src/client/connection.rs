@@ -114,7 +114,7 @@ impl ConnectError {
 #[non_exhaustive]
 pub enum RequestError {
     /// Header or body exceed the limits of the lane: a mistake of the caller.
-    #[error("a request of {header_bytes} and {body_bytes} bytes is over the limits")]
+    #[error("a request with {header_bytes} header bytes and {body_bytes} body bytes is over the limits")]
     TooLarge {
         /// Size of the header.
         header_bytes: usize,
@@ -129,7 +129,7 @@ pub enum RequestError {
     Busy,
     /// The request may have been carried out: the connection ended, or the node dropped the request, before an answer
     /// came.
-    #[error("the request was sent and not answered")]
+    #[error("the request was sent, but no response arrived")]
     Unknown,
 }
 

@@ -68,13 +68,13 @@ pub struct Responder {
 #[non_exhaustive]
 pub enum RespondError {
     /// The client has given up, or its connection ended.
-    #[error("the client is gone")]
+    #[error("the client cancelled the request or disconnected")]
     Gone,
     /// The client didn't read the answer in time.
     #[error("the client reads too slowly")]
     Slow,
     /// Header or body are over the limits of the lane.
-    #[error("an answer of {header_bytes} and {body_bytes} bytes is over the limits")]
+    #[error("a response with {header_bytes} header bytes and {body_bytes} body bytes is over the limits")]
     TooLarge {
         /// Size of the header.
         header_bytes: usize,

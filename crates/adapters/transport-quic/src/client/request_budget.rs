@@ -64,7 +64,7 @@ impl RequestBudget {
         let share = self.share(client);
         let charge = |bytes_max: u32| u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, bytes_max);
         let _waiting = WaitingRequest::new(&self.waiting);
-        let open = "nobody closes the room";
+        let open = "the request budget's semaphores are never closed";
         let of_client = Arc::clone(&share.budget).acquire_many_owned(charge(self.bytes_max / 2)).await.expect(open);
         let of_all = Arc::clone(&self.all).acquire_many_owned(charge(self.bytes_max)).await.expect(open);
         RequestPermit { share, _of_client: of_client, _of_all: of_all }

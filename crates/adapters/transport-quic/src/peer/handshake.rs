@@ -42,7 +42,7 @@ pub(crate) struct LaneConnection {
 pub(crate) enum DialError {
     #[error("looking up the address")]
     Lookup(#[source] std::io::Error),
-    #[error("the address has no host")]
+    #[error("the host name resolves to no address")]
     NoHost,
     #[error("the address can't be dialled")]
     Connect(#[from] ConnectError),
@@ -50,13 +50,13 @@ pub(crate) enum DialError {
     OtherIpVersion,
     #[error("the connection failed")]
     Connection(#[from] ConnectionError),
-    #[error("the peer closed it: {0}")]
+    #[error("the peer closed the connection: {0}")]
     RefusedByPeer(Refusal),
     #[error("we refused the peer: {0}")]
     RefusedByUs(Refusal),
     #[error("the process at the address has no identity yet")]
     NotAdmitted,
-    #[error("a later member has the address")]
+    #[error("the address now belongs to a newer member")]
     AddressReused,
     #[error("no answer in time")]
     TimedOut,

@@ -68,7 +68,7 @@ pub(crate) async fn carry(
         why = read_frames(&link, &mut pair.control.receive) => why,
         why = take_transfers(&bulk, &budget, limits) => why,
         why = control.closed() => why.to_string(),
-        () = link.ended() => "replaced, forgotten or closed here".to_owned(),
+        () = link.ended() => "this node replaced or closed the connection, or dropped the peer".to_owned(),
     };
     pair.close(Refusal::Replaced);
     why
@@ -85,7 +85,7 @@ async fn write_frames(link: &Connection<LinkRoute>, send: &mut SendStream) -> St
             return error.to_string();
         }
     }
-    "replaced, forgotten or closed here".to_owned()
+    "this node replaced or closed the connection, or dropped the peer".to_owned()
 }
 
 async fn read_frames(link: &Connection<LinkRoute>, receive: &mut RecvStream) -> String {
@@ -96,7 +96,7 @@ async fn read_frames(link: &Connection<LinkRoute>, receive: &mut RecvStream) -> 
         }
         let bytes = u32::from_be_bytes(length) as usize;
         if bytes > FRAME_BYTES_MAX {
-            return format!("a frame of {bytes} bytes");
+            return format!("a frame of {bytes} bytes is over the limit");
         }
         match read_bytes(receive, bytes).await {
             Ok(frame) => {

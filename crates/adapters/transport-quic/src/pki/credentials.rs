@@ -53,7 +53,7 @@ pub enum CredentialsError {
         found: Box<Subject>,
     },
     /// The certificate has expired by this machine's clock, and other nodes refuse it.
-    #[error("the certificate ended {days} days ago")]
+    #[error("the certificate expired {days} days ago")]
     Ended {
         /// Days since the end.
         days: u64,

@@ -120,7 +120,7 @@ enum MigrationError {
          `RedbLog` or `RocksLog`, or a function that opens the path that it is given"
     )]
     OtherLog,
-    #[error("the migration of the log failed and lost nothing: fix the cause, and start again")]
+    #[error("the log migration failed without losing data: fix the cause, and start again")]
     Copy(#[source] Cause),
     #[error("the log of group {group} has lost its end: keep the previous engine until the member has caught up")]
     LostTail { group: GroupId },

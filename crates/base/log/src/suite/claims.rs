@@ -48,8 +48,8 @@ fn a_group_is_made_once(directory: &dyn Directory) -> Result<(), String> {
     let mut model = ModelLog::born(3, store.as_mut())?;
     model.fill(store.as_mut(), 1, 2)?;
     match store.create_group(model.group, model.anchor) {
-        Err(CreateGroupError::Exists { group }) => same("the group named", &group, &model.group)?,
-        other => return Err(format!("making a group twice gave {other:?}")),
+        Err(CreateGroupError::Exists { group }) => same("the group in the error", &group, &model.group)?,
+        other => return Err(format!("creating a group twice gave {other:?}")),
     }
     model.check(store.as_ref())
 }
@@ -62,7 +62,7 @@ fn a_group_that_is_not_here_is_named(directory: &dyn Directory) -> Result<(), St
     let fits = filled(&mut here.clone(), 1);
     let foreign = filled(&mut other_model, 1);
     match store.persist(vec![fits, foreign]) {
-        Err(PersistError::UnknownGroup { group }) => same("the group named", &group, &other_model.group)?,
+        Err(PersistError::UnknownGroup { group }) => same("the group in the error", &group, &other_model.group)?,
         other => return Err(format!("persisting for an unknown group gave {other:?}")),
     }
     match store.compact(other_model.group, LogIndex::ZERO) {
@@ -338,7 +338,7 @@ fn a_compaction_moves_the_anchor(directory: &dyn Directory) -> Result<(), String
         model.check(store.as_ref())?;
     }
     match store.compact(model.group, LogIndex(19)) {
-        Err(CompactError::BeyondEnd { last, .. }) => same("the end named", &last, &model.last().position)?,
+        Err(CompactError::BeyondEnd { last, .. }) => same("the log end in the error", &last, &model.last().position)?,
         other => return Err(format!("compacting beyond the end gave {other:?}")),
     }
     model.fill(store.as_mut(), 6, 2)?;
@@ -400,7 +400,7 @@ fn reads_are_bounded_and_never_empty_handed(directory: &dyn Directory) -> Result
     }
     match store.reader().entries(model.group, LogIndex::ZERO, LogIndex(1), 1) {
         Err(ReadError::Compacted { .. }) => Ok(()),
-        other => Err(format!("reading the place before the first entry gave {other:?}")),
+        other => Err(format!("reading the index before the first entry gave {other:?}")),
     }
 }
 
@@ -535,5 +535,5 @@ fn refused<T: std::fmt::Debug>(what: &str, verdict: Result<T, PersistError>, exp
         },
         _ => "none",
     };
-    if name == expected { Ok(()) } else { Err(format!("{what} gave {verdict:?}, expected the misfit {expected}")) }
+    if name == expected { Ok(()) } else { Err(format!("{what} gave {verdict:?}, expected Misfit::{expected}")) }
 }

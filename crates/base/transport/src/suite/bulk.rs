@@ -98,7 +98,7 @@ pub async fn an_unread_bulk_lane_is_bounded_and_delays_no_frame(fixture: &impl F
         }
     };
     let alongside = race(flood, frames).await;
-    assert!(alongside.is_none(), "transfers that nobody takes neither waited nor were refused");
+    assert!(alongside.is_none(), "unread transfers caused no backpressure: sends neither waited nor failed");
     let bound = fixture.bulk_unread_bytes_max();
     assert!(received_bytes.load(Ordering::Relaxed) <= bound, "more than {bound} unread bytes were received");
     recovers(fixture, &one, &two).await;
@@ -153,7 +153,7 @@ pub async fn a_dropped_transfer_arrives_whole_or_never_and_gives_its_credit_back
     ];
     all(tasks).await;
     let status = two.transport.peers();
-    assert!(status.iter().all(|status| status.bulk_bytes_in_flight == 0), "credit is missing");
+    assert!(status.iter().all(|status| status.bulk_bytes_in_flight == 0), "bulk credit was not returned");
 }
 
 type BoxFuture<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;

@@ -72,7 +72,7 @@ pub async fn a_full_queue_drops_and_what_it_took_arrives_in_order(fixture: &impl
             Ok(()) => taken += 1,
             Err(error) => break error,
         }
-        assert!(taken < FLOOD_FRAMES_MAX, "the control queue has no bound");
+        assert!(taken < FLOOD_FRAMES_MAX, "the control queue has no limit");
     };
     assert_eq!(full, SendError::QueueFull { peer: NodeId(1) });
     for number in 0..taken {

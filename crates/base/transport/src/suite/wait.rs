@@ -40,7 +40,7 @@ pub(crate) async fn next(fixture: &impl Fixture, at: &Started) -> Incoming {
 
 /// Sends a frame, giving a full queue time to drain.
 pub(crate) async fn send(fixture: &impl Fixture, from: &Started, to: NodeId, frame: Bytes) {
-    within(fixture, "the queue has room", async {
+    within(fixture, "the queue has capacity", async {
         while let Err(error) = from.transport.send(to, frame.clone()) {
             assert_eq!(error, SendError::QueueFull { peer: to });
             fixture.sleep(Duration::from_millis(1)).await;

@@ -168,7 +168,7 @@ pub enum DecodeError {
         bytes: u64,
     },
     /// The lengths in the header don't add up to the length of the bodies.
-    #[error("the bodies of the {kind} frame have other lengths than its header says")]
+    #[error("the bodies of the {kind} frame don't have the lengths that its header declares")]
     Bodies {
         /// The kind of the frame.
         kind: FrameKind,

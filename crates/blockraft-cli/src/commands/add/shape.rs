@@ -87,7 +87,7 @@ impl ShapeArguments {
             return Err(CommandError::usage("a CIDv0 is always sha2-256").hint("use --cid-version 1"));
         }
         if matches!((self.mtime, self.mtime_nsecs), (Some((_, 1..)), Some(_))) {
-            return Err(CommandError::usage("--mtime has a part of a second already").hint("leave --mtime-nsecs out"));
+            return Err(CommandError::usage("--mtime already has a fractional part").hint("leave --mtime-nsecs out"));
         }
         let modified =
             self.mtime.map(|(seconds, part)| UnixFsTime { seconds, nanoseconds: self.mtime_nsecs.unwrap_or(part) });

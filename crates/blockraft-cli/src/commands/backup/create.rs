@@ -56,7 +56,7 @@ pub(super) async fn run(
     }
     if backup.formation.is_none() {
         output.warn(
-            "the backup is complete, but has no formation (bootstrap id) because the cluster did not accept a \
+            "the backup is complete, but has no bootstrap id (`formation`) because the cluster did not accept a \
              write; see `blockraft status`",
         );
     }

@@ -98,7 +98,7 @@ pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Resul
         let has_restore = clusters.iter().zip(clusters.iter().skip(1)).any(|(one, next)| one.0 == next.0);
         if has_restore && matches!(repository.find(None).await, Err(BackupError::Ambiguous)) {
             output.warn(
-                "the backups from before a restore aren't one history with the later ones, so the last of them never \
+                "backups from before and after a restore are separate histories, so the last earlier ones never \
                  expire; find them with `backup ls`, and remove them with --remove",
             );
         } else if has_restore && !across_restores {

@@ -169,13 +169,13 @@ async fn new_node(
         && backup.id < newest.id
     {
         output.warn(format_args!(
-            "the folder has a later state, which `bucket adopt` removes: to keep its writes, repeat the takeover into \
-             another folder with --id {}",
+            "the prefix has a later state, which `bucket adopt` removes: to keep its writes, repeat the takeover into \
+             another prefix with --id {}",
             newest.id
         ));
     }
     if let Some(dir) = abandoned_prefix {
-        output.warn(format_args!("an earlier attempt has left {dir}: delete that folder unless a cluster uses it"));
+        output.warn(format_args!("an earlier attempt left {dir}: delete that prefix unless a cluster uses it"));
     }
     let data_dir = dir.display().to_string();
     let client_dir = dir.join("client").display().to_string();

@@ -87,7 +87,7 @@ impl TargetArgument {
             // The backups can be read without this hint.
             for (name, id) in repository.cluster_prefixes().await.unwrap_or_default() {
                 let prefix = self.below(&name);
-                output.warn(format_args!("{prefix} has checkpoints up to {id}; name that folder to use them"));
+                output.warn(format_args!("{prefix} has checkpoints up to {id}; specify that prefix to use them"));
             }
             return Ok(self);
         };
@@ -200,7 +200,7 @@ impl TargetArgument {
                     .hint("only the client `admin` may make backups; pass its credentials directory with --client"),
                 Some(cause) => CommandError { exit: of_dag(cause), ..failure },
                 None => failure.hint(
-                    "a lost block is skipped only if all members answer: check `blockraft status`, and start or \
+                    "a lost block is skipped only if all members respond: check `blockraft status`, and start or \
                     remove the members that are down",
                 ),
             },
@@ -219,7 +219,7 @@ impl TargetArgument {
                 let line = |(name, id): &(String, String)| format!("\n  {}  {id}", self.below(name));
                 let lines: String = prefixes.iter().map(line).collect();
                 failure.hint(format!(
-                    "the folders, each with its newest checkpoint, whose id begins with the time in UTC:{lines}"
+                    "the prefixes, each with its newest checkpoint, whose id begins with the time in UTC:{lines}"
                 ))
             }
             BackupError::Locked { .. } => {

@@ -33,14 +33,14 @@ impl fmt::Display for Bottleneck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Client => {
-                f.write_str("what is outside of the nodes: the network, or this machine's processor and its queue")
+                f.write_str("work outside the nodes: the network, or this machine's processor and its queue")
             }
             Self::Hash => f.write_str("hashing at the nodes: more cores, or cores with SHA instructions, would help"),
             Self::Capacity => f.write_str("waiting for other puts: fewer --clients would be as fast"),
             Self::BlockDisk(node) => write!(f, "the disk of node {node}, which writes the blocks"),
             Self::LogDisk(node) => write!(f, "the disk of node {node}, which writes the log"),
-            Self::Copies => f.write_str("the bytes' way to the other nodes: the network, or the nodes' processors"),
-            Self::Entry => f.write_str("agreement between the nodes: the network, or their processors"),
+            Self::Copies => f.write_str("block replication: the network, or the nodes' processors"),
+            Self::Entry => f.write_str("consensus between the nodes: the network, or their processors"),
         }
     }
 }

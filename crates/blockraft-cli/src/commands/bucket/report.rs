@@ -15,7 +15,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
     if status.phase == BucketPhase::None {
         return match status.folder.as_str() {
             "" => "the cluster has no bucket".to_owned(),
-            prefix => format!("the cluster has no bucket; its last folder was {}", escaped(prefix)),
+            prefix => format!("the cluster has no bucket; its last prefix was {}", escaped(prefix)),
         };
     }
     let mut lines = vec![
@@ -32,7 +32,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
     lines.extend(status.members.iter().map(|member| row(&format!("node {}", member.node), &readiness(status, member))));
     lines.push(format!("\nat node {node}, since its start:"));
     lines.push(row("local", &local(status)));
-    lines.extend(status.paces_puts.then(|| row("puts", "wait until uploads make room")));
+    lines.extend(status.paces_puts.then(|| row("puts", "wait until uploads free up space")));
     lines.push(row("reads", &reads(&status.traffic)));
     lines.push(row("requests", &requests(&status.traffic)));
     lines.join("\n")

@@ -140,7 +140,7 @@ impl BucketWork {
                 let lacking: Vec<_> = lacking.map(|member| format!("node {}", member.node)).collect();
                 match lacking.is_empty() {
                     true => "every member has all blocks".to_owned(),
-                    false => format!("blocks have yet to come back to {}", lacking.join(", ")),
+                    false => format!("blocks still have to be downloaded to {}", lacking.join(", ")),
                 }
             }
         }
@@ -163,7 +163,7 @@ impl BucketWork {
     }
 
     fn goes_on(self) -> String {
-        format!("the {} goes on in the cluster; see `blockraft bucket status`", self.name())
+        format!("the {} continues in the cluster; see `blockraft bucket status`", self.name())
     }
 }
 

@@ -154,8 +154,8 @@ pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> Comma
                 .hint("replace it with --force")
         }
         RestoreError::OtherKind { path } => {
-            CommandError::failed(attempt(path), &io::Error::other("another kind of entry is there"))
-                .hint("name another place with --output, or move the entry away")
+            CommandError::failed(attempt(path), &io::Error::other("an entry of another type exists there"))
+                .hint("specify another path with --output, or move the entry away")
         }
         _ => failure,
     }

@@ -102,7 +102,7 @@ impl CatalogComparisonResult {
         for node in nodes {
             let details = match self.read(*node) {
                 Ok((digest, None)) => format!("digest {digest}"),
-                Ok((digest, Some(faults))) => format!("digest {digest}, faults in the recount: {faults}"),
+                Ok((digest, Some(faults))) => format!("digest {digest}, errors in the recount: {faults}"),
                 Err(cause) => cause,
             };
             output.remark(format_args!("catalog of node {node}: {} ({details})", self.state(*node)));
@@ -134,14 +134,14 @@ impl CatalogComparisonResult {
         let audit = self.audit.as_ref().map_err(ToString::to_string)?;
         let cause = match audit.members.iter().find(|(member, _)| *member == node).map(|(_, finding)| *finding) {
             Some(AuditFinding::Read { faults: None, .. }) if self.scope == AuditScope::Holds => {
-                "another comparison took the place of the recount; scrub again"
+                "another comparison interrupted the recount; scrub again"
             }
             Some(AuditFinding::Read { digest, faults }) => {
                 return Ok((format!("{:032x}", u128::from_be_bytes(digest)), faults));
             }
             Some(AuditFinding::Missed) => "it was restarted or took a snapshot meanwhile; scrub again",
-            Some(AuditFinding::Unreadable) => "it can't read its catalog; see its trace",
-            _ => "it is away or far behind; scrub again once it has caught up",
+            Some(AuditFinding::Unreadable) => "it can't read its catalog; see its log output",
+            _ => "it is down or far behind; scrub again once it has caught up",
         };
         Err(cause.to_owned())
     }

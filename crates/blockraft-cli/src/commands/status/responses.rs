@@ -90,7 +90,7 @@ fn update_statuses(nodes: &mut [QueriedMember], seen: &ClusterObservations) {
     }
 }
 
-/// Whether a member has a block of which it gets no good copy.
+/// Whether a member has a block of which it finds no good copy.
 pub(crate) async fn has_lost_blocks(client: &Client) -> bool {
     let seen = reports(client, &client.status_all().await).await;
     seen.members.iter().filter_map(|it| it.report.as_ref().ok()?.health).any(|health| health.unrepairable > 0)

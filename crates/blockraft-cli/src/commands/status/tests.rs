@@ -36,7 +36,7 @@ fn a_node_that_lost_the_end_of_its_log_is_said_to_give_no_vote() {
     assert_eq!(remarks(&well, &NodeNames::default()), [""; 0]);
     let lost = GroupStatus { lost_tail: Some(LostTail { term: Term(4), index: LogIndex(37) }), ..follower() };
     let said = remarks(&lost, &NodeNames::default());
-    assert!(said[0].contains("gives no vote") && said[0].contains("entry 37"), "{said:?}");
+    assert!(said[0].contains("does not vote") && said[0].contains("entry 37"), "{said:?}");
 
     let member = MemberAddress { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap() };
     assert_eq!(object(&member, &Ok(node(well)), 40)["lost_tail"], json!(null));

@@ -48,7 +48,7 @@ fn unmet_condition(responses: impl IntoIterator<Item = (NodeId, Option<ReportedL
     let mut agreed = None;
     for (node, known) in responses {
         let Some((leader, term)) = known else {
-            return Some(format!("node {node} doesn't answer"));
+            return Some(format!("node {node} doesn't respond"));
         };
         let Some(leader) = leader else {
             return Some(format!("node {node} knows no leader"));

@@ -77,7 +77,7 @@ fn a_bad_line_fails_alone() {
         let found: Vec<_> = pins.iter().map(|pin| (pin.line, pin.flaw.is_some())).collect();
         assert_eq!(found, [(Some(1), true), (Some(2), false)], "{bad:.50}");
     }
-    assert!(pins(r#"[{"cid":"a"},"#)[1].flaw.as_ref().unwrap().contains("breaks off"));
+    assert!(pins(r#"[{"cid":"a"},"#)[1].flaw.as_ref().unwrap().contains("is truncated"));
     for other in ["", "text", r#"{"cid":"a","peer_map":{}}"#] {
         assert!(list(other.as_bytes(), "reading").unwrap_err().message.contains("no pins"));
     }

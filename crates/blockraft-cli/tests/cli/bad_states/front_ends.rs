@@ -144,7 +144,7 @@ pub(super) fn assert_consequences(cluster: &Cluster, verdict: &Verdict, unready:
 
     if verdict.tolerates > 0 {
         cluster.done("members can-stop 1 --wait 60");
-    } else if ["this cluster was replaced", "gets no good copy"].iter().any(|shared| verdict.detail.contains(shared)) {
+    } else if ["this cluster was replaced", "finds no good copy"].iter().any(|shared| verdict.detail.contains(shared)) {
         let allowed = cluster.done("members can-stop 1 --wait 60");
         assert!(allowed.text().contains("makes nothing worse"), "{}", allowed.text());
     } else {

@@ -17,7 +17,7 @@ pub enum BackupError {
     #[error(transparent)]
     Store(#[from] ObjectError),
     /// A temporary file failed.
-    #[error("using a temporary file; set TMPDIR to a folder with free space")]
+    #[error("using a temporary file; set TMPDIR to a directory with free space")]
     Temporary(#[from] io::Error),
     /// The source failed.
     #[error("reading the cluster")]
@@ -38,7 +38,7 @@ pub enum BackupError {
         id: String,
     },
     /// Every backup and restore point is later than the wanted time.
-    #[error("no backup or restore point is so old; the oldest is {oldest}, whose id begins with its time in UTC")]
+    #[error("no backup or restore point is that old; the oldest is {oldest}, whose id begins with its time in UTC")]
     TooEarly {
         /// The id of the oldest.
         oldest: String,
@@ -83,7 +83,7 @@ pub enum BackupError {
         key: String,
     },
     /// The store holds the packs and checkpoints of a cluster.
-    #[error("this is the bucket of a cluster, which only that cluster may change: keep backups in another place")]
+    #[error("this is the bucket of a cluster, which only that cluster may change: keep backups in another location")]
     BucketOfCluster,
     /// The store holds no backups, but the checkpoints of several clusters or attachments.
     #[error("several cluster prefixes have checkpoints: specify one prefix")]
@@ -112,7 +112,7 @@ pub enum BackupError {
         key: String,
     },
     /// A task panicked, or the runtime is shutting down.
-    #[error("a task ended early")]
+    #[error("a background task exited early")]
     Task(#[from] tokio::task::JoinError),
     /// The catalog of a backup is stored correctly, but a restore rejects its content.
     #[error("backup {id} can't be restored, because it was made from an inconsistent catalog")]

@@ -143,5 +143,5 @@ fn a_section_is_not_taken_for_a_mistyped_key() {
 #[test]
 fn a_url_in_the_place_of_a_key_is_not_quoted() {
     let error = load("swarm_fetch = true\n[\"https://me:hidden@a.test\"]", &[]).unwrap_err();
-    assert!(error.contains("line 2: the key is no setting") && !error.contains("hidden"), "{error}");
+    assert!(error.contains("line 2: the key is not a setting") && !error.contains("hidden"), "{error}");
 }

@@ -218,7 +218,7 @@ impl Recounter<'_> {
             orphans += u64::from(share.referrers() == 0);
             if share.far > 0 {
                 let far = this.scan.below(&this.scan.keys.referrers_of(&dag_node), &mut |_, _| Ok(()))?;
-                this.compare(share.far, far, format_args!("the further referrers of block {multihash}"));
+                this.compare(share.far, far, format_args!("the additional referrers of block {multihash}"));
             }
             if !share.is_held() {
                 return Ok(());
@@ -330,7 +330,9 @@ impl Recounter<'_> {
             Ok(())
         })?;
         self.compare(recorded, counted, format_args!("the blocks with charges"));
-        usage.keys().for_each(|owner| self.fault(format_args!("{owner} has pins or uploads, but is no owner")));
+        usage
+            .keys()
+            .for_each(|owner| self.fault(format_args!("{owner} has pins or uploads, but is not a known owner")));
         Ok(())
     }
 

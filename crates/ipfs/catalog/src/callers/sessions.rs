@@ -200,8 +200,9 @@ impl<'a> SessionsRun<'a> {
         let touched = changed.iter().filter_map(|(id, session)| Some((id, session.as_ref()?)));
         let candidates = kept.chain(touched).filter(|(_, session)| may_expire(session));
         let least = candidates.min_by_key(|(id, session)| (session.last_used, **id));
-        let (id, outcomes) =
-            least.map(|(id, session)| (*id, session.settled.len())).expect("what is over a bound is there");
+        let (id, outcomes) = least
+            .map(|(id, session)| (*id, session.settled.len()))
+            .expect("a session can expire when a limit is exceeded");
         self.changed.sessions.insert(id, None);
         self.changed.outcomes -= outcomes;
         self.count -= 1;

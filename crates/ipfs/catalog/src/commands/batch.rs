@@ -233,7 +233,7 @@ impl BatchBuilder {
     #[must_use]
     pub fn finish(self) -> Bytes {
         let count = self.commands as u32; // at most COMMANDS_MAX
-        let count = postcard::to_vec(&count).expect("postcard writes any number");
+        let count = postcard::to_vec(&count).expect("postcard can serialize any integer");
         let mut bytes = Vec::with_capacity(self.encoded_bytes());
         bytes.push(BATCH_VERSION);
         bytes.extend_from_slice(&count);
@@ -246,7 +246,7 @@ impl BatchBuilder {
 }
 
 fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    postcard::to_extend(value, bytes).expect("a request has no value that postcard refuses");
+    postcard::to_extend(value, bytes).expect("postcard can serialize any request");
 }
 
 /// Encodes one batch.

@@ -60,7 +60,7 @@ pub enum ApplyError {
         applied: Position,
     },
     /// The entry continues another log than the log applied so far.
-    #[error("entry {position} continues another log than the one applied so far")]
+    #[error("entry {position} belongs to a different log than the entries applied so far")]
     Chain {
         /// The position of the entry.
         position: Position,
@@ -90,7 +90,7 @@ pub enum ApplyError {
         source: RowError,
     },
     /// The entries could not be written.
-    #[error("writing what entries up to {position} changed")]
+    #[error("writing the changes of the entries up to {position}")]
     Write {
         /// The last entry of the call.
         position: Position,

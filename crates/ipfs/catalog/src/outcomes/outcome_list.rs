@@ -32,7 +32,7 @@ impl AnyOutcome {
             Self::Dag(outcome) => WireOutcome::Graph(*outcome),
         };
         let outcomes: Vec<WireOutcome> = outcomes.iter().map(outcome).collect();
-        postcard::to_vec(&(DAG_VERSION, outcomes)).expect("an outcome has no value that postcard refuses").into()
+        postcard::to_vec(&(DAG_VERSION, outcomes)).expect("postcard can serialize any outcome").into()
     }
 
     /// Decodes the output of [`encode_list`](Self::encode_list) for the entry at `position`.

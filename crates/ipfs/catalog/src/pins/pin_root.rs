@@ -31,7 +31,7 @@ impl PinRoot {
             IdentityPlaceholder::of(cid)
                 .map(|IdentityPlaceholder { block, codec, .. }| DagNodeId { multihash: *block.multihash(), codec })
         };
-        Self::of(cid).or_else(|| placeholder().map(Self::any)).expect("a CID names a block, or has the bytes itself")
+        Self::of(cid).or_else(|| placeholder().map(Self::any)).expect("a CID names a block or is an identity CID")
     }
 
     /// Whether the root is the [`IdentityPlaceholder`] of an identity CID.

@@ -58,12 +58,12 @@ impl Label {
     /// [`MFS_REFERENCE`] as a label.
     #[must_use]
     pub fn mfs_reference() -> Self {
-        Self::new(MFS_REFERENCE).expect("the name is short")
+        Self::new(MFS_REFERENCE).expect("the name fits into a label")
     }
 
     /// [`MFS_PIN`] as a label.
     #[must_use]
     pub fn mfs_pin() -> Self {
-        Self::new(MFS_PIN).expect("the name is short")
+        Self::new(MFS_PIN).expect("the name fits into a label")
     }
 }

@@ -73,7 +73,7 @@ pub fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
 /// # Panics
 /// The record is too long.
 pub fn cid_of(record: &impl Serialize) -> Cid {
-    ReferenceTarget::of_record(record).expect("heads, parts and the stances of all keys fit into a record").0
+    ReferenceTarget::of_record(record).expect("every settings record is within the size limit").0
 }
 
 /// The longest value in bytes.

@@ -75,7 +75,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 pub(crate) fn encode_as<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
     let mut record = Vec::with_capacity(USUAL_BYTES);
     record.push(version);
-    postcard::to_extend(value, &mut record).expect("a record has no value that postcard refuses");
+    postcard::to_extend(value, &mut record).expect("postcard can serialize any record");
     record
 }
 

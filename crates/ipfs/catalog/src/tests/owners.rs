@@ -502,7 +502,9 @@ fn commands_and_records_of_uploads_are_written_as_ever() {
 
 #[test]
 fn a_recount_finds_wrong_usage() {
-    for fault in ["the usage of a", "the usage of b", "but is no owner", "the blocks with charges", "as an upload"] {
+    for fault in
+        ["the usage of a", "the usage of b", "but is not a known owner", "the blocks with charges", "as an upload"]
+    {
         let mut fixture = Fixture::new();
         fixture.add("a", request(node(1), ""));
         fixture.ask(charge("b", &[4]));
@@ -514,7 +516,7 @@ fn a_recount_finds_wrong_usage() {
         let change = match fault {
             "the usage of a" => Change::Set { key, value: encode(&OwnerRecord::default()) },
             "the usage of b" => Change::Set { key: BlockCharges::key(keys, &name(4)), value: unpaid },
-            "but is no owner" => Change::Remove { key },
+            "but is not a known owner" => Change::Remove { key },
             "the blocks with charges" => Change::Remove { key: keys.ledger(CHARGED_BLOCKS) },
             _ => Change::Set { key: BlockCharges::key(keys, &name(1)), value: unpaid },
         };

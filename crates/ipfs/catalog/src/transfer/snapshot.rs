@@ -263,7 +263,7 @@ pub enum SnapshotImportError {
     #[error("the snapshot is missing gradual pin records")]
     PinTotals,
     /// A bond can't be decoded.
-    #[error("reading what a snapshot says of the links and pins of block {multihash}")]
+    #[error("reading a snapshot's link and pin records for block {multihash}")]
     BlockRefs {
         /// The block.
         multihash: Multihash,

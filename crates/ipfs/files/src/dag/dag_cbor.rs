@@ -206,7 +206,7 @@ impl<'a> CborReader<'a> {
         let at = self.at;
         match self.head()? {
             ItemHeader { major: 3, number, .. } => Ok(ValueEvent::Name(self.text(number)?)),
-            _ => Err(DecodeValueError::Forbidden { at, found: "a map's name that isn't text" }),
+            _ => Err(DecodeValueError::Forbidden { at, found: "a map key that isn't a string" }),
         }
     }
 

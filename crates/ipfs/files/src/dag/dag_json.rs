@@ -50,16 +50,16 @@ pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
             Value::Integer(number) if !INTEGERS.contains(number) => {
                 return Err(EncodeValueError::IntegerRange { number: *number });
             }
-            Value::Integer(number) => write!(text, "{number}").expect("a string takes any text"),
+            Value::Integer(number) => write!(text, "{number}").expect("writing to a String can't fail"),
             Value::Float(number) if !number.is_finite() => return Err(EncodeValueError::NotFinite),
             Value::Float(number) => push_float(&mut text, *number),
             Value::Text(value) => push_text(&mut text, value),
             Value::Bytes(bytes) => {
                 write!(text, r#"{{"/":{{"bytes":"{}"}}}}"#, Base::Base64.encode(bytes))
-                    .expect("a string takes any text");
+                    .expect("writing to a String can't fail");
             }
-            Value::Link(cid) => write!(text, r#"{{"/":"{cid}"}}"#).expect("a string takes any text"),
-            Value::ForeignLink(cid) => write!(text, r#"{{"/":"{cid}"}}"#).expect("a string takes any text"),
+            Value::Link(cid) => write!(text, r#"{{"/":"{cid}"}}"#).expect("writing to a String can't fail"),
+            Value::ForeignLink(cid) => write!(text, r#"{{"/":"{cid}"}}"#).expect("writing to a String can't fail"),
             Value::List(list) => {
                 text.push('[');
                 open.push(OutputPiece::Text("]"));
@@ -113,7 +113,7 @@ fn push_text(text: &mut String, value: &str) {
             '\n' => text.push_str("\\n"),
             '\u{c}' => text.push_str("\\f"),
             '\r' => text.push_str("\\r"),
-            '\0'..' ' => write!(text, "\\u{:04x}", u32::from(character)).expect("a string takes any text"),
+            '\0'..' ' => write!(text, "\\u{:04x}", u32::from(character)).expect("writing to a String can't fail"),
             _ => text.push(character),
         }
     }
@@ -142,7 +142,7 @@ fn push_float(text: &mut String, number: f64) {
         Err(_) if exponent > -7 => write!(text, "0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1)),
         _ => write!(text, "{mantissa}e{exponent:+}"),
     }
-    .expect("a string takes any text");
+    .expect("writing to a String can't fail");
 }
 
 /// Reads a block piece by piece.
@@ -422,7 +422,7 @@ impl<'a> EventReader<'a> for JsonReader<'a> {
             if open == OpenJsonContainer::Map {
                 self.peek();
                 let name = self.text()?;
-                self.expect(b':', "a colon behind the name")?;
+                self.expect(b':', "a colon after the key")?;
                 self.next = ExpectedToken::Value;
                 return Ok(Some(ValueEvent::Name(name)));
             }

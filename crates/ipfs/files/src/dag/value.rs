@@ -124,7 +124,7 @@ pub enum DecodeValueError {
         at: usize,
     },
     /// A name that a map has already.
-    #[error("a map has the name {name:?} twice")]
+    #[error("a map has the key {name:?} twice")]
     RepeatedName {
         /// The name.
         name: String,
@@ -142,7 +142,7 @@ pub enum DecodeValueError {
 #[non_exhaustive]
 pub enum EncodeValueError {
     /// Not a number, or infinite.
-    #[error("NaN and infinite numbers have no form in IPLD")]
+    #[error("NaN and infinity can't be represented in IPLD")]
     NotFinite,
     /// A whole number outside of -2^64 to 2^64 - 1.
     #[error("the whole number {number} is outside of -2^64 to 2^64 - 1")]
@@ -312,7 +312,7 @@ pub(crate) fn build<'a>(mut events: impl EventReader<'a>) -> Result<Value, Decod
                 }
                 continue;
             }
-            ValueEvent::Ends => match open.pop().expect("readers end what began, and nothing else") {
+            ValueEvent::Ends => match open.pop().expect("an end event follows its begin event") {
                 PartialContainer::List(mut list) => {
                     list.shrink_to_fit();
                     Value::List(list)

@@ -171,7 +171,7 @@ impl FileCache {
 }
 
 fn read(path: &Path) -> io::Result<HashMap<Bytes, CacheRecord>> {
-    let foreign = || io::Error::new(io::ErrorKind::InvalidData, "the file is no cache of added files");
+    let foreign = || io::Error::new(io::ErrorKind::InvalidData, "the file is not a cache of added files");
     let mut file = File::options().read(true).append(true).create(true).open(path)?;
     if !file.metadata()?.is_file() {
         return Err(foreign());

@@ -61,13 +61,13 @@ pub struct RestoreSummary {
 #[non_exhaustive]
 pub enum RestoreError {
     /// A file or link is at the target, and is to be kept.
-    #[error("something of that name is there already")]
+    #[error("an entry with that name already exists")]
     FileExists,
     /// A folder is at the target.
-    #[error("something of that name is there already")]
+    #[error("an entry with that name already exists")]
     DirectoryExists,
     /// The graph has too many entries.
-    #[error("more than {ENTRIES_MAX} files and folders")]
+    #[error("more than {ENTRIES_MAX} files and directories")]
     TooManyEntries,
     /// A block is absent or no UnixFS, or a name is unsafe.
     #[error("reading the blocks for {}", path.display())]

@@ -87,7 +87,7 @@ impl DirectoryScan {
         } else if metadata.is_symlink() {
             ScannedKind::Link { target: fs::read_link(path)?.into_os_string().into_vec().into() }
         } else {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, "neither a file, a folder nor a link"));
+            return Err(io::Error::new(io::ErrorKind::Unsupported, "not a file, directory or symbolic link"));
         };
         let modified = UnixFsTime { seconds: metadata.mtime(), nanoseconds: metadata.mtime_nsec() as u32 };
         let own = match kind {

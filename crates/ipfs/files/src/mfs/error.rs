@@ -49,7 +49,7 @@ pub enum MfsError {
     #[error("{0} exists, and may not be changed")]
     Protected(MfsPath),
     /// The file changed during a long write, which needs a [rewrite](crate::mfs::MfsDraft::rewrite).
-    #[error("others keep changing the file during the write; try again")]
+    #[error("concurrent changes to the file keep conflicting with the write; try again")]
     Overtaken,
     /// A write begins too far behind the end of its file.
     #[error("the write offset must be at most {bytes_max} bytes past the end of the file")]

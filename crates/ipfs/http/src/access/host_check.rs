@@ -30,7 +30,7 @@ impl AllowedHosts {
             return Ok(());
         }
         Err(match self {
-            Self::Loopback => "this address answers requests to localhost and loopback addresses only\n",
+            Self::Loopback => "this address serves requests to localhost and loopback addresses only\n",
             Self::Gateway => FOREIGN_AT_GATEWAY,
             Self::Network => FOREIGN_IN_NETWORK,
         })
@@ -60,7 +60,7 @@ fn is_private_name(name: &str) -> bool {
 
 const PRIVATE_SUFFIXES: [&str; 6] = [".localhost", ".local", ".internal", ".lan", ".home.arpa", ".svc"];
 
-const FOREIGN_AT_GATEWAY: &str = "this gateway answers requests to localhost and loopback addresses only: use such an address, \
+const FOREIGN_AT_GATEWAY: &str = "this gateway serves requests to localhost and loopback addresses only: use such an address, \
     add the name to http_sites or http_subdomain_hosts, or write http_public_reads = true into blockraft.toml if everybody may read\n";
 
 const FOREIGN_IN_NETWORK: &str = "this node doesn't know the host name of the request: use the node's IP address, send a \

@@ -36,7 +36,7 @@ impl HeaderTimer {
         }
         if read.is_pending() && period == self.period {
             ready!(self.deadline.as_mut().poll(context));
-            return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the request headers are late")));
+            return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "timed out reading the request headers")));
         }
         if read.is_ready() && period != self.period {
             self.period = period;

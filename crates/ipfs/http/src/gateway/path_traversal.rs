@@ -88,7 +88,8 @@ pub(crate) async fn follow_in(
                 }
             }
             codec => {
-                let text = format!("no {:?} in {}: {codec} has no names", String::from_utf8_lossy(name), traversal.end);
+                let text =
+                    format!("no {:?} in {}: {codec} has no named links", String::from_utf8_lossy(name), traversal.end);
                 return Err(GatewayError::new(StatusCode::NOT_FOUND, text));
             }
         };

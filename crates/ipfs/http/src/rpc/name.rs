@@ -98,7 +98,7 @@ async fn set(node: &Node, name: &Label, cid: &Cid) -> Result<ReferenceChange, Rp
             Err(error) => return Err(error.into()),
         }
     }
-    Err(RpcError::new(format!("others keep changing the reference {name}; publish again")))
+    Err(RpcError::new(format!("other clients keep changing the reference {name}; publish again")))
 }
 
 pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {

@@ -140,7 +140,7 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, CommandSignature>
 
 /// All commands by name.
 pub(crate) static COMMANDS: LazyLock<BTreeMap<&str, CommandSignature>> =
-    LazyLock::new(|| parse(include_str!("options.txt")).expect("every test of the RPC reads the table"));
+    LazyLock::new(|| parse(include_str!("options.txt")).expect("options.txt is valid"));
 
 /// An option, the default that clients send unasked, and the flag without which the option has no effect.
 const DEPENDENT: [(&str, &str, &str); 3] =

@@ -17,7 +17,7 @@ pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOption
         return Err(RpcError::bad_request(format!("a pin's name has at most {LABEL_BYTES_MAX} bytes")));
     }
     if [MFS_PIN, DENYLIST_PIN].contains(&name) {
-        return Err(RpcError::bad_request(format!("the name {name:?} is taken; use another")));
+        return Err(RpcError::bad_request(format!("the name {name:?} is reserved; use another")));
     }
     Ok(PinOptions::new(extent).named(name).exact_cid().exclusive())
 }

@@ -79,7 +79,7 @@ pub(crate) async fn local(call: RpcCall) -> Result<Response, RpcError> {
 pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     let path = call.query.argument()?;
     if path.starts_with("/ipns/") && call.node().swarm().is_some() && !call.query.flag("recursive", true)? {
-        return Err(RpcError::bad_request("a name is always resolved to its end; leave the option recursive out"));
+        return Err(RpcError::bad_request("a name is always resolved recursively; leave the option recursive out"));
     }
     let target = follow(&call.access(), path).await?;
     let steps: String = target.steps.iter().flat_map(|step| ["/", step]).collect();

@@ -41,7 +41,10 @@ const COUNTERPARTS: [(&[&str], &str); 15] = [
     ),
     (&["log"], "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
     (&["diag", "stats", "version/deps"], "use `blockraft status`, or the metrics at /metrics"),
-    (&["repo/migrate", "update", "version/check"], "install the new release node by node; stored data opens by itself"),
+    (
+        &["repo/migrate", "update", "version/check"],
+        "install the new release node by node; stored data needs no manual migration",
+    ),
     (&["repo/ls"], "use `ipfs refs local`, or `blockraft ls`"),
     (&["mount"], "use `ipfs files`, or copy a directory with `blockraft get CID/`"),
     (&["object"], "change directories with `ipfs files`, and read blocks with `ipfs dag get`"),
@@ -54,7 +57,7 @@ const COUNTERPARTS: [(&[&str], &str); 15] = [
     ),
     (
         &["routing", "dht", "provide", "bitswap"],
-        "the settings in docs/use/swarm.md share and announce content, and the gateway answers at /routing/v1",
+        "the settings in docs/use/swarm.md share and announce content, and the gateway serves /routing/v1",
     ),
     (&["cid", "multibase", "commands/completion"], "the command needs no node: run the command without --api"),
     (&["p2p", "pubsub"], "there is no equivalent command"),

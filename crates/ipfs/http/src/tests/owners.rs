@@ -256,7 +256,7 @@ async fn a_pin_request_beyond_the_quota_fails_and_goes_on_when_there_is_space() 
     let site = Site::new().await;
     let alice = User::new(&site, "alice", quota(4)).await;
     let id = alice.request_pin(&json!({ "cid": site.add_block(Codec::RAW, "five!").await.to_string() })).await;
-    alice.until(&id, "quota has no room for the pin (it needs at least 5 B, and 0 B of 4 B are used)").await;
+    alice.until(&id, "quota is too small for the pin (it needs at least 5 B, and 0 B of 4 B are used)").await;
     alice.until(&id, "\"failed\"").await;
     site.access.node.set_owner(None, "alice".parse().unwrap(), quota(5)).await.unwrap();
     alice.until(&id, "\"pinned\"").await;
@@ -272,7 +272,7 @@ async fn each_owner_pays_for_its_own_fetch() {
     let bob = User::new(&site, "bob", quota(5)).await;
     let command = format!("pin/add?arg={}", remote("five!"));
     let refused = alice.call(&command, b"").await;
-    assert!(refused.text().contains("quota has no room for the blocks"), "{}", refused.text());
+    assert!(refused.text().contains("quota is too small for the blocks"), "{}", refused.text());
     read(&bob.call(&command, b"").await, 200);
     assert_eq!([alice.used().await, bob.used().await], [0, 5]);
 }

@@ -74,10 +74,10 @@ impl BatchOutcome {
         match result {
             ForwardResult::Committed { position, outcomes } => match AnyOutcome::decode_list(&outcomes, position) {
                 Ok(outcomes) => Self::Committed { position, outcomes },
-                Err(_) => Self::Unknown { reason: "the leader's answer could not be read" },
+                Err(_) => Self::Unknown { reason: "the leader's response could not be decoded" },
             },
             ForwardResult::NotProposed { reason, leader } => Self::NotProposed { reason, leader },
-            ForwardResult::Unknown => Self::Unknown { reason: "the leader was lost on the way" },
+            ForwardResult::Unknown => Self::Unknown { reason: "contact with the leader was lost after forwarding" },
         }
     }
 
@@ -99,7 +99,7 @@ impl BatchOutcome {
         match self {
             Self::Committed { position, outcomes } => match outcomes.get(number as usize) {
                 Some(outcome) => CommandOutcome::Settled(CompletedWrite::of(*outcome, *position, number)),
-                None => CommandOutcome::Unknown { reason: "the leader's answer was too short" },
+                None => CommandOutcome::Unknown { reason: "the leader's response was too short" },
             },
             Self::NotProposed { reason, leader } => CommandOutcome::NotProposed { reason: *reason, leader: *leader },
             Self::Unknown { reason } => CommandOutcome::Unknown { reason },

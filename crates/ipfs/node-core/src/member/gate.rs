@@ -219,7 +219,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
             return Admission::Refuse(GateRefusal::Never("the body is not a batch of commands"));
         }
         if !body.is_true() {
-            return Admission::Refuse(GateRefusal::Never("an inlined block doesn't hash to its name"));
+            return Admission::Refuse(GateRefusal::Never("an inlined block doesn't match its multihash"));
         }
         // Every member has to store the blocks of committed entries. Deletes make room.
         if self.exchange.is_full() && body.has_inlined() {
@@ -364,9 +364,9 @@ fn refusal(reason: ProposalRefusal) -> GateRefusal {
         ProposalRefusal::Full => GateRefusal::Later("too many proposals wait for their payloads"),
         ProposalRefusal::NotHeld => GateRefusal::Later("timed out fetching a payload"),
         ProposalRefusal::StoreFull => GateRefusal::NoSpace,
-        ProposalRefusal::Poisoned => GateRefusal::Later("the block store takes no more writes"),
-        ProposalRefusal::Length => GateRefusal::Never("a named length is not the length of the block"),
-        _ => GateRefusal::Later("the data plane refused it"),
+        ProposalRefusal::Poisoned => GateRefusal::Later("the block store no longer accepts writes"),
+        ProposalRefusal::Length => GateRefusal::Never("the declared length doesn't match the block"),
+        _ => GateRefusal::Later("the data plane refused the proposal"),
     }
 }
 

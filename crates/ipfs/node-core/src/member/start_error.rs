@@ -17,13 +17,13 @@ use crate::payloads::config::ConfigError;
 #[non_exhaustive]
 pub enum StartError {
     /// The node isn't among the founding members of its group, and isn't configured to join.
-    #[error("node {node} is not a member of the group that it shall join")]
+    #[error("node {node} is not a member of the group that it is joining")]
     NotAMember {
         /// The node.
         node: NodeId,
     },
     /// The node was removed from its group, for ever.
-    #[error("node {node} was removed from its group by entry {index}, for ever; a new node needs a new id")]
+    #[error("node {node} was removed from its group by entry {index}, permanently; a new node needs a new id")]
     Removed {
         /// The node.
         node: NodeId,
@@ -43,7 +43,7 @@ pub enum StartError {
     #[error(transparent)]
     LostTail(#[from] LostTailError),
     /// Two settings of the data plane contradict each other.
-    #[error("the data plane's settings don't fit together")]
+    #[error("the data plane's settings are inconsistent")]
     ExchangeConfig(#[source] ConfigError),
     /// The group's log couldn't be made.
     #[error("creating the log of group {group}")]

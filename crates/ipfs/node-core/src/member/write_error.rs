@@ -82,7 +82,7 @@ impl WriteError {
 impl From<ForeignOutcome> for WriteError {
     /// The outcome belongs to another command, so the fate of the requested command is unknown.
     fn from(_: ForeignOutcome) -> Self {
-        Self::Unknown { reason: "the answer is the outcome of another command" }
+        Self::Unknown { reason: "the response has the outcome of another command" }
     }
 }
 
@@ -122,7 +122,7 @@ pub enum NotProposedReason {
     StoreFailed,
     /// The leader permanently refuses the command, or another command in its entry. The leader may run an older
     /// release.
-    #[error("the leader can't take the entry with the command; all nodes may have to run the same release")]
+    #[error("the leader rejected the entry with the command; all nodes may have to run the same release")]
     Invalid,
     /// Another cluster has taken over the bucket, or the bucket holds a newer history than this cluster's.
     #[error("this cluster was replaced, and accepts no writes: see `blockraft bucket status`")]

@@ -311,7 +311,7 @@ impl WriteMachine {
                     return WriteStep::Respond(Err(self.undone(WriteError::SessionExpired)));
                 }
                 Some(SessionRejection::Overtaken) => {
-                    let reason = "a later command of the session marked this turn as answered";
+                    let reason = "a later command of the session acknowledged this request id";
                     return WriteStep::Respond(Err(WriteError::Unknown { reason }));
                 }
                 Some(SessionRejection::SessionFull) => (NotProposedReason::Overloaded, None),

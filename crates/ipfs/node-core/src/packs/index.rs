@@ -19,7 +19,7 @@ impl Index {
     /// The bytes of the object.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let mut bytes = postcard::to_vec(&(VERSION, self)).expect("postcard takes numbers and names");
+        let mut bytes = postcard::to_vec(&(VERSION, self)).expect("postcard can serialize integers and multihashes");
         let digest = Multihash::of(HashCode::Sha2_256, &bytes);
         bytes.extend_from_slice(digest.digest());
         bytes.into()

@@ -156,7 +156,7 @@ impl BackupManifest {
     /// The bytes of the manifest.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let line = serde_json::to_string(self).expect("JSON takes numbers and texts");
+        let line = serde_json::to_string(self).expect("JSON can serialize numbers and strings");
         format!("{line}\n{}\n", digest(line.as_bytes())).into()
     }
 

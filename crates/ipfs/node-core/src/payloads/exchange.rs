@@ -217,13 +217,13 @@ impl<P: Payload> Exchange<P> {
     }
 
     /// Takes the effects requested since the last call, in order.
-    #[must_use = "effects that aren't performed are promises that aren't kept"]
+    #[must_use = "the caller must perform these effects"]
     pub fn take_effects(&mut self) -> Vec<ExchangeEffect<P>> {
         core::mem::take(&mut self.out)
     }
 
     /// As [`take_effects`](Self::take_effects), without an allocation for each call.
-    #[must_use = "effects that aren't performed are promises that aren't kept"]
+    #[must_use = "the caller must perform these effects"]
     pub(crate) fn drain_effects(&mut self) -> impl Iterator<Item = ExchangeEffect<P>> {
         self.out.drain(..)
     }

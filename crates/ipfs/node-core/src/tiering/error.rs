@@ -14,7 +14,7 @@ pub enum ColdError {
     Bucket(#[from] ObjectError),
     /// The bucket answers, but isn't the cluster's.
     #[error(
-        "the bucket lacks {key}: check that all members reach the same server, or have the folder mounted. If only \
+        "the bucket lacks {key}: check that all members reach the same server, or have the directory mounted. If only \
          this object was deleted, `blockraft bucket attach` replaces it"
     )]
     Unmarked {
@@ -40,7 +40,7 @@ pub enum ColdError {
         name: Multihash,
     },
     /// The disk or the bound on local bytes has no room for a block.
-    #[error("no room for the blocks of the bucket: free disk space, or raise `local_bytes`")]
+    #[error("not enough space for the bucket's blocks: free disk space, or raise `local_bytes`")]
     NoSpace,
     /// The state of the cluster has changed since the work began.
     #[error("the state of the bucket changed meanwhile")]

@@ -42,7 +42,7 @@ impl LocalStoreRefiller {
         // Nothing would evict these copies from a full disk.
         if round.member.free_bytes().await.is_some_and(|free| free < self.wanted + self.wanted / 8 + SPARE_BYTES) {
             return Err(ColdError::Local(
-                "no room for all packed blocks: enlarge the disk, or set `local_bytes`".into(),
+                "not enough space for all packed blocks: enlarge the disk, or set `local_bytes`".into(),
             ));
         }
         let after = self.after;

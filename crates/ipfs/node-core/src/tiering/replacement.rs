@@ -38,7 +38,7 @@ impl ReplacementMarker {
 }
 
 fn name() -> Label {
-    Label::new(Reserved::Replaced.prefix()).expect("the name is short")
+    Label::new(Reserved::Replaced.prefix()).expect("the name fits into a label")
 }
 
 fn record(tier: &BucketTier) -> ReferenceTarget {

@@ -97,7 +97,7 @@ impl AuditRecords {
 
     fn change(&self, name: &str, record: Option<impl Serialize>) -> ReferenceChange {
         ReferenceChange {
-            name: Label::new(name).expect("the names are short"),
+            name: Label::new(name).expect("the names fit into a label"),
             expected: self.0.get(name).map(|reference| reference.target.clone()),
             target: record
                 .map(|record| ReferenceTarget::of_record(&record).expect("the longest record has NAMED_MAX ids")),

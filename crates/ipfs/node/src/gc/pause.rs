@@ -52,9 +52,7 @@ impl BlockReader {
         let pin = self.look_up(Consistency::Local, move |rows| rows.gradual_pin(&id)).await.ok()?.value?;
         let cid = pin.spelled_root().cid();
         if pin.is_mfs_pin() {
-            return Some(format!(
-                "a change of the mutable folders pins {cid}; the pause ends with that `files` command"
-            ));
+            return Some(format!("an MFS change pins {cid}; the pause ends with that `files` command"));
         }
         let mut remove = ShellCommand::new("blockraft pin rm");
         if pin.mode == PinMode::Direct {
@@ -74,7 +72,7 @@ impl BlockReader {
         if self.scans.is_closed() {
             ReadError::Stopping
         } else if error.is_busy() {
-            self.not_confirmed("this node reads too many lists")
+            self.not_confirmed("this node is running too many listings")
         } else {
             ReadError::Storage { what: error.to_string() }
         }

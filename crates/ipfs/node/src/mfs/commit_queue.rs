@@ -119,7 +119,7 @@ impl CommitQueue {
 }
 
 fn name() -> Label {
-    Label::new(Reserved::MfsQueue.prefix()).expect("the name is short")
+    Label::new(Reserved::MfsQueue.prefix()).expect("the name fits into a label")
 }
 
 /// After one lost race, a change waits in the queue. Further losses are rare.

@@ -43,7 +43,7 @@ pub(crate) fn submit<'a>(
             runtime::spawn(MfsCommitter { node: node.clone(), is_done: false }.serve());
         }
         outcome.await.unwrap_or(JobOutcome::Halted(CommitFailure::Write(WriteError::Unknown {
-            reason: "the commit of the change broke off",
+            reason: "the commit of the MFS change was interrupted",
         })))
     })
 }

@@ -437,7 +437,7 @@ pub(crate) async fn driven<T: Send + 'static>(
 }
 
 pub(crate) const fn foreign_outcome() -> WriteError {
-    WriteError::Unknown { reason: "the answer is the outcome of another command" }
+    WriteError::Unknown { reason: "the response has the outcome of another command" }
 }
 
 /// Puts of one call that take their turns together: a small part of what a session allows.

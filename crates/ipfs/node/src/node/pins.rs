@@ -276,7 +276,7 @@ impl Node {
                 Err(invalid("the new owner already has a pin with this CID and name; remove one of the two"))
             }
             (DagOutcome::PinIncomplete, _) => {
-                Err(invalid("this pin of an early release can't be changed; add a new pin with these values"))
+                Err(invalid("a pin from an early release can't be changed; add a new pin with these values"))
             }
             (outcome, _) => Err(refusal(outcome)),
         }

@@ -88,7 +88,7 @@ impl BatchProposer {
         match BatchOutcome::of_proposal(self.requests.driver().propose_in(term, body).await) {
             // The entry may follow the one that closed the gate.
             BatchOutcome::Committed { .. } if has_writes && self.refusal_before_stop().is_some() => {
-                BatchOutcome::Unknown { reason: "the cluster began to stop while it was under way" }
+                BatchOutcome::Unknown { reason: "the cluster began to stop during the write" }
             }
             outcome => outcome,
         }

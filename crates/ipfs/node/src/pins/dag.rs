@@ -96,7 +96,7 @@ pub enum PinError {
     #[error(transparent)]
     Import(#[from] ImportError),
     /// The pin's blocks, or one more pin, don't fit into the quota of the owner.
-    #[error("the owner's quota has no room for the pin: {QUOTA_ADVICE}")]
+    #[error("the owner's quota is too small for the pin: {QUOTA_ADVICE}")]
     OverQuota,
     /// The owner doesn't exist.
     #[error("the owner doesn't exist: make it with `blockraft owner set`")]
@@ -117,13 +117,13 @@ impl PinError {
 
     /// The error of a request whose first command is committed. The leader may complete the pin later.
     pub(crate) fn after_first_step(self) -> Self {
-        const BUCKET: &str = "the request was begun, and goes on once the bucket works: run `blockraft bucket status`";
+        const BUCKET: &str = "the request started, and resumes once the bucket works: run `blockraft bucket status`";
         match self {
             Self::Read(ReadError::Bucket { .. }) | Self::Write(WriteError::Unknown { reason: BUCKET }) => {
                 WriteError::Unknown { reason: BUCKET }.into()
             }
             Self::Write(_) | Self::Read(_) => {
-                WriteError::Unknown { reason: "the request was begun, and its next step failed" }.into()
+                WriteError::Unknown { reason: "the request started, but its next step failed" }.into()
             }
             other => other,
         }

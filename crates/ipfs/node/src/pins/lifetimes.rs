@@ -29,7 +29,7 @@ impl PinSet {
             (DagOutcome::Done, position) => Ok(ReadResponse { value: true, position }),
             (DagOutcome::PinAbsent, position) => Ok(ReadResponse { value: false, position }),
             (DagOutcome::PinIncomplete, _) => Err(PinError::Options {
-                reason: "this pin of an early release can't expire: pin the CID again with an expiry first".to_owned(),
+                reason: "a pin from an early release can't expire: pin the CID again with an expiry first".to_owned(),
             }),
             (outcome, _) => Err(refusal(outcome)),
         }
@@ -105,7 +105,7 @@ impl PinSet {
                 outcome => return Err(refusal(outcome)),
             }
         }
-        Err(PinError::Options { reason: "others keep changing the reference or its pin; try again".to_owned() })
+        Err(PinError::Options { reason: "other clients keep changing the reference or its pin; try again".to_owned() })
     }
 }
 

@@ -21,7 +21,7 @@ pub(crate) fn notes_of(meta: &[PinNote]) -> Result<Notes, PinError> {
     let mut notes = BTreeMap::new();
     for PinNote { key, value } in meta {
         if key == PIN_REQUEST_NOTE {
-            return Err(invalid(format_args!("the key {PIN_REQUEST_NOTE} is taken; use another")));
+            return Err(invalid(format_args!("the key {PIN_REQUEST_NOTE} is reserved; use another")));
         }
         notes.insert(label(key)?, label(value)?);
     }
@@ -34,13 +34,13 @@ pub(crate) fn selection(root: PinRoot, options: &UnpinOptions) -> Result<PinSele
         UnpinExtents::Only(extent) => PinModes::Only(mode_of(extent)),
         UnpinExtents::Both => PinModes::Both,
         UnpinExtents::DirectUnlessRecursive => PinModes::DirectUnlessRecursive,
-        other => return Err(invalid(format_args!("this release doesn't know the extents {other:?}"))),
+        other => return Err(invalid(format_args!("this release doesn't support the pin types {other:?}"))),
     };
     let names = match &options.names {
         UnpinNames::All => PinNames::All,
         UnpinNames::Named => PinNames::Named,
         UnpinNames::Only(name) => PinNames::Only(label(name)?),
-        other => return Err(invalid(format_args!("this release doesn't know the names {other:?}"))),
+        other => return Err(invalid(format_args!("this release doesn't support the name filter {other:?}"))),
     };
     let scope = |root: PinRoot| if options.is_exact { root } else { PinRoot::any(root.dag_node()) };
     let mut selection = PinSelection::new(scope(root), modes, names);

@@ -31,10 +31,10 @@ pub struct PinRequest {
 #[non_exhaustive]
 pub enum PinRequestError {
     /// The name is reserved.
-    #[error("the name {0} is taken; use another")]
+    #[error("the name {0} is reserved; use another")]
     NameTaken(Label),
     /// The metadata has the key [`PIN_REQUEST_NOTE`].
-    #[error("the key {PIN_REQUEST_NOTE} of `meta` is taken; use another")]
+    #[error("the key {PIN_REQUEST_NOTE} of `meta` is reserved; use another")]
     KeyTaken,
     /// The metadata is too large.
     #[error("`meta` has at most {NOTES_MAX} keys, and {NOTES_BYTES_MAX} bytes in all")]

@@ -48,7 +48,7 @@ impl PinSet {
     pub async fn pin_request(&self, root: PinRoot, name: Label, notes: Notes) -> Result<OpenedPin, WriteError> {
         self.open_exact(root, name, notes).await.map_err(|error| match error {
             PinError::Write(error) => error,
-            _ => WriteError::Unknown { reason: "the order was refused; `PinSet::place` tells the reason" },
+            _ => WriteError::Unknown { reason: "the pin request was refused; `PinSet::place` tells the reason" },
         })
     }
 
@@ -145,7 +145,7 @@ impl PinSet {
         });
         Ok(match sizes.await? {
             Some((needed, usage)) => format!(
-                "the owner's quota has no room for the pin (it needs at least {needed}, and {usage}): {QUOTA_ADVICE}"
+                "the owner's quota is too small for the pin (it needs at least {needed}, and {usage}): {QUOTA_ADVICE}"
             ),
             None => PinError::OverQuota.to_string(),
         })

@@ -11,7 +11,7 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum ReadError {
     /// No quorum confirmed in time that the answer would be up to date. Ask again, here or elsewhere.
-    #[error("no up-to-date answer within {within:?}: {reason}")]
+    #[error("no up-to-date response within {within:?}: {reason}")]
     NotConfirmed {
         /// How long was tried.
         within: Duration,

@@ -194,7 +194,9 @@ impl BlockReader {
         match timeout_at(deadline, renewed).await {
             Ok(Ok(Some(index))) => self.apply_through(index, deadline).await?,
             Ok(Err(_)) => return Err(ReadError::Stopping),
-            Ok(Ok(None)) | Err(_) => return Err(self.not_confirmed("a block couldn't be protected from collection")),
+            Ok(Ok(None)) | Err(_) => {
+                return Err(self.not_confirmed("a block couldn't be protected from garbage collection"));
+            }
         }
         self.rows_of(multihashes, deadline).await
     }
@@ -454,13 +456,13 @@ impl BlockReader {
                     }
                     Ok(Ok(Err(ReadIndexFailure::Stopped)) | Err(_)) => return Err(ReadError::Stopping),
                     Ok(Ok(Err(failure))) => failure,
-                    Err(_) => return Err(self.not_confirmed("no quorum confirmed it")),
+                    Err(_) => return Err(self.not_confirmed("no quorum confirmed the read")),
                 };
                 let next_try = Instant::now() + READ_INDEX_PAUSE;
                 if next_try >= deadline {
                     return Err(self.not_confirmed(match failure {
                         ReadIndexFailure::NoLeader => "no leader is known",
-                        ReadIndexFailure::NotConfirmed | ReadIndexFailure::Stopped => "no quorum confirmed it",
+                        ReadIndexFailure::NotConfirmed | ReadIndexFailure::Stopped => "no quorum confirmed the read",
                     }));
                 }
                 let mut roles = self.driver.roles();
@@ -497,7 +499,9 @@ impl BlockReader {
     fn scan_permit(&self, deadline: Instant) -> BoxFuture<'_, Result<OwnedSemaphorePermit, ReadError>> {
         Box::pin(async move {
             let place = self.disk_stall.wait(deadline, Arc::clone(&self.scans).acquire_owned()).await?;
-            place.ok_or_else(|| self.not_confirmed("this node reads too many lists"))?.map_err(|_| ReadError::Stopping)
+            place
+                .ok_or_else(|| self.not_confirmed("this node is running too many listings"))?
+                .map_err(|_| ReadError::Stopping)
         })
     }
 

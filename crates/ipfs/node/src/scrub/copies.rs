@@ -174,7 +174,7 @@ impl CopyChecker {
         match timeout_at(self.reader.deadline(), read).await {
             Ok(Err(StoreError::Closed)) => Err(ReadError::Stopping),
             Ok(response) => Ok(response),
-            Err(_) => Err(ReadError::Storage { what: "the block store didn't answer a read in time".to_owned() }),
+            Err(_) => Err(ReadError::Storage { what: "a read from the block store timed out".to_owned() }),
         }
     }
 }

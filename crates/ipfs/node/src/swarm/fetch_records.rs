@@ -200,7 +200,7 @@ pub(super) fn beat_label(node: NodeId) -> Label {
 }
 
 pub(super) fn record(record: &impl Serialize) -> ReferenceTarget {
-    ReferenceTarget::of_record(record).expect("a job, a counter and a cut line each fit into a record")
+    ReferenceTarget::of_record(record).expect("every fetch record is within the size limit")
 }
 
 fn label(name: String) -> Label {

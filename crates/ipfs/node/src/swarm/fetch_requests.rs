@@ -62,7 +62,7 @@ pub enum FetchError {
         reason: String,
     },
     /// The wait has ended, and the fetch hasn't.
-    #[error("the node is stopping; the fetch goes on at another member, or after the restart")]
+    #[error("the node is stopping; the fetch continues on another member, or after the restart")]
     Stopping,
     /// The pin or the order failed.
     #[error(transparent)]
@@ -213,7 +213,7 @@ impl PinSet {
                 Ok((state, _)) => {
                     let reason = state.and_then(|state| state.details());
                     return Err(FetchError::Failed {
-                        reason: reason.unwrap_or_else(|| "nobody fetches the pin".into()),
+                        reason: reason.unwrap_or_else(|| "no node is fetching the pin".into()),
                     });
                 }
                 Err(error) => return Err(PinError::from(error).into()),

@@ -29,7 +29,7 @@ pub enum BucketError {
         failure: String,
     },
     /// A member is down or behind. The bucket isn't attached.
-    #[error("node {node} hasn't tried the bucket: every member must be up and connected")]
+    #[error("node {node} hasn't checked its access to the bucket: every member must be up and connected")]
     Silent {
         /// The member.
         node: NodeId,

@@ -135,7 +135,8 @@ impl Bucket {
     }
 
     async fn store(&self, address: &str, has_failed: Arc<AtomicBool>) -> Result<Arc<dyn ObjectStore>, ObjectError> {
-        let unable = || ObjectError::new(ErrorKind::Refused, "this node opens no buckets: call `set_bucket_opener`");
+        let unable =
+            || ObjectError::new(ErrorKind::Refused, "this node has no bucket opener: call `set_bucket_opener`");
         let opener = self.opener.borrow().clone().ok_or_else(unable)?;
         Ok(Arc::new(CountingStore {
             store: opener.open(address).await?,

@@ -610,10 +610,10 @@ fn tell(callers: Vec<CommandCaller>, command_outcome: &BatchOutcome) {
 }
 
 /// The fate of a command whose batch ended with the node.
-const STOPPED: CommandOutcome = CommandOutcome::Unknown { reason: "the node stopped while it was under way" };
+const STOPPED: CommandOutcome = CommandOutcome::Unknown { reason: "the node stopped during the write" };
 
 /// The fate of a command at its deadline.
-const LATE: CommandOutcome = CommandOutcome::Unknown { reason: "it is still under way" };
+const LATE: CommandOutcome = CommandOutcome::Unknown { reason: "the write is still in progress" };
 
 /// The node's entries under way at once. Beyond this limit, commands gather into larger batches. Entries sent to a
 /// deposed leader no longer count.

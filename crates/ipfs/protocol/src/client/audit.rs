@@ -82,7 +82,7 @@ impl CatalogAudit {
 
 impl fmt::Display for CatalogAlarm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("collection is stopped: ")?;
+        f.write_str("garbage collection is stopped: ")?;
         match self {
             Self::Differs(nodes) => {
                 let nodes: Vec<_> = nodes.iter().map(|node| format!("node {node}")).collect();
@@ -95,7 +95,7 @@ impl fmt::Display for CatalogAlarm {
             ),
             Self::Miscounted => f.write_str(
                 "all compared members have the same wrong counts; see `holds_miscounted` in a trace. Save the pinned data \
-                 with `blockraft export`; then import it into a new cluster, or let collection go on with `blockraft \
+                 with `blockraft export`; then import it into a new cluster, or resume GC with `blockraft \
                  scrub --accept-counts`",
             ),
         }?;

@@ -103,12 +103,14 @@ pub enum GiveUpReason {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::RetryElsewhere { reason, leader: None } => write!(f, "{reason}, another node may do it"),
+            Self::RetryElsewhere { reason, leader: None } => write!(f, "{reason}; try another node"),
             Self::RetryElsewhere { reason, leader: Some(leader) } => {
-                write!(f, "{reason}, another node may do it: node {} leads", leader.node)
+                write!(f, "{reason}; try another node: node {} is the leader", leader.node)
             }
-            Self::RetryLater { reason } => write!(f, "{reason}, it may be done later"),
-            Self::OutcomeUnknown => f.write_str("the outcome is unknown: it may have been done, or be done yet"),
+            Self::RetryLater { reason } => write!(f, "{reason}; retry later"),
+            Self::OutcomeUnknown => {
+                f.write_str("the outcome is unknown: the request may have taken effect, or still may")
+            }
             Self::GiveUp { reason } => write!(f, "{reason}"),
         }
     }
@@ -117,7 +119,7 @@ impl fmt::Display for Refusal {
 impl fmt::Display for RetryElsewhereReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NoLeader => "the node reaches no leader",
+            Self::NoLeader => "no leader is reachable from the node",
             Self::NoQuorum => "no quorum confirmed in time",
             Self::Behind => "the node is too far behind",
             Self::Stopping => "the node is stopping, or accepts no writes for a reason that `blockraft status` shows",
@@ -129,7 +131,7 @@ impl fmt::Display for RetryElsewhereReason {
 impl fmt::Display for RetryLaterReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Overloaded => "too much is under way",
+            Self::Overloaded => "too many requests are in progress",
             Self::NoLeader => "the cluster has no leader at the moment",
             Self::DiskFull => "a disk is full",
             Self::NotEnoughCopies => "not enough members have made the block durable",
@@ -140,7 +142,7 @@ impl fmt::Display for RetryLaterReason {
 impl fmt::Display for GiveUpReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::HashMismatch { number } => write!(f, "the bytes of block {number} do not hash to its name"),
+            Self::HashMismatch { number } => write!(f, "the bytes of block {number} do not match its multihash"),
             Self::BlockTooLong { number, bytes, bytes_max } => {
                 write!(f, "block {number} of {bytes} bytes is over the limit of {bytes_max}")
             }

@@ -164,7 +164,7 @@ pub fn catalog_fault(seen: &ClusterObservations) -> Option<String> {
         (expected != totals).then(|| {
             format!(
                 "node {first} and node {node} have different blocks after entry {index}: run `blockraft scrub --holds`, \
-                 which stops the collection and names the member to rebuild"
+                 which stops garbage collection and names the member to rebuild"
             )
         })
     })

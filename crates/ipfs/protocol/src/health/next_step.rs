@@ -198,7 +198,7 @@ impl fmt::Display for NextStep {
 impl NextStep {
     pub(crate) fn describe(&self, names: &NodeNames) -> String {
         let mut text = String::new();
-        self.write(&mut text, names).expect("memory takes all text");
+        self.write(&mut text, names).expect("writing to a String can't fail");
         text
     }
 

@@ -109,7 +109,7 @@ impl HealthProblem {
             Some(node) => names.label(node) + " ",
             None => String::new(),
         };
-        self.kind.write(&mut text, names).expect("memory takes all text");
+        self.kind.write(&mut text, names).expect("writing to a String can't fail");
         text
     }
 }
@@ -158,7 +158,7 @@ impl ProblemKind {
             Self::DamagedPacks(packs) => {
                 write!(f, "the bucket needs attention: it has {}", counted(*packs, "missing or damaged pack"))
             }
-            Self::Unrepairable(blocks) => write!(f, "gets no good copy of {}", counted(*blocks, "block")),
+            Self::Unrepairable(blocks) => write!(f, "finds no good copy of {}", counted(*blocks, "block")),
             Self::Clock(ahead) => {
                 let direction = if *ahead < 0 { "behind" } else { "ahead of" };
                 write!(f, "has a clock that is {} s {direction} the other members'", ahead.unsigned_abs())

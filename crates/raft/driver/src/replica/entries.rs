@@ -51,7 +51,7 @@ impl<G: AppendGate> Replica<G> {
                 proposed.push((body.ticket, position));
                 body.bytes
             }
-            (EntryKind::Command, _) => unreachable!("the core names only bodies that it was told of: {position}"),
+            (EntryKind::Command, _) => unreachable!("the core refers to an unknown command body: {position}"),
             (EntryKind::Blank | EntryKind::Membership(_), _) => Bytes::new(),
         };
         let entry = Entry { head, body };

@@ -45,7 +45,8 @@ impl<L: StateLogic, S: CidStore> StateNode<L> for RaftNode<BlocksWithState<L, S>
         let command = StateCommand::with_blocks(command, blocks);
         async {
             let reply = self.append_entry(command?).await?.into_reply();
-            Ok(reply.ok_or_else(|| io::Error::other("the command has got the reply of a block call"))?)
+            Ok(reply
+                .ok_or_else(|| io::Error::other("the command returned a block operation's reply instead of its own"))?)
         }
     }
 }

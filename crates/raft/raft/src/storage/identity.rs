@@ -37,9 +37,11 @@ impl Identity {
                 || if_found(files.length(SNAPSHOT)).map_err(unreadable)?.is_some();
         match stored {
             Some(Self { node, .. }) if node != new.node => Err(ErrorKind::Invalid
-                .saying(format_args!("{files} belongs to member {node}: give member {} a place of its own", new.node))),
+                .saying(format_args!("{files} belongs to member {node}: give member {} its own storage", new.node))),
             Some(Self { genesis: Some(_), .. }) if log.is_none() => Err(lost("the log is missing")),
-            _ if log.as_ref().is_some_and(|log| log.lost_tail.is_some()) => Err(lost("the log has lost its end")),
+            _ if log.as_ref().is_some_and(|log| log.lost_tail.is_some()) => {
+                Err(lost("the log has lost its last entries"))
+            }
             Some(Self { genesis: None, .. }) | None if has_taken_part => {
                 Err(lost("the file `identity` is missing or old"))
             }

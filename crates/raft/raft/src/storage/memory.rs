@@ -91,7 +91,7 @@ impl MemoryFiles {
     fn with<T>(&self, work: impl FnOnce(&mut MemoryContents) -> Option<T>) -> io::Result<T> {
         let mut content = self.storage.content.lock();
         if content.opening != self.opening {
-            return Err(io::Error::other("the power was cut, or another member has started on this storage"));
+            return Err(io::Error::other("a power loss was simulated, or another member has started on this storage"));
         }
         work(&mut content).ok_or_else(|| io::ErrorKind::NotFound.into())
     }

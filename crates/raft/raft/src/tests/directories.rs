@@ -146,7 +146,7 @@ async fn a_log_that_is_missing_or_has_lost_its_end_is_refused() {
     group.write(1, 1).await;
     group.shut_down(1).await;
     disk.log.lose_tail();
-    assert_error(&disk.start(&mut group, 1).await.unwrap_err(), ErrorKind::DataLost, "lost its end");
+    assert_error(&disk.start(&mut group, 1).await.unwrap_err(), ErrorKind::DataLost, "lost its last entries");
     disk.log = MemoryDisk::new();
     assert_error(&disk.start(&mut group, 1).await.unwrap_err(), ErrorKind::DataLost, "log is missing");
 }

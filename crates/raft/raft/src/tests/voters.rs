@@ -87,7 +87,7 @@ async fn wrong_sets_of_voters_are_refused() {
 #[tokio::test(start_paused = true)]
 async fn an_unreachable_new_majority_changes_nothing() {
     // At first the leader begins the change, and has to revert it.
-    for (downtime, words) in [(0, "reverted"), (5_000, "does not answer")] {
+    for (downtime, words) in [(0, "reverted"), (5_000, "is not responding")] {
         let mut group = Group::of(3).await;
         let [leader, follower, down] = group.roles();
         group.crash(down).await;

@@ -134,7 +134,7 @@ impl Invariant {
                 "`snapshot` doesn't freeze the state. Clone it or begin a read transaction before `snapshot` returns"
             }
             Self::NeverPanics => {
-                "a mistake in the application or its test. `apply` must refuse a wrong command with a reply"
+                "a bug in the application or its test. `apply` must refuse a wrong command with a reply"
             }
             Self::SameOrder
             | Self::Once
@@ -142,7 +142,7 @@ impl Invariant {
             | Self::Runs
             | Self::Recovers
             | Self::Isolates
-            | Self::Prefers => "a mistake in blockraft. Please report it with this text",
+            | Self::Prefers => "a bug in blockraft. Please report it with this text",
         }
     }
 }

@@ -113,7 +113,7 @@ impl CommandLedger {
         }
         if count < before {
             return Err(Invariant::Linearizable
-                .broken(format_args!("a read saw {count} commands after an answer with {before}")));
+                .broken(format_args!("a read saw {count} commands after a response with {before}")));
         }
         self.responded = self.responded.max(count);
         Ok(())

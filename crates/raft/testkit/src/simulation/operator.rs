@@ -27,7 +27,7 @@ impl<'a> Operator<'a> {
         let mut operator = Self { run_state, voters: (1..=size).map(NodeId).collect(), newest: NodeId(size) };
         run_state.members.lock().clone_from(&operator.voters);
         operator.voters.iter().for_each(|id| Process::spawn(run_state, *id));
-        operator.insist("founding the group", async |node| node.members().await.map(drop)).await?;
+        operator.insist("bootstrapping the group", async |node| node.members().await.map(drop)).await?;
         loop {
             run_state.outage().await;
             run_state.outage().await;

@@ -46,13 +46,15 @@ pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<R
             played = timeout(RUN_TIME_MAX + MOVE_TIME_MAX, play(&run_state)) => played,
         };
         found.try_recv().map_or(Ok(()), Err)?;
-        played.unwrap_or_else(|_| Err(Invariant::Recovers.broken("a request never ended"))).map_err(|violation| {
-            violation.invariant.broken(format_args!(
-                "{}\n  members: {:?}",
-                violation.finding,
-                run_state.running.lock().values()
-            ))
-        })?;
+        played.unwrap_or_else(|_| Err(Invariant::Recovers.broken("a request never completed"))).map_err(
+            |violation| {
+                violation.invariant.broken(format_args!(
+                    "{}\n  members: {:?}",
+                    violation.finding,
+                    run_state.running.lock().values()
+                ))
+            },
+        )?;
         Invariant::NeverPanics.catching(|| run_drills(&run_state.checker, &mut run_state.fork()))?;
         Ok(run_state.report().clone())
     }))

@@ -12,10 +12,10 @@ pub(crate) fn bars(cells: &[(Cell, Vec<Score>)]) -> String {
     for (cell, scores) in cells {
         let throughputs: Vec<f64> = scores.iter().map(Score::median_throughput).collect();
         let fastest = throughputs.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
-        writeln!(text, "{cell}: operations a second").expect("a string takes any text");
+        writeln!(text, "{cell}: operations a second").expect("writing to a String can't fail");
         for (score, throughput) in scores.iter().zip(throughputs) {
             let bar = "#".repeat((throughput / fastest * BAR_MAX).round() as usize);
-            writeln!(text, "  {:<width$}  {bar} {throughput:.0}", score.name).expect("a string takes any text");
+            writeln!(text, "  {:<width$}  {bar} {throughput:.0}", score.name).expect("writing to a String can't fail");
         }
     }
     text

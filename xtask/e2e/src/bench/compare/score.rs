@@ -113,27 +113,27 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
     for score in scores {
         let throughput = spread(&samples(&score.throughput), 0);
         let latency = spread(&samples(&score.latency_ms), 1);
-        write!(text, "{:<width$}  {throughput:<30}{latency}", score.name).expect("a string takes any text");
+        write!(text, "{:<width$}  {throughput:<30}{latency}", score.name).expect("writing to a String can't fail");
         if score.failed > 0.0 {
-            write!(text, "  {} FAILED", score.failed).expect("a string takes any text");
+            write!(text, "  {} FAILED", score.failed).expect("writing to a String can't fail");
         }
         text.push('\n');
     }
-    write!(text, "{:<width$}", "each costs").expect("a string takes any text");
+    write!(text, "{:<width$}", "each costs").expect("writing to a String can't fail");
     for Cost { name, unit, .. } in &COSTS {
-        write!(text, "  {:<COST_WIDTH$}", format!("{name}, {unit}")).expect("a string takes any text");
+        write!(text, "  {:<COST_WIDTH$}", format!("{name}, {unit}")).expect("writing to a String can't fail");
     }
-    write!(text, "  {WIRE_BYTES:<COST_WIDTH$}  {CPU_PER_GIB}").expect("a string takes any text");
+    write!(text, "  {WIRE_BYTES:<COST_WIDTH$}  {CPU_PER_GIB}").expect("writing to a String can't fail");
     for score in scores {
-        write!(text, "\n{:<width$}", score.name).expect("a string takes any text");
+        write!(text, "\n{:<width$}", score.name).expect("writing to a String can't fail");
         for cost in &COSTS {
             let cost =
                 score.costs(cost).spread().map_or_else(|| "-".to_owned(), |spread| format!("{:.2}", spread.median));
-            write!(text, "  {cost:<COST_WIDTH$}").expect("a string takes any text");
+            write!(text, "  {cost:<COST_WIDTH$}").expect("writing to a String can't fail");
         }
         let wire = spread(&score.wire_bytes(cell), 2);
         let cpu = spread(&score.cpu_seconds_per_gib(cell), 1);
-        write!(text, "  {wire:<COST_WIDTH$}  {cpu}").expect("a string takes any text");
+        write!(text, "  {wire:<COST_WIDTH$}  {cpu}").expect("writing to a String can't fail");
     }
     text.push('\n');
     text

@@ -57,14 +57,14 @@ pub(crate) fn table(passages: &[Passage]) -> String {
     for Passage { name, kbit_per_second, trips } in passages {
         let limit =
             kbit_per_second.map_or_else(String::new, |kbit| format!(", which carries {} Mbit/s", kbit as f64 / 1e3));
-        writeln!(text, "{name}{limit}").expect("a string takes any text");
+        writeln!(text, "{name}{limit}").expect("writing to a String can't fail");
         for trip in trips {
             let ended = match &trip.failure {
                 None => format!("{:>8.2} Mbit/s", trip.megabit_per_second()),
                 Some(_) => "FAILED".to_owned(),
             };
             writeln!(text, "  {:<16} {:>10}  {ended}", trip.name, number_format::time(trip.time))
-                .expect("a string takes any text");
+                .expect("writing to a String can't fail");
         }
     }
     text

@@ -31,7 +31,7 @@ fn replaced(case: &mut Case<'_>) -> Result<()> {
     case.ask("config set", |at| {
         // The late effect of a broken change can overtake this one.
         at.cli("config set http_denylist ../denied.txt").map_err(|error| {
-            let is_overtaken = is_under_load && format!("{error:#}").contains("came in between");
+            let is_overtaken = is_under_load && format!("{error:#}").contains("a concurrent change of");
             if is_overtaken { error.context(Unavailable) } else { error }
         })
     })?;

@@ -473,7 +473,7 @@ impl fmt::Display for CarPart {
             Self::Header => "the header",
             Self::Frame => "the second header of version 2",
             Self::Section => "a section",
-            Self::Gap => "the bytes in front of the data",
+            Self::Gap => "the padding before the data",
             Self::Data => "the data",
         })
     }

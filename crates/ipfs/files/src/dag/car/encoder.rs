@@ -22,7 +22,7 @@ impl CarEncoder {
         let roots = roots.iter().cloned().map(Value::from).collect();
         let entries = vec![("roots".to_owned(), Value::List(roots)), ("version".to_owned(), Value::Integer(1))];
         let header = Value::Map(Map::new(entries).expect("the two names differ"));
-        let header = dag_cbor::encode(&header).expect("links and the number 1 have a form");
+        let header = dag_cbor::encode(&header).expect("links and integers can be encoded");
         let mut bytes = Vec::with_capacity(header.len() + 9);
         push_length(&mut bytes, header.len());
         bytes.extend_from_slice(&header);

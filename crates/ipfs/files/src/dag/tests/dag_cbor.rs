@@ -55,7 +55,7 @@ fn everything_else_is_refused_with_its_position() {
         (b"\x81\x9f\x01\xff", forbidden(1, "a CBOR item of indefinite length")),
         (b"\x81\x1c", Error::Unexpected { at: 1, expected: "a CBOR item" }),
         (b"\x81\xc1\x01", forbidden(1, "a CBOR tag other than that of links")),
-        (b"\xa1\x01\x01", forbidden(1, "a map's name that isn't text")),
+        (b"\xa1\x01\x01", forbidden(1, "a map key that isn't a string")),
         (b"\x81\xf7", forbidden(1, "undefined, or another simple CBOR value")),
         (b"\xf9\x7e\0", forbidden(0, "NaN or infinity")),
         (b"\xfb\xff\xf0\0\0\0\0\0\0", forbidden(0, "NaN or infinity")),

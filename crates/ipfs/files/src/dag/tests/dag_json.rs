@@ -69,7 +69,7 @@ fn everything_else_is_refused_with_its_position() {
         ("[1,]", unexpected(3, "a JSON value")),
         ("[1 2]", unexpected(3, comma)),
         ("{\"a\":1,}", unexpected(7, "text in quotes")),
-        ("{\"a\" 1}", unexpected(5, "a colon behind the name")),
+        ("{\"a\" 1}", unexpected(5, "a colon after the key")),
         ("[1}", unexpected(2, comma)),
         ("1 1", Error::Trailing { at: 2 }),
         ("[01]", unexpected(1, "a JSON number")),

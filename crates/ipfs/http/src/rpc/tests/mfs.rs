@@ -82,7 +82,11 @@ async fn content_stays_without_a_pin_and_goes_with_its_last_path() {
     served.post(&format!("pin/rm?arg={root}")).await.json();
     for name in ["files", "denylist"] {
         assert!(
-            served.post(&format!("pin/add?arg={root}&name=%00blockraft/{name}")).await.failure().contains("is taken")
+            served
+                .post(&format!("pin/add?arg={root}&name=%00blockraft/{name}"))
+                .await
+                .failure()
+                .contains("is reserved")
         );
     }
     assert_eq!(blocks_after_gc(&served).await, 5);

@@ -122,7 +122,7 @@ async fn a_stopping_node_says_that_the_fetch_goes_on() {
     };
     let (response, ()) = tokio::join!(timeout(WATCHDOG, served.post(&command)), stop);
     let failure = response.unwrap().failure();
-    assert!(failure.contains("the node is stopping; the fetch goes on"), "{failure}");
+    assert!(failure.contains("the node is stopping; the fetch continues"), "{failure}");
 }
 
 #[tokio::test]

@@ -36,7 +36,7 @@ fn settled(outcome: Outcome) -> CommandOutcome {
 }
 
 const fn unknown() -> CommandOutcome {
-    CommandOutcome::Unknown { reason: "the leader was lost on the way" }
+    CommandOutcome::Unknown { reason: "contact with the leader was lost after forwarding" }
 }
 
 const fn refused(reason: NotProposed) -> CommandOutcome {

@@ -82,7 +82,7 @@ fn raise(limits: BatchLimits) -> Bytes {
     };
     let mut batch = BatchBuilder::new(limits);
     let command = RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into();
-    batch.push(Request { request_id: None, command }).expect("an empty batch takes any short command");
+    batch.push(Request { request_id: None, command }).expect("a short command fits into an empty batch");
     batch.finish()
 }
 

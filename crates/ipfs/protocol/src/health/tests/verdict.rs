@@ -87,7 +87,7 @@ fn a_member_with_a_problem_is_not_relied_on() {
             (behind, 0, "node 2 is catching up (9 of 9 blocks); node 3", AwaitHealth),
             (|it| group(it, 3).lost_tail = LOST_TAIL, 0, "node 3 lost the end of its log", AwaitHealth),
             (|it| health(it, 3).lacks_copies = true, 0, "node 3 is not a full copy yet", AwaitHealth),
-            (|it| health(it, 3).unrepairable = 1, 0, "node 3 gets no good copy of 1 block", AddLostContent),
+            (|it| health(it, 3).unrepairable = 1, 0, "node 3 finds no good copy of 1 block", AddLostContent),
             (|it| it.members[2].incomplete = Some("busy".to_owned()), 0, "node 3 did not report", CheckLog(THIRD)),
             (|it| set_clock(it, 3, 700, 0), 1, "node 3 has a clock that is 300 s behind", SetClock(THIRD)),
         ],
