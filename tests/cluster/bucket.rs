@@ -229,7 +229,7 @@ async fn a_detachment_waits_for_space_and_leaves_every_block_on_every_member() {
     cluster.member(full).store.set(StoreFault::Full);
     node.bucket(BucketOperation::Detach).await.unwrap();
     let lacks_space = |member: &blockraft_node::BucketMember| {
-        member.node == full && member.trouble.as_ref().is_some_and(|failure| failure.contains("no room"))
+        member.node == full && member.trouble.as_ref().is_some_and(|failure| failure.contains("not enough space"))
     };
     let status = until(node, "the full member says so", |status| status.members.iter().any(lacks_space)).await;
     assert_eq!(status.phase, BucketPhase::Detaching);

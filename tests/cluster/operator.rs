@@ -269,7 +269,7 @@ impl Operator {
                 self.start(&[survivor]).await;
             }
             NextStep::FreeSpace(node) | NextStep::CheckDisk(node) => {
-                self.cluster.member(node).store.set(StoreFault::None)
+                self.cluster.member(node).store.set(StoreFault::None);
             }
             NextStep::SetClock(node) => self.cluster.member(node).set_wall_clock(true_time()),
             NextStep::FixBucket => {

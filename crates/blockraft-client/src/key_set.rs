@@ -437,7 +437,7 @@ impl KeySet {
                 Err(error @ SwarmError::Cluster(DagError::Unknown { .. })) if is_repeatable => unknown = Some(error),
                 // This member's copy may be damaged.
                 Err(error @ SwarmError::Failed { fault: SwarmFailureKind::Failed, .. }) if is_export => {
-                    unknown = Some(error)
+                    unknown = Some(error);
                 }
                 result => return Ok((node, result?)),
             }

@@ -239,7 +239,7 @@ impl CertificateFiles {
 /// Without the key.
 impl core::fmt::Debug for CertificatePem {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("Texts").finish_non_exhaustive()
+        f.debug_struct("CertificatePem").finish_non_exhaustive()
     }
 }
 

@@ -99,8 +99,7 @@ pub async fn further_checkpoint(
 ) -> Result<Option<(BackupManifest, String)>, anyhow::Error> {
     let Some(dir) = bucket_prefix(path)? else { return Ok(None) };
     let opener = DefaultOpener::new(path);
-    let mut search = IntactSearchOptions::default();
-    search.beyond = Some(reach);
+    let search = IntactSearchOptions { beyond: Some(reach), ..IntactSearchOptions::default() };
     let finding = async { Repository::new(opener.open(&dir).await?).newest_intact(&search).await };
     let found = finding.await;
     opener.stop().await;

@@ -149,7 +149,7 @@ impl JoinToken {
 
 impl core::fmt::Debug for JoinToken {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("Token").field("node", &self.node).field("address", &self.address).finish_non_exhaustive()
+        f.debug_struct("JoinToken").field("node", &self.node).field("address", &self.address).finish_non_exhaustive()
     }
 }
 

@@ -125,7 +125,7 @@ impl AnnounceRound {
             match key.new_pin {
                 Some(pin) => drop(waiting.insert(pin)),
                 None if key.rank == AnnouncePriority::OldRoot => {
-                    stage = stage.min(RoundStage::Root(key.dag_node.multihash))
+                    stage = stage.min(RoundStage::Root(key.dag_node.multihash));
                 }
                 None => stage = stage.min(RoundStage::Blocks),
             }

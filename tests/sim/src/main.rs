@@ -1,5 +1,4 @@
 //! The simulator's command line: runs many seeds, or traces a single seed.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool talks to its terminal")]
 
 use std::hash::{BuildHasher, RandomState};
 use std::num::ParseIntError;

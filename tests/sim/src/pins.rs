@@ -181,7 +181,7 @@ impl Pins {
         match pin.phase {
             PinPhase::Complete => return DagOutcome::PinComplete,
             _ if pin.is_shared => {
-                self.shares.step(id, pin, self.limits, &|dag_node| below(dag_node, PinMode::Recursive))
+                self.shares.step(id, pin, self.limits, &|dag_node| below(dag_node, PinMode::Recursive));
             }
             _ => {
                 let has_stopped = pin.step(self.limits, below, pays);

@@ -85,7 +85,7 @@ fn add_scenario(report: &mut Report, limits: &Limits, lines: Lines) {
             coverage.into_iter().for_each(|mark| report.coverage.meet(mark));
         }
         Err(panic) => {
-            report.violation = Some(Violation { invariant: Invariant::NoPanic, at, what: message(panic.as_ref()) })
+            report.violation = Some(Violation { invariant: Invariant::NoPanic, at, what: message(panic.as_ref()) });
         }
     }
 }

@@ -519,7 +519,7 @@ impl StoreRecovery {
         for &FooterEntry { kind, offset, length } in entries {
             match kind {
                 RecordKind::Block(multihash) => {
-                    batch.add_block(&multihash, BlockLocation { segment, offset, length })?
+                    batch.add_block(&multihash, BlockLocation { segment, offset, length })?;
                 }
                 RecordKind::Tombstone(multihash) => batch.add_tombstone(&multihash, segment)?,
                 RecordKind::Void => {}

@@ -60,7 +60,7 @@ impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
 
 impl<F> fmt::Debug for CheckedFile<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Checked").finish_non_exhaustive()
+        f.debug_struct("CheckedFile").finish_non_exhaustive()
     }
 }
 

@@ -98,7 +98,10 @@ impl LogReader for SharedDatabase {
 impl fmt::Debug for SharedDatabase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { db: _, directory, poisoned } = self;
-        f.debug_struct("Shared").field("directory", directory).field("poisoned", poisoned).finish_non_exhaustive()
+        f.debug_struct("SharedDatabase")
+            .field("directory", directory)
+            .field("poisoned", poisoned)
+            .finish_non_exhaustive()
     }
 }
 

@@ -43,7 +43,7 @@ impl<R: Fn() -> Option<AwsCredential> + Send + Sync> CredentialProvider for Refr
 
 impl<R> fmt::Debug for RefreshingCredentials<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Keys").finish_non_exhaustive()
+        f.debug_struct("RefreshingCredentials").finish_non_exhaustive()
     }
 }
 

@@ -532,7 +532,10 @@ impl TransportShared {
 
 impl fmt::Debug for TransportShared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shared").field("ourselves", &self.identity).field("local", &self.local).finish_non_exhaustive()
+        f.debug_struct("TransportShared")
+            .field("ourselves", &self.identity)
+            .field("local", &self.local)
+            .finish_non_exhaustive()
     }
 }
 

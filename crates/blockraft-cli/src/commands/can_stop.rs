@@ -39,7 +39,9 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
         StopVerdict::Yes => Vec::new(),
         StopVerdict::NotNow(reasons) => reasons,
         StopVerdict::NoMember => {
-            return Err(CommandError::usage(format!("node {node} is no member")).hint("see `blockraft members list`"));
+            return Err(
+                CommandError::usage(format!("node {node} is not a member")).hint("see `blockraft members list`")
+            );
         }
         _ => vec!["the other voters are not a majority; that requires three or more voters".to_owned()],
     };

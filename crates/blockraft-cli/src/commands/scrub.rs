@@ -44,7 +44,9 @@ pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Resul
     let mut nodes: Vec<NodeId> = members.iter().map(|(member, _)| member.node).collect();
     if let Some(node) = only {
         if !nodes.contains(&node) {
-            return Err(CommandError::usage(format!("node {node} is no member")).hint("see `blockraft members list`"));
+            return Err(
+                CommandError::usage(format!("node {node} is not a member")).hint("see `blockraft members list`")
+            );
         }
         nodes = vec![node];
     }

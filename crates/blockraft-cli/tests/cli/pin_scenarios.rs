@@ -40,7 +40,7 @@ fn the_table_passes_through_the_rpc() {
 #[test]
 fn a_front_end_with_the_wrong_rules_is_found() {
     let faults = faults(&NodeFront::start(Rules::Native), Rules::Kubo);
-    for step in ["Add(", "Remove(", "List(", "CollectionKeeps("] {
+    for step in ["Add(", "Remove(", "List(", "GcKeeps("] {
         assert!(faults.iter().any(|fault| fault.contains(step)), "{step} {faults:#?}");
     }
 }

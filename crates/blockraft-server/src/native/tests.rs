@@ -5,9 +5,6 @@ mod dags;
 mod mutated;
 mod outcomes;
 mod references;
-#[path = "../../../../tests/src/settle.rs"]
-#[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]
-mod settle;
 mod swarm;
 #[path = "../../../../tests/src/virtual_time.rs"]
 #[allow(unreachable_pub, reason = "shared with the cluster tests")]
@@ -35,6 +32,7 @@ use tokio::time::timeout;
 
 use crate::native::service::OutgoingResponse;
 use crate::native::{NodeInfo, Service};
+use crate::tests::settle;
 
 /// A service whose node takes blocks of up to `block_bytes_max` bytes.
 async fn service(block_bytes_max: u64) -> Service {

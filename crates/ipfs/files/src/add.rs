@@ -109,7 +109,7 @@ pub(crate) async fn add_file_naming(
             loop {
                 match hashing.next_or(&mut reading).await {
                     UploadEvent::Hashed(leaves) => {
-                        reading.during(put(sink, append(&mut builder, leaves), &mut note)).await
+                        reading.during(put(sink, append(&mut builder, leaves), &mut note)).await;
                     }
                     UploadEvent::Read(piece) => break piece,
                 }

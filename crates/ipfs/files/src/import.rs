@@ -85,7 +85,7 @@ async fn read(
             loop {
                 match hashing.next_or(&mut reading).await {
                     UploadEvent::Hashed((verified, _reservation)) => {
-                        reading.during(put(sink, verified, &mut held)).await?
+                        reading.during(put(sink, verified, &mut held)).await?;
                     }
                     UploadEvent::Read(piece) => break piece,
                 }

@@ -437,13 +437,13 @@ impl<T> Drop for ReclaimableValue<T> {
 
 impl<T> fmt::Debug for ReclaimableValue<T> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Parked").finish_non_exhaustive()
+        formatter.debug_struct("ReclaimableValue").finish_non_exhaustive()
     }
 }
 
 impl fmt::Debug for ReleaseCallback {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Release")
+        formatter.write_str("ReleaseCallback")
     }
 }
 

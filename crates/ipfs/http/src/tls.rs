@@ -70,7 +70,7 @@ impl TlsCertificate {
 
 impl fmt::Debug for TlsCertificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Tls").finish_non_exhaustive()
+        f.debug_struct("TlsCertificate").finish_non_exhaustive()
     }
 }
 

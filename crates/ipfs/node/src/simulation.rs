@@ -331,7 +331,7 @@ impl SimulatedProcess {
 
 impl fmt::Debug for SimulatedProcess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Process").finish_non_exhaustive()
+        f.debug_struct("SimulatedProcess").finish_non_exhaustive()
     }
 }
 

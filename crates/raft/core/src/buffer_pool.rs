@@ -47,7 +47,7 @@ impl Hash for TermBufferPool {
 
 impl fmt::Debug for TermBufferPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SpareTerms")
+        f.write_str("TermBufferPool")
     }
 }
 

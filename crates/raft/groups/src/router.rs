@@ -108,7 +108,7 @@ impl Router {
         let link = state.links.get_mut(&host)?;
         match message {
             HostMessage::LongHeader { channel, number } => {
-                link.channels.get_mut(&channel)?.take_long_header(number, body)
+                link.channels.get_mut(&channel)?.take_long_header(number, body);
             }
             HostMessage::Transfer { channel, number, has_long_header } => {
                 let receiver = link.channels.get_mut(&channel);

@@ -69,7 +69,7 @@ type WriteFile = dyn Fn(&[u8]) -> io::Result<()> + Send;
 
 impl fmt::Debug for PendingFileWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Unwritten").field("has_failed", &self.has_failed).finish_non_exhaustive()
+        f.debug_struct("PendingFileWrite").field("has_failed", &self.has_failed).finish_non_exhaustive()
     }
 }
 

@@ -348,7 +348,7 @@ impl<SM: StateMachine, G: AppendGate> Clone for PeerRequests<SM, G> {
 
 impl<SM: StateMachine, G: AppendGate> fmt::Debug for PeerRequests<SM, G> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Requests").field("driver", self.driver()).finish_non_exhaustive()
+        f.debug_struct("PeerRequests").field("driver", self.driver()).finish_non_exhaustive()
     }
 }
 

@@ -190,7 +190,7 @@ impl WriteTimer for ObserverSlot {
 
 impl fmt::Debug for ObserverSlot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Observer").finish_non_exhaustive()
+        f.debug_struct("ObserverSlot").finish_non_exhaustive()
     }
 }
 

@@ -65,7 +65,7 @@ pub fn block_on(check: impl Future<Output = ()>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a test can start a runtime");
     runtime.block_on(async {
-        tokio::time::timeout(3 * TEST_TIMEOUT, check).await.expect("every transport call must return")
+        tokio::time::timeout(3 * TEST_TIMEOUT, check).await.expect("every transport call must return");
     });
 }
 

@@ -39,7 +39,7 @@ impl CheckedStore {
         let Observer { boot, blocks, state, .. } = &*self.0;
         let block = block.verify().inspect_err(|error| {
             boot.env(|env| {
-                env.violation(Invariant::RightBytes, format!("node {} stores: {error}", boot.node_index + 1))
+                env.violation(Invariant::RightBytes, format!("node {} stores: {error}", boot.node_index + 1));
             });
         })?;
         let outcome = blocks.length(block.multihash()).map_or(PutOutcome::Created, |_| PutOutcome::AlreadyPresent);

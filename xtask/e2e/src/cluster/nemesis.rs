@@ -227,7 +227,7 @@ impl Nemesis {
             Fault::LostObject => disasters::lose_objects(run_state()?)?,
             Fault::Shutdown => disasters::shut_down(run_state()?, &mut stage.members, outcome)?,
             Fault::Alarm => {
-                disasters::raise_alarm(run_state()?, stage, present[membership_plan.any(present.len())], outcome)?
+                disasters::raise_alarm(run_state()?, stage, present[membership_plan.any(present.len())], outcome)?;
             }
             Fault::FailedSync => disasters::fail_syncs(run_state()?, stage)?,
             Fault::Kill | Fault::Stop | Fault::Pause | Fault::PowerCut | Fault::Cut | Fault::OneWay => {}

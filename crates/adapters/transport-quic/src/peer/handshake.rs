@@ -174,7 +174,7 @@ impl LocalIdentity {
 
 impl fmt::Debug for LaneConnection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Half").field("hello", &self.hello).finish_non_exhaustive()
+        f.debug_struct("LaneConnection").field("hello", &self.hello).finish_non_exhaustive()
     }
 }
 

@@ -79,7 +79,7 @@ impl Default for OutageRetry {
 
 impl fmt::Debug for OutageRetry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Patience").field("limit", &self.limit).finish_non_exhaustive()
+        f.debug_struct("OutageRetry").field("limit", &self.limit).finish_non_exhaustive()
     }
 }
 

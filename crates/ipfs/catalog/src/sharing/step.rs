@@ -108,7 +108,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
             };
             match (is_done, from) {
                 (true, FrontierPart::Lacking) => {
-                    self.store.unwant(&self.id, frontier, FrontierPart::Lacking, &dag_node)
+                    self.store.unwant(&self.id, frontier, FrontierPart::Lacking, &dag_node);
                 }
                 (false, FrontierPart::Ahead) => self.store.want(&self.id, frontier, FrontierPart::Lacking, &dag_node),
                 _ => {}

@@ -78,7 +78,7 @@ impl ColdRun {
                 tier.phase = TierPhase::Attached;
             }
             (ColdChange::Attach(since), TierPhase::Detaching) if since == tier.since => {
-                tier.ask_anew(TierPhase::Attached, now)
+                tier.ask_anew(TierPhase::Attached, now);
             }
             (ColdChange::BeginDetach, TierPhase::Attached) => tier.ask_anew(TierPhase::Detaching, now),
             (ColdChange::BeginDetach, TierPhase::Detaching) => {}

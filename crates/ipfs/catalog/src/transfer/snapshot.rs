@@ -556,6 +556,6 @@ pub(crate) const PAGE_BLOCK_REFS_BYTES_MAX: usize = 512 * 1024;
 
 impl core::fmt::Debug for CatalogExport<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("Export").field("manifest", &self.manifest).finish_non_exhaustive()
+        f.debug_struct("CatalogExport").field("manifest", &self.manifest).finish_non_exhaustive()
     }
 }

@@ -353,7 +353,7 @@ impl<'a> MfsDraft<'a> {
 
 impl fmt::Debug for MfsDraft<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Draft").field("root", &self.tree.root).finish_non_exhaustive()
+        f.debug_struct("MfsDraft").field("root", &self.tree.root).finish_non_exhaustive()
     }
 }
 

@@ -113,7 +113,7 @@ impl<P: MemberPayload> NodeGate<P> {
         match event {
             ExchangeInput::Applied { index, .. } => self.told = self.told.max(*index),
             ExchangeInput::Put { payload, .. } | ExchangeInput::Arrived { payload, .. } => {
-                self.inline.want(&payload.name())
+                self.inline.want(&payload.name());
             }
             ExchangeInput::InlineApplied { payload, .. } if self.exchange.is_awaited(payload.name()) => {
                 self.inline.want(&payload.name());
@@ -366,7 +366,6 @@ fn refusal(reason: ProposalRefusal) -> GateRefusal {
         ProposalRefusal::StoreFull => GateRefusal::NoSpace,
         ProposalRefusal::Poisoned => GateRefusal::Later("the block store no longer accepts writes"),
         ProposalRefusal::Length => GateRefusal::Never("the declared length doesn't match the block"),
-        _ => GateRefusal::Later("the data plane refused the proposal"),
     }
 }
 

@@ -189,7 +189,7 @@ impl TieringTasks {
 
 impl fmt::Debug for TieringTasks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Chores").finish_non_exhaustive()
+        f.debug_struct("TieringTasks").finish_non_exhaustive()
     }
 }
 
@@ -212,7 +212,7 @@ impl TaskFailure<'_> {
             // Elections and other changes of the cluster are no trouble of the bucket.
             Some(ColdError::Outdated | ColdError::Cluster(_)) => {}
             Some(error) if !tiering_state.note(task, Some(error.to_string())) => {
-                warn!(chore = task, %error, "bucket_chore_failed")
+                warn!(chore = task, %error, "bucket_chore_failed");
             }
             None if tiering_state.note(task, None) => info!(chore = task, "bucket_chore_works"),
             Some(_) | None => {}

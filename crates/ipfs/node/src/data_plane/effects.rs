@@ -109,7 +109,7 @@ impl EffectExecutor {
             ExchangeEffect::Stat { name } => self.spawn(|executor| async move { executor.stat(name).await }),
             ExchangeEffect::Delete { name } => self.spawn(|executor| async move { executor.delete(vec![name]).await }),
             ExchangeEffect::ListStore { after, limit } => {
-                self.spawn(|executor| async move { executor.list(after, limit).await })
+                self.spawn(|executor| async move { executor.list(after, limit).await });
             }
             ExchangeEffect::CheckRows { ticket, names } => {
                 let executor = self.clone();
@@ -120,7 +120,7 @@ impl EffectExecutor {
                 self.spawn(|executor| async move { executor.push(to, ticket, &payload).await });
             }
             ExchangeEffect::Serve { to, serve, ticket, name } => {
-                self.serve_alone(to, ServeJob { id: serve, ticket, name })
+                self.serve_alone(to, ServeJob { id: serve, ticket, name });
             }
             ExchangeEffect::InlineStored { index, name } => self.inline.stored(index, &name),
             ExchangeEffect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),

@@ -46,7 +46,7 @@ impl From<ExchangeInput<VouchedBlock>> for InputBatch {
 
 impl fmt::Debug for InputBatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Inputs").finish_non_exhaustive()
+        f.debug_struct("InputBatch").finish_non_exhaustive()
     }
 }
 

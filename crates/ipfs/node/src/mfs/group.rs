@@ -151,7 +151,7 @@ impl CommitGroup<'_> {
             };
             match applied {
                 Err(MfsError::Fetch(_) | MfsError::Access(_) | MfsError::Input(_) | MfsError::Overtaken) => {
-                    job.end(JobOutcome::Halted(CommitFailure::Deferred))
+                    job.end(JobOutcome::Halted(CommitFailure::Deferred));
                 }
                 applied => self.jobs.push((job, applied.err())),
             }

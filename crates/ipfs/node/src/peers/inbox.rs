@@ -57,7 +57,7 @@ impl PeerInbox {
             match self.proposer.requests.take(incoming, |_, message, bodies| self.decode_bodies(message, bodies)) {
                 Some(IncomingWork::Serve(serving)) => drop(runtime::spawn(serving)),
                 Some(IncomingWork::Forward(forwarded)) => {
-                    drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded)))
+                    drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded)));
                 }
                 Some(IncomingWork::Other { from, frame }) => {
                     if let Err(error) = self.exchange(from.node, frame) {

@@ -32,7 +32,7 @@ pub(crate) async fn watch_lag(
         let seen = (core.role == Role::Leader && !lags.is_empty()).then(|| reserve(&core.membership, &lags));
         match report.observe(seen.as_ref()) {
             Some(ReserveChange::Short) => {
-                warn!(node = core.id.0, reserve = ?seen, debts = ?lags, "too_few_voters_close")
+                warn!(node = core.id.0, reserve = ?seen, debts = ?lags, "too_few_voters_close");
             }
             Some(ReserveChange::Enough) => info!(node = core.id.0, "enough_voters_close"),
             None => {}

@@ -51,7 +51,7 @@ pub enum PinError {
     )]
     TooManyCodecs,
     /// The links of a block can't be read.
-    #[error("reading the links of block {}", Cid::v1(vertex.codec, vertex.multihash))]
+    #[error("reading the links of block {}", Cid::v1(dag_node.codec, dag_node.multihash))]
     Links {
         /// The block, and the codec of the link that leads there.
         dag_node: DagNodeId,

@@ -233,7 +233,7 @@ async fn take_job(node: &Node, pin: PinId, payer: Option<(String, TokenUsage)>) 
         };
         match UnfinishedFetch::change(node, pin, known.as_ref(), Some(&job)).await {
             Err(ReferenceError::Differs { .. }) => {
-                known = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await?
+                known = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await?;
             }
             changed => return changed.map_err(unwritten),
         }

@@ -68,7 +68,7 @@ pub enum BucketError {
     #[error(
         "nothing was changed, because the old cluster saved a later state, which an adoption removes. First copy what you \
          need with `{}` and --root CID or --data NEW. Then add --discard-later-state",
-        ShellCommand::new("blockraft backup restore").operand(folder).option("--id", id)
+        ShellCommand::new("blockraft backup restore").operand(prefix).option("--id", id)
     )]
     LaterState {
         /// The cluster's prefix.

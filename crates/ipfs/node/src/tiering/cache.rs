@@ -240,7 +240,7 @@ impl BucketReadCache {
 
 impl fmt::Debug for BucketReadCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cache").finish_non_exhaustive()
+        f.debug_struct("BucketReadCache").finish_non_exhaustive()
     }
 }
 

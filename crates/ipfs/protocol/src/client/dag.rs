@@ -241,6 +241,7 @@ pub enum DagResult {
         reason: String,
     },
     /// Never sent; keeps the positions of the later variants.
+    #[doc(hidden)]
     RetiredUnpinned,
     /// A page of pins. It may be empty although further pages follow.
     Pins {

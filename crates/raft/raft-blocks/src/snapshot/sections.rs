@@ -57,7 +57,7 @@ impl<B: Backend> SnapshotSections<B> {
                 }
                 (HOLD_RULES, 0) => sections.rules.holds = Some(snapshot.item()?),
                 (PENDING_WRITES, count) => {
-                    sections.pending_writes = (0..count).map(|_| snapshot.item()).collect::<io::Result<_>>()?
+                    sections.pending_writes = (0..count).map(|_| snapshot.item()).collect::<io::Result<_>>()?;
                 }
                 list => return Ok((sections, list)),
             }

@@ -70,6 +70,6 @@ impl WorkCounter {
 
 impl fmt::Debug for DelayFn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Delays").finish_non_exhaustive()
+        f.debug_struct("DelayFn").finish_non_exhaustive()
     }
 }

@@ -98,7 +98,7 @@ fn record(
             checker.check(|| checker.ledger.lock().acknowledged(ticket, *count));
         }
         Ok(Err(error)) => {
-            checker.fail(Invariant::Once.broken(format_args!("a valid request id was rejected: {error}")))
+            checker.fail(Invariant::Once.broken(format_args!("a valid request id was rejected: {error}")));
         }
         Err(error) if error.kind() == ErrorKind::Unknown => run_state.report().unknown_outcomes += 1,
         Err(_) => {

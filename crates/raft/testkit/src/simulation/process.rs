@@ -131,7 +131,7 @@ impl Process {
                     run_state.tasks.spawn(async move { node.shutdown().await });
                 }
                 ProcessFault::ApplicationFailure => {
-                    self.persisted.lock().fails_before = Some(run_state.began + FAULT_TIME)
+                    self.persisted.lock().fails_before = Some(run_state.began + FAULT_TIME);
                 }
                 ProcessFault::Pause => {
                     run_state.report().pauses += 1;

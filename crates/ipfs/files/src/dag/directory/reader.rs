@@ -181,7 +181,7 @@ impl Listing {
                     self.stack.extend(shard.into_buckets().rev().map(|bucket| match bucket {
                         HamtBucket::Entry(entry) => Item::Entry(entry),
                         HamtBucket::Shard(cid, position) => Item::Node(WantedBlock::new(cid), position),
-                    }))
+                    }));
                 }
             }
         }

@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "a thread plays the other side of the gate")]
+
 mod full_stores;
 
 use core::pin::pin;

@@ -126,7 +126,7 @@ fn a_staging_budget_of_two_blocks_with_every_eleventh_payload_withheld_makes_pro
                 ExchangeEffect::Stat { name } => fixture.step(ExchangeInput::Statted { name, length: None }),
                 ExchangeEffect::Delete { name } => fixture.step(ExchangeInput::Removed { name, result: Ok(()) }),
                 ExchangeEffect::CheckRows { ticket, names } => {
-                    fixture.step(ExchangeInput::RowsChecked { ticket, absent: names })
+                    fixture.step(ExchangeInput::RowsChecked { ticket, absent: names });
                 }
                 ExchangeEffect::Send { to, message: ExchangeMessage::Fetch(fetch) } => {
                     let header = BulkHeader::Fetched { ticket: fetch.ticket, name: fetch.name };

@@ -134,7 +134,7 @@ impl Fixture {
         for effect in self.effects() {
             match effect {
                 ExchangeEffect::CheckRows { ticket, names } => {
-                    self.step(ExchangeInput::RowsChecked { ticket, absent: names })
+                    self.step(ExchangeInput::RowsChecked { ticket, absent: names });
                 }
                 other => others.push(other),
             }

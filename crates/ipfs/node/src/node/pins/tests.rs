@@ -92,7 +92,7 @@ async fn a_remembered_leaf_that_was_deleted_is_missing() {
     node.delete(leaf.multihash).await.expect("deleted");
     match node.pin_set().add(&cid(dag_node(Codec::DAG_CBOR, &parent)), &PinOptions::default()).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            assert_eq!(missing, [MissingDagNode { dag_node: leaf, lack: MissingPart::Block }])
+            assert_eq!(missing, [MissingDagNode { dag_node: leaf, lack: MissingPart::Block }]);
         }
         other => panic!("{other:?}"),
     }

@@ -72,7 +72,7 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
             "upload" => assert!(pins.try_put_leaf(block(0), &root, &named).await.expect("pinned")),
             "order" => assert_eq!(pins.submit_pin_request(pin_request(leaf(0))).await.expect("found"), first),
             "order of the second" => {
-                assert_eq!(pins.submit_pin_request(pin_request(leaf(1))).await.expect("found"), second)
+                assert_eq!(pins.submit_pin_request(pin_request(leaf(1))).await.expect("found"), second);
             }
             "add, and replace again" => {
                 pins.add(&root, &named).await.expect("pinned");

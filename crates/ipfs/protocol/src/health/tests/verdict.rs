@@ -97,8 +97,7 @@ fn a_member_with_a_problem_is_not_relied_on() {
 #[test]
 fn problems_of_the_whole_cluster_degrade_it() {
     let alarm: Fault = |it| {
-        let mut audit = CatalogAudit::default();
-        audit.alarm = Some(CatalogAlarm::Differs(vec![NodeId(2)]));
+        let audit = CatalogAudit { alarm: Some(CatalogAlarm::Differs(vec![NodeId(2)])), ..CatalogAudit::default() };
         report(it, 1).audit = Some(audit);
     };
     let replaced: Fault = |it| {
