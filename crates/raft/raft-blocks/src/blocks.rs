@@ -41,7 +41,7 @@ impl Blocks {
     /// As [`new`](Self::new), for a caller that keeps a handle, for example to close the store after the shutdown.
     #[must_use]
     pub fn shared(store: Arc<dyn BlockStore>) -> Self {
-        Self(DatabaseHandle(Replica::new(store, false)))
+        Self(DatabaseHandle(Replica::volatile(store)))
     }
 
     /// Replicates a store on disk without a second copy, like [`CidBlocks::durable`](crate::CidBlocks::durable).
@@ -49,7 +49,7 @@ impl Blocks {
     /// An existing member can switch from [`new`](Self::new) at a restart.
     #[must_use]
     pub fn durable(store: Arc<dyn BlockStore>) -> Self {
-        Self(DatabaseHandle(Replica::new(store, true)))
+        Self(DatabaseHandle(Replica::durable(store)))
     }
 
     /// As [`durable`](Self::durable), with the block list in `table`, like [`CidBlocks::on_disk`](crate::CidBlocks::on_disk).

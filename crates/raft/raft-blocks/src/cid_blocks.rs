@@ -51,7 +51,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// member's directory.
     #[must_use]
     pub fn durable(store: S) -> Self {
-        Self(DatabaseHandle(Replica::new(CidBackend(store), true)))
+        Self(DatabaseHandle(Replica::durable(CidBackend(store))))
     }
 
     /// Replicates a store that may lose its blocks, such as one in memory.
@@ -60,7 +60,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// [`durable`](Self::durable) can't become volatile.
     #[must_use]
     pub fn volatile(store: S) -> Self {
-        Self(DatabaseHandle(Replica::new(CidBackend(store), false)))
+        Self(DatabaseHandle(Replica::volatile(CidBackend(store))))
     }
 
     /// Reads and verifies a replicated block. A damaged or missing copy is first repaired from another member.

@@ -161,8 +161,17 @@ impl BlockList {
         Ok(false)
     }
 
-    /// Adds a key that isn't listed, or removes one that is.
-    pub(crate) fn toggle(&mut self, key: &Key, is_listed: bool) -> io::Result<()> {
+    /// Adds a key that isn't listed.
+    pub(crate) fn insert(&mut self, key: &Key) -> io::Result<()> {
+        self.toggle(key, true)
+    }
+
+    /// Removes a key that is listed.
+    pub(crate) fn remove(&mut self, key: &Key) -> io::Result<()> {
+        self.toggle(key, false)
+    }
+
+    fn toggle(&mut self, key: &Key, is_listed: bool) -> io::Result<()> {
         for view in self.views.keys().copied().map(KeySet::Toggled) {
             let was_toggled = self.rows.contains(view, key)?;
             self.rows.change(view, key.clone(), !was_toggled);

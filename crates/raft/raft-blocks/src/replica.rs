@@ -53,8 +53,14 @@ pub(crate) struct Replica<B: Backend> {
 }
 
 impl<B: Backend> Replica<B> {
-    pub(crate) fn new(store: B, is_durable: bool) -> Arc<Self> {
-        Self::with_tracker(store, is_durable, BlockTracker::new(is_durable))
+    /// A replica whose store loses its blocks at a restart.
+    pub(crate) fn volatile(store: B) -> Arc<Self> {
+        Self::with_tracker(store, false, BlockTracker::new(false))
+    }
+
+    /// A replica whose store keeps its blocks, with the block list in memory.
+    pub(crate) fn durable(store: B) -> Arc<Self> {
+        Self::with_tracker(store, true, BlockTracker::new(true))
     }
 
     pub(crate) fn open(store: B, table: Arc<dyn Table>) -> io::Result<Arc<Self>> {

@@ -65,7 +65,7 @@ impl<B: Backend> BlockTracker<B> {
     fn add_hold(&mut self, listed: Option<&Key>, key: &Key, add: impl FnOnce(&mut Holds)) -> io::Result<()> {
         let earlier = match listed {
             Some(listed) => self.list.holds(listed)?,
-            None => self.list.toggle(key, true).map(|()| Holds::default())?,
+            None => self.list.insert(key).map(|()| Holds::default())?,
         };
         let mut later = earlier.clone();
         add(&mut later);
@@ -126,7 +126,7 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Removes a listed key. Returns whether its file is now to be deleted.
     fn unlist(&mut self, key: &Key) -> io::Result<bool> {
-        self.list.toggle(key, false)?;
+        self.list.remove(key)?;
         let was_missing = self.clear_missing(key)?;
         // A held block may be about to replace a file that other CIDs share.
         if self.pending_writes.get(key).is_some() && !self.list.needs_multihash(key)? {
@@ -157,7 +157,7 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Lists a key that only the snapshot has. Only this member's own snapshot vouches for a copy in its store.
     pub(crate) fn restore_key(&mut self, key: &Key, is_own_snapshot: bool) -> io::Result<()> {
-        self.list.toggle(key, true)?;
+        self.list.insert(key)?;
         if is_own_snapshot { Ok(()) } else { self.add_missing(key) }
     }
 
